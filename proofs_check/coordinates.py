@@ -214,7 +214,7 @@ class Tracing(World):
         if self.setting.groups:
             self.refuse("gossip", "of groups of workers: they meet in exact means alone")
         if self.setting.mixing is None:
-            raise UsageError("this method mixes with its neighbours; give mixing=lam, (lmin, lmax), a matrix or a topology.")
+            raise UsageError("this method mixes with its neighbours; give mixing as a bound on |eigenvalues| (0.5), a range or a topology.")
         (u,), (least, most) = v.each, self.setting.mixing
         mean, before = Vec(u.mean), Vec(dev=u.dev)
         if least == most or not u.dev:
@@ -241,7 +241,7 @@ class Tracing(World):
     def _value(self, x: Any, of: str) -> Form:
         functions = self.kinds[self.kinds_named(of)[0]].functions
         if not (functions.values or functions.indicator):
-            self.refuse("gap", f"the class {functions.name!r} says nothing of function values")
+            self.refuse("gap", f"the class {functions.name!r} says nothing of function values; try measure='distance'")
         return self._average((point[3] for point in self._points(x, of)), Form())
 
     def grad_of(self, x, of):

@@ -10,6 +10,7 @@ import inspect
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import fields, make_dataclass
+from fractions import Fraction
 from functools import lru_cache
 from typing import Any, ClassVar
 
@@ -18,7 +19,7 @@ import numpy as np
 from verify_rates.solvers import block_compressors as block_compressors  # registers them
 from verify_rates.solvers import common_compressors as common_compressors  # registers them
 from verify_rates.solvers.base_compressor import _REGISTRY, BaseCompressor
-from verify_rates.solvers.method import UsageError, found, home, nearest, real
+from verify_rates.solvers.method import UsageError, found, home, nearest, real, whole
 from verify_rates.solvers.own import called, reads, vectors
 from verify_rates.solvers.specs import _kind, read_value, split_spec
 
@@ -172,9 +173,10 @@ def compressors() -> dict[str, type[BaseCompressor]]:
     return dict(sorted(_REGISTRY.items()))
 
 
-def get_compressor(spec: Any) -> Any:
+def get_compressor(spec: Any, d: int | None = None) -> Any:
     """The compressor that a text such as ``topk(k=12)``, ``topk:12`` or ``identity`` names, or the object itself.
 
+    ``topk:1%`` keeps that share of the ``d`` entries, rounded up.
     Text is parsed, never evaluated.  Errors: UsageError for an unknown name (with the nearest match), a missing, unknown or
     unreadable parameter, or a value out of range.
 
@@ -185,14 +187,14 @@ def get_compressor(spec: Any) -> Any:
     verify_rates.solvers.method.UsageError: unknown compressor 'tpk'; did you mean 'topk'?
     """
     if isinstance(spec, str):
-        return _parsed(spec)
+        return _parsed(spec, d)
     needed = ("constants", "bits", "message_bits", "compiled", "__call__")
     if isinstance(spec, type) or not all(callable(getattr(spec, member, None)) for member in needed):
         raise UsageError(f"a compressor is a text such as 'topk(k=12)' or an object with {', '.join(needed)}, not {spec!r}.")
     return spec
 
 
-def _parsed(text: str) -> BaseCompressor:
+def _parsed(text: str, d: int | None) -> BaseCompressor:
     name, given, named = split_spec(text, "compressor")
     name = found(name, _REGISTRY, "compressor")
     cls = _REGISTRY[name]
@@ -206,8 +208,21 @@ def _parsed(text: str) -> BaseCompressor:
         if key in texts:
             raise UsageError(f"compressor {text!r} gives {key} twice.")
         texts[key] = value
-    values = {key: read_value(name, key, value, kinds[key]) for key, value in texts.items()}
+    share = texts.pop("k") if kinds.get("k") is int and texts.get("k", "").endswith("%") else None
+    values = {key: read_value(name, key, value, kinds[key]) for key, value in texts.items()} | ({"k": 1} if share else {})
     missing = [p.name for p in inspect.signature(cls).parameters.values() if p.default is p.empty and p.name not in values]
     if missing:
         raise UsageError(f"{name} needs {', '.join(missing)}; write for example {name}({missing[0]}=...).")
-    return cls(**values)
+    made = cls(**values)
+    return cls(**values | {"k": _kept(made, share, d)}) if share else made
+
+
+def _kept(made: BaseCompressor, share: str, d: int | None) -> int:
+    """The k that a percentage means.  A compressor that works in pieces keeps that share of each piece."""
+    percent = Fraction(str(read_value(made.name, "the percentage k", share[:-1], float)))
+    if not 0 < percent <= 100:
+        raise UsageError(f"k of {made.name} must be above 0% and at most 100%, not {share!r}.")
+    if d is None:
+        raise UsageError(f"k = {share} of {made.name} depends on the dimension; give d, or write k as a count.")
+    d = whole(d, "d")
+    return math.ceil(percent / 100 * (made.size(d) if isinstance(made, block_compressors.BlockTopK) else d))

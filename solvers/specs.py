@@ -68,8 +68,6 @@ def read_value(owner: str, key: str, text: str, kind: type) -> Any:
         if text.lower() not in ("true", "false"):
             raise UsageError(f"{key} of {owner} must be true or false, not {text!r}.")
         return text.lower() == "true"
-    if kind is int and text.endswith("%"):
-        raise UsageError(f"{key} of {owner} must be a whole number, not {text!r}; give the count, such as 10 for 1% of 1000 entries.")
     try:
         read = option(text)
         value = kind(read if isinstance(read, float) and read.is_integer() else text)  # 1e6 is a whole number

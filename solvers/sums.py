@@ -18,6 +18,7 @@ from verify_rates.solvers.specs import split_spec
 from verify_rates.solvers.words import Kind
 
 EXAMPLE = "f: smooth_strongly_convex(L=1, mu=0.1) + h: convex"
+SMOOTH_CONVEX = "smooth_convex"  # short for smooth_strongly_convex(mu=0)
 LONGEST = 4000  # characters of a sum
 _NAMED = re.compile(r"\s*([A-Za-z_]\w*)\s*:\s*(?=[A-Za-z_]\w*\s*(?:[(+:]|$))")
 
@@ -48,7 +49,15 @@ def terms_of(given: Any) -> list[Written]:
     """
     if not isinstance(given, (str, Mapping)) or not given:
         raise UsageError(f"functions names no function; give a class, or a sum such as {EXAMPLE!r}.")
-    return [_term(name, value) for name, value in (_by_name(given) if isinstance(given, str) else given).items()]
+    return [_in_full(_term(name, value)) for name, value in (_by_name(given) if isinstance(given, str) else given).items()]
+
+
+def _in_full(term: Written) -> Written:
+    if not isinstance(term.kind, str) or term.kind != SMOOTH_CONVEX:
+        return term
+    if str(term.options.get("mu", 0)).removesuffix(".0") != "0":
+        raise UsageError(f"the class {SMOOTH_CONVEX!r} has no mu; leave it out, or write smooth_strongly_convex.")
+    return Written(term.name, "smooth_strongly_convex", term.options | {"mu": 0})
 
 
 def _by_name(text: str) -> dict[str, str]:

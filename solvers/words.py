@@ -18,10 +18,19 @@ NONLINEAR = "it has no quadratic or linear description"
 ALONE = "there is one function (of every worker), exactly known, and no second one with a name"
 STATED = "it describes many possible runs, so it works only in worst cases"
 MAPPED = "a named linear map works only in worst cases, certificates and runs"
+UNBIASED = (
+    "unbiased compressors add the variance omega/n, so only a worst case of one step, for a given number of workers, is exact. "
+    "For an upper bound on more steps or on a contraction, write (1 + omega) * compress(w, v) in the step, and set delta to 1/(1 + omega). "
+    "That bound may be loose. To measure the real rate, simulate with several seeds and compressor='randk(k=10%, scaled=true)'."
+)
 
 
 class Unsupported(Exception):
     """A reading does not apply; the message is the sentence shown to the user."""
+
+
+class Nonlinear(Unsupported):
+    """An exact analysis met a word that is not linear."""
 
 
 class Kind(enum.Enum):
@@ -62,8 +71,8 @@ class World:
 
     reading = "this reading"
 
-    def refuse(self, word: str, why: str = "it has no meaning there") -> Any:
-        raise Unsupported(f"{self.reading} of '{word}': {why}")
+    def refuse(self, word: str, why: str = "it has no meaning there", error: type[Unsupported] = Unsupported) -> Any:
+        raise error(f"{self.reading} of '{word}': {why}")
 
     def grad(self, x: Any) -> Any:
         return self.refuse("grad")
@@ -87,28 +96,28 @@ class World:
         return self.refuse("chance")
 
     def sign(self, v: Any) -> Any:
-        return self.refuse("sign", NONLINEAR)
+        return self.refuse("sign", NONLINEAR, Nonlinear)
 
     def clip(self, v: Any, c: Any) -> Any:
-        return self.refuse("clip", NONLINEAR)
+        return self.refuse("clip", NONLINEAR, Nonlinear)
 
     def sqrt(self, v: Any) -> Any:
-        return self.refuse("sqrt", NONLINEAR)
+        return self.refuse("sqrt", NONLINEAR, Nonlinear)
 
     def log(self, v: Any) -> Any:
-        return self.refuse("log", NONLINEAR)
+        return self.refuse("log", NONLINEAR, Nonlinear)
 
     def rescale(self, v: Any, low: Any, high: Any) -> Any:
-        return self.refuse("rescale", NONLINEAR)
+        return self.refuse("rescale", NONLINEAR, Nonlinear)
 
     def masked(self, v: Any) -> Any:
         return self.refuse("masked", "a random mask is known of single compressors, not of their class")
 
     def times(self, a: Any, b: Any) -> Any:
-        return self.refuse("times", NONLINEAR)
+        return self.refuse("times", NONLINEAR, Nonlinear)
 
     def divide(self, a: Any, b: Any) -> Any:
-        return self.refuse("divide", NONLINEAR)
+        return self.refuse("divide", NONLINEAR, Nonlinear)
 
     def outside(self, m: Any, v: Any) -> Any:
         return self.refuse("outside", "which entries a message holds is known of single compressors, not of their class")
@@ -129,7 +138,7 @@ class World:
         return self.refuse("idct", "it depends on the coordinates")
 
     def orthogonalise(self, v: Any, rows: Any, eps: Any) -> Any:
-        return self.refuse("orthogonalise", NONLINEAR)
+        return self.refuse("orthogonalise", NONLINEAR, Nonlinear)
 
     def prox(self, v: Any, gamma: Any) -> Any:
         return self.refuse("prox", "the functions are known through their gradients alone")
@@ -180,10 +189,10 @@ class World:
         return self.refuse("uneven_grad", "the workers are not alike")
 
     def newton_schulz(self, v: Any, rows: Any) -> Any:
-        return self.refuse("newton_schulz", NONLINEAR)
+        return self.refuse("newton_schulz", NONLINEAR, Nonlinear)
 
     def low_rank_mean(self, v: Any, q: Any, rank: Any, rows: Any) -> Any:
-        return self.refuse("low_rank_mean", NONLINEAR)
+        return self.refuse("low_rank_mean", NONLINEAR, Nonlinear)
 
     def full_grad(self, x: Any) -> Any:
         return self.refuse("full_grad")

@@ -267,7 +267,7 @@ def test_nothing_contracts_without_strong_convexity():
 def test_no_fixed_point_no_contraction(name, hyper):
     """With different minimisers x* is no fixed point of error feedback, nor of local steps."""
     found = contraction(name, hyper, mu=MU, compressor={"delta": 0.75}, zeta2_star=None)
-    assert found.status == "no fixed point" and not found.ok and found.upper == math.inf and "nothing contracts" in str(found)
+    assert found.status == "no fixed point" and not found.ok and found.upper == math.inf and "may still converge" in str(found)
     assert json.loads(found.to_json())["upper"] is None
 
 

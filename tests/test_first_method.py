@@ -150,7 +150,7 @@ def test_a_sum_without_f_is_shown_and_has_no_made_up_traffic(write):
 def test_usual_mistakes_are_understood_or_get_a_way_out():
     traffic, sweep = "traffic ef_sgd --d 1e6 --workers 4 --compressor topk:", "sweep gd gamma=1 --steps 1 --jobs 1 "
     assert run(traffic + "1e3").stdout == run(traffic + "1000").stdout
-    assert "give the count" in run(traffic + "1%", 2).stderr
+    assert "at most 100%" in run(traffic + "101%", 2).stderr
     assert run(sweep + "--measure distance").stdout.count("distance") == 1
     assert "--measure 'distance'" in run("worst-case gd gamma=1 --steps 1 --functions cocoercive", 2).stderr
     assert "--sublinear" in run("contraction gd gamma=1").stderr

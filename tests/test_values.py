@@ -78,7 +78,7 @@ def test_what_cannot_be_read_says_how_to_write_it():
     ("args", "says"),
     [
         (("worst-case", "gd", "--gamma", "1", "--steps", "2"), "gamma=1"),
-        (("worst-case", "ef_sgd", "gamma=0.1", "--steps", "2"), "give --delta or --Delta2"),
+        (("worst-case", "ef_sgd", "gamma=0.1", "--steps", "2"), "give --delta (k/d for top-k) or --Delta2"),
         (("worst-case", "ef_sgd", "gamma=0.1", "--steps", "2", "--compressor", "topk:1"), "give --d."),
         (("tune", "gd"), "give --mu, or give --steps"),
         (("tune", "slowmo", "gamma=1", "--mu", "0.1", "--over", "alpha"), "--over alpha=LOW:HIGH"),

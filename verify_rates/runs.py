@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates.solvers.base_compressor import FLOAT_BITS
+from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.engine import run
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.inferred import LONGEST, period_of
@@ -23,7 +24,9 @@ from verify_rates.theory.timeline.traffic import Sent, _message, _sent, traffic
 
 
 def simulate(method: str | Method, problem: Any, hyper: Any = None, *, steps: int, engine: Any = "auto", **options: Any) -> History:
-    problem, compressor, topology = run.objects(problem, options.pop("compressor", None), options.pop("topology", None))
+    problem, _, topology = run.objects(problem, None, options.pop("topology", None))
+    if isinstance(compressor := options.pop("compressor", None), str):
+        compressor = get_compressor(compressor, problem.d)
     history = run.simulate(method, problem, hyper, steps=steps, engine=engine, compressor=compressor, topology=topology, **options)
     try:
         bits, counted = _bits(history, get_method(method), compressor, topology)

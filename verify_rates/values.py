@@ -13,17 +13,12 @@ from typing import Any
 
 from verify_rates.solvers.method import UsageError, get_method
 from verify_rates.solvers.specs import comma_parts, option
-from verify_rates.solvers.words import NONLINEAR, Unsupported
+from verify_rates.solvers.words import Nonlinear
 
 CLASSES = ("delta", "Delta2", "omega")  # constants of a compressor, each of which names its class
 NUMBERS = ("L", "mu", "sigma2", "zeta2_star", "initial_value")  # of a class of problems
 OF_THE_PROBLEM = ("n", "d", "data", "functions", "L", "mu", "objective", "zeta2_star", "sigma2")  # arguments of a run that describe it
 PROBLEM = ("L", "L_max", "mu", "mu_min", "n")  # letters of a problem that is run on
-UNBIASED = (
-    "an unbiased compressor adds the variance omega/n, so it needs a worst case of one step and a number of workers. "
-    "For more steps or a contraction, write (1 + omega) * compress(w, v) in the step, and set delta to 1/(1 + omega). "
-    "That gives an upper bound, which may be loose."
-)
 
 
 def number(text: str, known: Mapping[str, float] | None = None, what: str = "a value") -> float:
@@ -184,15 +179,9 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             given["hyper"] = hyper(given["hyper"], _fixed(given, "over" in parameters) | known)
         try:
             return function(**given)
-        except Unsupported as error:
-            if letters is over_a_class and str(error).endswith(NONLINEAR):
+        except Nonlinear as error:
+            if letters is over_a_class:
                 error.args = (f"{error}; simulate, timeline, traffic, figures and claims about runs still work with this word.",)
-            if str(error).endswith("says nothing of function values"):
-                error.args = (f"{error}; choose another measure, such as measure='distance'.",)
-            if "they keep a term omega/n" in str(error):
-                error.args = (UNBIASED,)
-            if "depends on t beyond one round" in str(error):
-                error.args = (f"{error}; if it repeats after H steps, write rounds=lambda h: h.H in @vr.method.",)
             raise
 
     read.__module__ = "verify_rates"  # where it is found again, as by pickle
@@ -226,6 +215,10 @@ def over_a_class(given: dict[str, Any]) -> dict[str, Any]:
         if given.get("compressor") is not None:
             raise UsageError(f"the compressor and {next(iter(constants))} say the same thing; give one of them.")
         given["compressor"] = constants
+    if isinstance(given.get("compressor"), str) and "%" in given["compressor"]:
+        from verify_rates.solvers.compressors import get_compressor
+
+        given["compressor"] = str(get_compressor(given["compressor"], given.get("d")))
     groups, n = given.get("groups"), given.get("n", "any")
     known = {"L_max": max(g.get("L", 1.0) for g in groups)} if groups else {"L": given.get("L", 1.0), "mu": given.get("mu", 0.0)}
     known |= _read_sum(given)
@@ -238,7 +231,7 @@ def over_a_class(given: dict[str, Any]) -> dict[str, Any]:
 
 def _classes(given: Mapping[str, Any]) -> tuple[dict[str, tuple[str, Any, Any]], dict[str, Any]]:
     """The classes of ``functions`` with numbers, and the letters L and mu.  A letter that no term uses is the first term's constant."""
-    from verify_rates.theory.sums import USUAL, letters_in_sum, with_numbers
+    from verify_rates.theory.sums import USUAL, classes_of, letters_in_sum, with_numbers
 
     letters = {k: given.get(k, usual) for k, usual in USUAL.items()}
     classes = with_numbers(given["functions"], lambda text: letters[text] if text in letters else number(text, letters, "a constant"))
@@ -249,17 +242,19 @@ def _classes(given: Mapping[str, Any]) -> tuple[dict[str, tuple[str, Any, Any]],
         if letters[key] in (USUAL[key], own):
             letters[key] = own
         elif isinstance(given["functions"], str) or isinstance(given["functions"][name], str):
-            raise UsageError(f"the class {kind!r} has no {key}, or it has its own; leave it out, or write {key}={key} in a term.")
+            if key in classes_of(given["functions"])[0].options:
+                raise UsageError(f"the class of {name} has its own {key} = {own}; leave out {key}, or write {kind}({key}={key}).")
+            raise UsageError(f"the class {kind!r} has no {key}; leave it out, or write {key}={key} in a term.")
     return classes, letters
 
 
 def _read_sum(given: dict[str, Any]) -> dict[str, Any]:
     """Replace the text of a sum by its classes and numbers, and return the letters."""
-    from verify_rates.solvers.sums import objective_of, require_names
+    from verify_rates.solvers.sums import SMOOTH_CONVEX, objective_of, require_names
     from verify_rates.theory.sums import as_arguments
 
     functions, letters = given.get("functions", ""), dict[str, Any]()
-    if isinstance(functions, Mapping) or (isinstance(functions, str) and re.search("[(:+]", functions)):
+    if functions == SMOOTH_CONVEX or isinstance(functions, Mapping) or (isinstance(functions, str) and re.search("[(:+]", functions)):
         classes, letters = _classes(given)
         given |= as_arguments(classes)
     if given.get("objective") is not None:
@@ -363,5 +358,5 @@ def _constants(compressor: Any, d: Any, given: Any) -> dict[str, Any]:
     if not isinstance(compressor, Mapping):
         from verify_rates.solvers.compressors import get_compressor
 
-        compressor = get_compressor(compressor).constants(d) if d is not None else {}
+        compressor = get_compressor(compressor, d).constants(d) if d is not None else {}
     return dict(compressor) | ({"eps": 1 - compressor["delta"]} if "delta" in compressor else {})

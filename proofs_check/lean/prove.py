@@ -182,7 +182,7 @@ class _Run:
         if not self.functions[0].smooth or falling.traced.tosses or isinstance(falling, RandomReading):
             raise Unsupported("a Lean theorem for every N needs smooth functions and a method without coins; give steps.")
         if rho >= 1:
-            raise Refused(f"the best factor is {float(rho):.6g}, so nothing contracts; try a smaller step size and a positive mu")
+            raise Refused(f"the best factor is {float(rho):.6g}, so no contraction is proved; try a smaller step size and a positive mu")
         field = "x" if "x" in self.method.start else self.method.start[0]
 
         def distance(s: Any, w: Any, h: Any) -> Any:

@@ -196,11 +196,11 @@ def _ends(asked: Round, posed: Posed, found: Candidate | None, floor: float) -> 
         return _nothing("not verified", f"the V that was found could not be verified: {check.message}", lyapunov=V, check=check)
     low, source = floor, "a quadratic reaches the lower end"
     if check.upper - low > (AGREE / 2 if posed.long else MET) * check.upper and not posed.conic.mixed:
-        low, source = max((low, source), (from_instance(posed, found.P, check.upper), "the best V of its class"))
-    workers = "one worker" if setting.n == 1 else "exchangeable workers, every n >= 2"
+        low, source = max((low, source), (from_instance(posed, found.P, check.upper), "no V of these vectors beats the lower end"))
+    workers = "one worker" if setting.n == 1 else "each worker has its own function, every n >= 2"
     workers = f"groups of {', '.join(str(g.n) for g in setting.groups)} workers" if setting.groups else workers
     workers += ", one mixing matrix for all rounds" if posed.features.mixing else ""
-    why = f"{workers}; V over {', '.join(posed.names[0])}; {source if math.isfinite(low) else 'no lower end is known'}"
+    why = f"{workers}; Lyapunov function V of {', '.join(posed.names[0])}; {source if math.isfinite(low) else 'no lower end is known'}"
     return replace(_nothing("solved", why, lyapunov=V, check=check), lower=low, upper=check.upper, rigorous=math.isfinite(low))
 
 
@@ -216,7 +216,12 @@ def moved_from_rest(asked: Round) -> str:
     q, world = asked.question, world_of(asked.question.setting)
     s = run(q.method, q.hyper, world, asked.reached.resting(world, q.method, q.hyper), max(1, int(q.method.rounds(q.hyper))))[-1]
     left = [name for part in features_of(asked).parts(s, world) for name, v in part.items() if v.mean or v.dev]
-    return f"nothing contracts: a round that begins at x* ends elsewhere ({', '.join(dict.fromkeys(left))} need not be 0)."
+    apart = q.setting.n != 1 and q.setting.zeta2_star is None
+    return (
+        f"a round that begins at x* can end elsewhere ({', '.join(dict.fromkeys(left))} need not be 0), so no linear rate to x* is proved. "
+        "The method may still converge to a point near x*; a worst case bounds its error after N steps."
+        + (" Give it a number for --zeta2-star, or ask for the rate with --zeta2-star 0." if apart else "")
+    )
 
 
 def quick_rate(method: str | Method, hyper: dict[str, Any], **problem: Any) -> float:

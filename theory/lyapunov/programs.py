@@ -13,7 +13,7 @@ from scipy.linalg import null_space
 
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, UsageError
-from verify_rates.solvers.words import Unsupported
+from verify_rates.solvers.words import UNBIASED, Unsupported
 from verify_rates.theory.worst_case.ahead import steps_ahead
 from verify_rates.theory.worst_case.algebra import Form
 from verify_rates.theory.worst_case.answer import answer_of
@@ -111,7 +111,7 @@ def round_of(method: str | Method, hyper: dict[str, Any], ahead: int | None = No
     if setting.Delta2:
         raise Unsupported("the contraction under a compressor with an absolute error: it moves even the minimiser")
     if setting.omega is not None:
-        raise Unsupported("the contraction under unbiased compressors: they keep a term omega/n; ask for the worst case of one step")
+        raise Unsupported(UNBIASED)
     if setting.zeta2_star:
         raise UsageError("zeta2_star is 0 (common minimiser) or None (arbitrary ones) here: a rate per round does not depend on scale.")
     for name, value in q.hyper._asdict().items():

@@ -125,7 +125,10 @@ class Quadratic:
         if moving:
             raise Unsupported(f"{what} needs constant hyper-parameters; {', '.join(moving)} is a schedule (moments() takes it).")
         if not self._repeats:
-            raise Unsupported(f"the step of {self.method.name} depends on t beyond one round, so that no matrix repeats.")
+            raise Unsupported(
+                f"the step of {self.method.name} depends on t beyond one round, so that no matrix repeats; "
+                "if it repeats after H steps, write rounds=lambda h: h.H in @vr.method."
+            )
 
     @cached_property
     def _repeats(self) -> bool:

@@ -380,12 +380,12 @@ def _message_bits(compressor: Any, bytes_share: Any, dense: Any, width: int) -> 
         return dense, None
     from verify_rates.solvers.compressors import get_compressor
 
-    made = get_compressor(compressor)
     d = dense / 8 / width
     if d != int(d):
         raise UsageError(
             f"size must be a multiple of {width} bytes (one number) where a compressor counts the bits, not {dense / 8:g} bytes."
         )
+    made = get_compressor(compressor, int(d))
     bits = made.bits(int(d))
     if bits is None:
         raise UsageError(f"the bits of {made.name} depend on the data; give bytes_share instead.")

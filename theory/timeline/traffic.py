@@ -146,7 +146,7 @@ def _message(compressor: Any, d: int, words: tuple[str, ...], dtype_bits: int) -
         return float(dtype_bits * d), float(dtype_bits * d), None
     from verify_rates.solvers.compressors import get_compressor
 
-    made = get_compressor(compressor)
+    made = get_compressor(compressor, d)
     made.constants(d)  # refuses parameters that do not fit d
     if "masked" not in words and made.bits(d) is None:
         return None, None, made

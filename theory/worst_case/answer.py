@@ -91,7 +91,10 @@ def _without_value(ends: Ends) -> str:
         return f"the solver failed ({ends.bounding.message}); {limit}, so try fewer steps."
     if ends.reaching:
         values = ", ".join(f"{some.lower:.3g}" for some in ends.reaching)
-        return f"{WITHOUT_VALUE[ends.status]} Instances of growing size reach {values}."
+        setting = program.symbols.question.setting
+        apart = setting.n != 1 and setting.zeta2_star is None and setting.minimiser
+        hint = " The workers' minimisers may be arbitrarily far apart; a number for --zeta2-star limits that." if apart else ""
+        return f"{WITHOUT_VALUE[ends.status]} Instances of growing size reach {values}.{hint}"
     if ends.status != "infeasible" and program.symbols.world.relaxed:
         return f"no finite upper bound follows, and the worst case itself is not known: {program.symbols.world.relaxed}."
     return WITHOUT_VALUE[ends.status]
@@ -112,15 +115,15 @@ def _reason(setting: Setting, world: PepWorld) -> str:
         return "the conditions are necessary, and for two points of an operator they are also sufficient"
     if setting.groups:
         sizes = " and ".join(str(g.n) for g in setting.groups)
-        return f"groups of {sizes} exchangeable workers; conditions necessary and sufficient by {setting.functions.source}"
+        return f"groups of {sizes} workers; exact description of the class: {setting.functions.source}"
     if setting.apart:
-        return f"n = {setting.n} workers kept apart; conditions necessary and sufficient by {setting.functions.source}"
+        return f"n = {setting.n} workers kept apart; exact description of the class: {setting.functions.source}"
     if len(world.parts) > 1:
         sources = dict.fromkeys(part.setting.functions.source for part in world.parts.values())
-        return f"conditions necessary and sufficient by {', '.join(sources)}"
+        return f"exact description of the class: {', '.join(sources)}"
     chance = setting.omega is not None or setting.sigma2
     fewest = 2 * max(1, len(setting.eigenvalues))
     count = f"n = {setting.n}, in expectation over independent draws" if chance else f"every n >= {fewest}"
     count += f", over the {setting.sampled} drawn" if setting.sampled else ""
-    workers = "one worker" if setting.n == 1 else f"exchangeable workers with their own functions, {count}"
-    return f"{workers}; conditions necessary and sufficient by {setting.functions.source}"
+    workers = "one worker" if setting.n == 1 else f"each worker has its own function, {count}"
+    return f"{workers}; exact description of the class: {setting.functions.source}"

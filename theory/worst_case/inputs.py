@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates.solvers.method import Method, UsageError, is_truth, nearest
-from verify_rates.solvers.words import Kind, Unsupported
+from verify_rates.solvers.words import UNBIASED, Kind, Unsupported
 from verify_rates.theory.worst_case.algebra import exact, is_fraction, typed
 from verify_rates.theory.worst_case.apart import exact_matrix
 from verify_rates.theory.worst_case.classes import FunctionClass, get_class
@@ -94,8 +94,7 @@ def setting_of(
     spectrum, workers = _spectrum(mixing, workers)
     delta, Delta2, omega = _compressor(compressor, d)
     if omega is not None and not (random and workers is not None):
-        why = "they keep a term omega/n, which is read in worst cases of one step, for a number n of workers"
-        raise Unsupported(f"the worst case of unbiased compressors: {why}")
+        raise Unsupported(UNBIASED)
     return Setting(cls, L, mu, workers, delta, Delta2, spectrum, zeta2_star, name, tuple(others), minimised, unit, omega, block_L=block_L)
 
 

@@ -453,7 +453,7 @@ def _in_more_digits(chain: _Chain) -> _Solution | None:
 
 def _best(chain: _Chain) -> Potential:
     """The best verified chain over a few solves."""
-    workers = "one worker" if chain.setting.n == 1 else "exchangeable workers, every n >= 2"
+    workers = "one worker" if chain.setting.n == 1 else "each worker has its own function, every n >= 2"
     over = f"V over {', '.join(chain.names[0])}"
     best, last, proved = None, _Solution(False, ""), list[float]()
     for turn, margin in enumerate(MARGINS):

@@ -115,7 +115,9 @@ class PepWorld(Oracles):
     def compress(self, v):
         delta, Delta2 = self.setting.delta, self.setting.Delta2
         if delta is None and Delta2 is None:
-            raise UsageError("this method compresses; give compressor={'delta': ...} or {'Delta2': ...}.")
+            raise UsageError(
+                "this method compresses; give compressor={'delta': ...} (k/d for top-k) or {'Delta2': ...} (an absolute error)."
+            )
         if delta == 1 or Delta2 == 0 or (not (v.mean or v.dev) and Delta2 is None):
             return v
         self.answers.append(Answer(v, self.once(("compress", v.key, v.shared), lambda: self._compressed(v))))
@@ -137,7 +139,7 @@ class PepWorld(Oracles):
 
     def gossip(self, v):
         if self.setting.mixing is None:
-            raise UsageError("this method mixes with its neighbours; give mixing=lam, (lmin, lmax) or a topology.")
+            raise UsageError("this method mixes with its neighbours; give mixing as a bound on |eigenvalues| (0.5), a range or a topology.")
         low, high = self.setting.mixing
         if low == high or not v.dev:
             return Vec(v.mean, {k: low * c for k, c in v.dev.items() if low}, False)
@@ -173,7 +175,7 @@ class PepWorld(Oracles):
 
     def _valued(self, x: Vec, part: Part) -> Form:
         if not (part.setting.functions.values or part.setting.functions.indicator):
-            self.refuse("gap", f"the class {part.setting.functions.name!r} says nothing of function values")
+            self.refuse("gap", f"the class {part.setting.functions.name!r} says nothing of function values; try measure='distance'")
         if part.setting.functions.indicator:
             self.valued.append((part.name, x))
         return self._value(x, part)

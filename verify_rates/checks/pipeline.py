@@ -297,7 +297,7 @@ def _message(result: Result) -> str:
         first, *more = undecided(counted)
         why = first.status if first.status != "ok" else f"{verdict.sentence} ({first.message})"
         return f"{first.kind}: {why}; undecided at {first.where}" + (f" and at {len(more)} more of its points" if more else "")
-    kinds = ", ".join(f"{sum(c.kind == k for c in counted)} {k}" for k in dict.fromkeys(c.kind for c in counted))
+    kinds = ", ".join(f"{k} x{sum(c.kind == k for c in counted)}" for k in dict.fromkeys(c.kind for c in counted))
     if worst := result.refutation:
         return f"{verdict.sentence} at {worst.where} ({kinds}; {worst.message or worst.kind})"
     worst = max(counted, key=lambda c: abs(c.lower / c.bound) if c.bound and math.isfinite(c.lower) else -1.0)

@@ -30,8 +30,9 @@ from verify_rates.cli.options import (
 from verify_rates.cli.output import print_json, say, tell
 from verify_rates.cli.waiting import doing
 from verify_rates.solvers.method import UsageError
+from verify_rates.solvers.words import UNBIASED
 from verify_rates.userfile import load_all, measure
-from verify_rates.values import UNBIASED, split
+from verify_rates.values import split
 
 LONGEST_FRACTION = 20  # characters that are still read at a glance
 PROBLEMS = (
