@@ -363,7 +363,7 @@ def test_a_figure_takes_its_setting_and_prints_the_step_sizes(write, tmp_path):
     network = "--compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB"
     told = run(f"figures --out . {methods} {network} --problem 'quadratic(d=4)' --n 3 --rounds 5 --engine numpy").stdout
     frame = json.loads((tmp_path / "methods.json").read_text())
-    assert f"_plain: gamma = {frame['columns']['gamma'][0]:.6g}." in told
+    assert f"_plain: gamma = {frame['columns']['gamma'][0]:.6g} = " in told
     assert frame["columns"]["seconds_per_round"][0] == pytest.approx(3.35, rel=ROUNDING)
     assert (frame["parameters"]["d"], frame["parameters"]["problem"]["n"]) == (4, 3)
 

@@ -12,7 +12,7 @@ from shipped import shipped
 from verify_rates.checks.pipeline import check
 from verify_rates.checks.verdicts import Verdict
 from verify_rates.checks.witness import replay, stored
-from verify_rates.listing import _small, readings
+from verify_rates.readings import _small, readings
 from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import optimum, sqnorm
 from verify_rates.theory.claims import Claim, Setting

@@ -11,11 +11,11 @@ import numpy as np
 import pytest
 from shipped import shipped
 
-from verify_rates.listing import _answer, _worst_case
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check.certificates import certify_contraction, confirm
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.multipliers import INFLATION
+from verify_rates.readings import _answer, _worst_case
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, UsageError, get_method

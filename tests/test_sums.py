@@ -19,9 +19,9 @@ from verify_rates.checks.exact import check_worst_case, replay_instance
 from verify_rates.checks.runs import check_run
 from verify_rates.checks.verdicts import Verdict, outcome
 from verify_rates.cli import main
-from verify_rates.listing import _READINGS, _answer
 from verify_rates.problems.members import CLASSES, member
 from verify_rates.problems.terms import TERMS, classes_around
+from verify_rates.readings import _READINGS, _answer
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.sums import as_text, terms_of, usual_sum
 from verify_rates.theory.own_terms import contradiction

@@ -16,7 +16,7 @@ from shipped import shipped
 
 import verify_rates as vr
 from verify_rates.checks.verdicts import Verdict
-from verify_rates.listing import _small
+from verify_rates.readings import _small
 from verify_rates.theory.claims import claims
 from verify_rates.theory.worst_case import solution, zoom
 from verify_rates.theory.worst_case.assemble import Assembler

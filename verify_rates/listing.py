@@ -14,24 +14,15 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
+from verify_rates.readings import Reading, _sample, _words, readings
 from verify_rates.solvers import words
-from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, UsageError, methods
 from verify_rates.solvers.method import found as known_name
-from verify_rates.solvers.sums import as_text, usual_sum
-from verify_rates.solvers.words import Unsupported, World
+from verify_rates.solvers.sums import SMOOTH_CONVEX, as_text, usual_sum
 from verify_rates.theory.claims import Claim, Paper, claims, collect
 
 Row = dict[str, Any]
-
-
-@dataclass(frozen=True)
-class Reading:
-    """Whether an analysis applies to a method, with its result at sample hyper-parameters or the reason against it."""
-
-    applies: bool
-    says: str
 
 
 @dataclass(frozen=True)
@@ -72,121 +63,9 @@ def _first_line(doc: str | None) -> str:
     return (doc or "").strip().split("\n")[0]
 
 
-def _sample(hyper: Any) -> Any:
-    """Hyper-parameters with which a step can be read: 1 for each that has no default."""
-    return hyper(**{f: 1 for f in hyper._fields if f not in hyper._field_defaults})
-
-
 def _signature(hyper: Any) -> str:
     defaults = hyper._field_defaults
     return ", ".join(f"{f}={defaults[f]}" if f in defaults else f for f in hyper._fields) or "-"
-
-
-def readings(method: Method) -> dict[str, Reading]:
-    """Try every analysis on a method.
-
-    >>> from verify_rates.solvers.method import get_method
-    >>> readings(get_method("gd"))["quadratic"].says
-    'characteristic polynomial gamma*lam + z - 1'
-    """
-    return {name: _answer(read, method) for name, read in _READINGS.items()}
-
-
-def _answer(read: Callable[[Method], str], method: Method) -> Reading:
-    try:
-        return Reading(True, read(method))
-    except Unsupported as e:
-        return Reading(False, str(e))
-
-
-def _by_words(world: type[World], method: Method) -> None:
-    """Raise the world's own error if it does not define a word of the method."""
-    for word in _words(method):
-        if getattr(world, word) is getattr(World, word):
-            values = len(inspect.signature(getattr(World, word)).parameters) - 1
-            getattr(object.__new__(world), word)(*[None] * values)
-
-
-def _words(method: Method) -> tuple[str, ...]:
-    return check_kinds(method, method.hypers(**_sample(method.hyper)._asdict()))
-
-
-def _run(method: Method) -> str:
-    from verify_rates.solvers.engine.arrays import ArrayWorld, SumWorld
-    from verify_rates.solvers.engine.named import WORDS_OF_SUMS
-    from verify_rates.solvers.engine.run import ENGINES
-
-    if not WORDS_OF_SUMS.isdisjoint(_words(method)):
-        _by_words(SumWorld, method)
-        return "engine numpy"
-    _by_words(ArrayWorld, method)
-    return f"engines {', '.join(ENGINES)}"
-
-
-def _worst_case(method: Method) -> str:
-    from verify_rates.theory.worst_case.solve import worst_case
-    from verify_rates.theory.worst_case.world import PepWorld
-
-    _by_words(PepWorld, method)
-    sample, problem = _small(method)
-    missing = worst_case(method, sample, steps=1, **problem).no_instance
-    return "all words of the step are supported" + (f"; {missing}" if missing else "")
-
-
-def _small(method: Method) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Hyper-parameters and a setting in which a method is tried."""
-    used, sample = _words(method), _sample(method.hyper)._asdict()
-    sample |= {name: value for name, value in (("gamma", 0.1), ("beta", 0.5)) if name in sample}
-    compressor, mixing = {"delta": 0.5} if "compress" in used else None, 0.5 if "gossip" in used else None
-    named = {"functions": usual_sum(method), "n": "any" if mixing else 1} if len(usual_sum(method)) > 1 else {}
-    return sample, {"L": 1.0, "mu": 0.1, "compressor": compressor, "mixing": mixing, **named}
-
-
-def _contraction(method: Method) -> str:
-    from verify_rates.theory.lyapunov.contraction import contraction
-
-    sample, problem = _small(method)
-    found = contraction(method, sample, **problem)
-    where = "at gamma = 0.1, L = 1, mu = 0.1" + (", delta = 0.5" if problem["compressor"] else "")
-    where += ", eigenvalues up to 0.5" if problem["mixing"] else ""
-    if not found.ok:
-        return f"none found {where}"
-    return f"{'factor' if found.upper < 1 else 'no decrease: factor'} {found.upper:.6g} a round {where}"
-
-
-def _quadratic(method: Method) -> str:
-    from verify_rates.theory.quadratic.transfer import quadratic
-
-    sample = {k: v for k, v in _sample(method.hyper)._asdict().items() if k != "gamma"}
-    return f"characteristic polynomial {quadratic(method, sample).characteristic()}"
-
-
-def _time_line(method: Method) -> str:
-    from verify_rates.theory.timeline import timeline
-
-    found = timeline(method, _sample(method.hyper), compute=1.0, latency=1.0, bandwidth=8.0, size=1.0)
-    return f"seconds per step {found.formula if found.formula is not None else found.formula_reason}"
-
-
-def _traffic(method: Method) -> str:
-    from verify_rates.theory.timeline.traffic import traffic
-
-    used = _words(method)
-    compressor, topology = "topk:10" if "compress" in used else None, "ring" if "gossip" in used else None
-    found = traffic(method, _sample(method.hyper), d=1000, n=10, compressor=compressor, topology=topology)
-    return f"{found.up_per_round:g} bits up and {found.down_per_round:g} down a round at d = 1000, n = 10" + (
-        f", {compressor}" if compressor else ""
-    )
-
-
-_READINGS: dict[str, Callable[[Method], str]] = {
-    "run": _run,
-    "worst case": _worst_case,
-    "contraction": _contraction,
-    "quadratic": _quadratic,
-    "time line": _time_line,
-    "traffic": _traffic,
-}
 
 
 def _papers() -> dict[str, Any]:
@@ -319,7 +198,8 @@ def _class_rows(extra: Iterable[Any]) -> list[Row]:
     from verify_rates.theory.sums import classes_of
     from verify_rates.theory.worst_case.classes import class_names, get_class
 
-    return [{"name": k, "constants": ", ".join(classes_of(k)[0].options) or "-", "what": get_class(k).meaning} for k in class_names()]
+    rows = [{"name": k, "constants": ", ".join(classes_of(k)[0].options) or "-", "what": get_class(k).meaning} for k in class_names()]
+    return [*rows, {"name": SMOOTH_CONVEX, "constants": "L", "what": "short for smooth_strongly_convex(mu=0)"}]
 
 
 def _term_rows(extra: Iterable[Any]) -> list[Row]:
@@ -373,13 +253,16 @@ def _show_method(m: Method, extra: Iterable[Any]) -> Entry:
     if m.start == ("x",) and "x" not in m.kinds:
         raise m.lacks("x")
     hyper = _sample(m.hyper)
+    at = ", ".join(f"{k}={v}" for k, v in hyper._asdict().items() if k != "gamma")
     facts = {
         "state": ", ".join(f"{name} ({kind.value})" for name, kind in m.kinds.items()),
         "starts at x0": ", ".join(m.start),
+        "starts at 0": ", ".join(name for name in m.kinds if name not in m.start) or "-",
+        **({"queue length": "the hyper-parameter tau"} if any(kind.is_queue for kind in m.kinds.values()) else {}),
         "hyper-parameters": _signature(m.hyper),
         "words": ", ".join(_words(m)),
         **({"sum, for example": as_text(usual_sum(m))} if len(usual_sum(m)) > 1 else {}),
-        "steps per round": f"{m.rounds(hyper)} at {', '.join(f'{k}={v}' for k, v in hyper._asdict().items())}" if hyper else "1",
+        "steps per round": f"{m.rounds(hyper)}{at and f' at {at}'}",
         "paper": m.paper or "-",
     }
     return Entry("method", m.name, m.doc, facts, readings(m), _about(m.name, extra), _source(m.step))

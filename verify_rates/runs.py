@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from dataclasses import replace
-from functools import update_wrapper
+from functools import cached_property, update_wrapper
 from typing import Any
 
 import numpy as np
@@ -32,13 +32,46 @@ def simulate(method: str | Method, problem: Any, hyper: Any = None, *, steps: in
         bits, counted = _bits(history, get_method(method), compressor, topology)
     except (UsageError, Unsupported) as why:
         bits, counted = history.bits, f"{history.settings['bits']} ({str(why).rstrip('.')})"
-    return replace(history, bits=bits, settings=history.settings | {"bits": counted})
+    return replace(history, bits=bits, settings=history.settings | {"bits": counted, "problem_facts": problem_facts(problem)})
 
 
 update_wrapper(simulate, run.simulate, assigned=("__doc__",))  # help() shows the text and the arguments of the engine's function
 _shown = inspect.signature(run.simulate)
 _arguments = [p.replace(default="auto") if p.name == "engine" else p for p in _shown.parameters.values()]
 vars(simulate)["__signature__"] = _shown.replace(parameters=_arguments)
+
+
+SPLITS = {
+    "homogeneous": "at random; the problem's option shards=label makes the workers differ more",
+    "label": "by label",
+    "dirichlet": "by Dirichlet proportions of each label",
+    "copies": "as full copies",
+}
+
+
+def problem_facts(problem: Any) -> dict[str, str]:
+    """The data, constants and noise of a problem, as texts.  Constants can be slow to find, so none is computed only for this."""
+    base, facts = getattr(problem, "base", None) or problem, {}
+    if hasattr(base, "shards"):
+        source = f" of {base.data}" if isinstance(base.data, str) else ""
+        facts["data"] = f"{len(base.y)} samples{source}, given to the workers {SPLITS[base.shards]}"
+        facts["regulariser"] = f"weight lam = {base.lam:g}"
+    if isinstance(getattr(type(problem), "constants", None), cached_property) and "constants" not in vars(problem):
+        facts["constants"] = "not computed, because this run does not use them"
+    else:
+        c = {k: "unknown" if (v := getattr(problem.constants, k)) is None else f"{v:.6g}" for k in ("L", "mu", "L_max")}
+        whose = f"the term {problem.first}" if hasattr(problem, "terms") else "the mean function f"
+        facts["constants"] = f"L = {c['L']} and mu = {c['mu']} for {whose}; L_max = {c['L_max']} for a single worker"
+    return facts | {"gradients": _noise(problem, base)}
+
+
+def _noise(problem: Any, base: Any) -> str:
+    if getattr(base, "batch", None):
+        return f"batch = {base.batch} samples for each worker, drawn with replacement"
+    if getattr(problem, "stochastic", False):
+        variance = getattr(base, "sigma2", 0)
+        return f"with {getattr(base, 'noise', 'gaussian')} noise" + (f" of variance sigma2 = {variance:g}" if variance else "")
+    return "full batch, without noise; the problem's option batch=8 draws samples" if hasattr(base, "batch") else "without noise"
 
 
 def _bits(history: History, method: Method, compressor: Any, topology: Any) -> tuple[np.ndarray, str]:

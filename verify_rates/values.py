@@ -243,7 +243,7 @@ def _classes(given: Mapping[str, Any]) -> tuple[dict[str, tuple[str, Any, Any]],
             letters[key] = own
         elif isinstance(given["functions"], str) or isinstance(given["functions"][name], str):
             if key in classes_of(given["functions"])[0].options:
-                raise UsageError(f"the class of {name} has its own {key} = {own}; leave out {key}, or write {kind}({key}={key}).")
+                raise UsageError(f"the class of {name} has its own {key} = {own}; leave out {key}, or write the class as {kind} alone.")
             raise UsageError(f"the class {kind!r} has no {key}; leave it out, or write {key}={key} in a term.")
     return classes, letters
 

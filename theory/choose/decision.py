@@ -101,6 +101,8 @@ class Decision(Told):
             "",
             *("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows),
             "",
+            "H: local steps in a round. Outer rate and momentum: of the update by the averaged move. Delay: rounds until it is applied.",
+            *["Natural compression rounds to powers of two, with 9 bits a number."] * any("natural" in row for row in rows),
             f"Target: the squared distance to the minimiser falls to {given['target']:g} of its start.",
             f"A '-' means that the target was not reached or no bound is known. Runs that are {HOPELESS} times too slow may stop early.",
             f"Run: {given['problem']} on {given['n']} workers, inner steps of 1/L, timed with your model and network.",

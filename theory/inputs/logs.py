@@ -42,7 +42,11 @@ class Reading(Told):
 
     def __str__(self) -> str:
         latency = "latency: not in this file (ping measures it)" if self.latency is None else f"latency {self.latency:.6g} s"
-        rate = "bandwidth: not in this file (iperf3 measures it)" if self.bandwidth is None else f"bandwidth {self.bandwidth:.6g} bit/s"
+        rate = (
+            "bandwidth: not in this file (iperf3 measures it)"
+            if self.bandwidth is None
+            else f"bandwidth {units.with_prefix(self.bandwidth, 'bit/s')}"
+        )
         return "\n".join([latency, rate, f"measured: {self.measured}", *(f"doubt: {doubt}" for doubt in self.doubts)])
 
 

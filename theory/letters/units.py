@@ -119,6 +119,16 @@ def size_bytes(value: Any, name: str = "a size", exact: bool = False) -> Any:
     return _checked(number, value, name, zero=False, exact=exact)
 
 
+def with_prefix(value: Any, unit: str) -> str:
+    """An amount of data or a rate, as people write it.
+
+    >>> with_prefix(4e8, "B"), with_prefix(12, "bit/s")
+    ('400 MB', '12 bit/s')
+    """
+    power = sum(value >= 1000**k for k in range(1, 5))
+    return f"{float(value) / 1000**power:.6g} {('', 'k', 'M', 'G', 'T')[power]}{unit}"
+
+
 def in_billions(value: Any) -> bool:
     """Whether a text is written like the name of a model: 7B, 1.5b, 405B."""
     return isinstance(value, str) and re.fullmatch(r"\d{1,3}(\.\d+|,\d\d?)?[Bb]", value.strip()) is not None

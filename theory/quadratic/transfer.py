@@ -155,6 +155,25 @@ class Quadratic:
         """
         return sp.factor(self._part(part).charpoly(Z).as_expr()).subs(Z, z)
 
+    def error_stays(self) -> bool | None:
+        """Whether a root z = 1 keeps a part of the starting error in x.  None if 1 is no root, or if there is no x.
+
+        Write the polynomial as ``(z - 1)^m q(z)``.  Then ``q(A)`` removes the parts of the start that belong to the other roots.
+
+        >>> quadratic("gd").error_stays(), quadratic("gd", gamma=0).error_stays()
+        (None, True)
+        """
+        A, q, m = self.transfer, sp.Poly(self.transfer.charpoly(Z).as_expr(), Z), 0
+        while q.eval(1) == 0:
+            q, m = q.quo(sp.Poly(Z - 1, Z)), m + 1
+        if not m or "x" not in self.coordinates:
+            return None
+        start = sp.Matrix([int(name.partition("[")[0] in self.method.start) for name in self.coordinates])
+        left = 0 * start
+        for coefficient in q.all_coeffs():
+            left = (A * left + coefficient * start).applyfunc(sp.cancel)
+        return any(sp.cancel((A**k * left)[self.coordinates.index("x")]) != 0 for k in range(m))
+
     def _part(self, part: str) -> sp.Matrix:
         if part not in ("mean", "dev"):
             raise UsageError(f"part must be 'mean' or 'dev', not {part!r}.")

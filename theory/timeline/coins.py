@@ -51,7 +51,11 @@ class Expected(NamedTuple):
         return json.dumps(self.to_dict(), **options)
 
     def __str__(self) -> str:
-        how = f"exact, over {self.states} state(s)" if self.exact else f"simulated, 95 % interval [{self.low:.6g}, {self.high:.6g}]"
+        how = (
+            f"exact, over {self.states} state{'' if self.states == 1 else 's'}"
+            if self.exact
+            else f"simulated, 95 % interval [{self.low:.6g}, {self.high:.6g}]"
+        )
         return f"{self.seconds_per_step:.6g} s per step to be expected ({how})"
 
 

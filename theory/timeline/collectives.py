@@ -13,13 +13,17 @@ import numpy as np
 from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.letters.units import size_bytes
+from verify_rates.theory.letters.units import size_bytes, with_prefix
 from verify_rates.theory.timeline.algorithms import OPERATIONS, transfers
 from verify_rates.theory.timeline.collective_question import Question, question
 from verify_rates.theory.timeline.exchange import spelled, taken_by, workers_of
 from verify_rates.theory.timeline.simulate import Event
 from verify_rates.theory.timeline.transfers import RULES, Sent, critical, latency_on
 
+TERMS = (
+    "algbw is size/seconds. busbw rescales it, as nccl-tests does, for comparison with a link's bandwidth.\n"
+    "latency and bandwidth are the two parts of the time. T_tx is size/bandwidth, and lat is the latency of one link."
+)
 TABLE_KINDS = ("ring", "tree", "binomial_tree", "recursive_doubling", "halving_doubling", "parameter_server", "direct")
 
 
@@ -105,13 +109,13 @@ class CollectiveTime(Told):
             "bandwidth": f"{self.bandwidth_seconds:.6g} s ({self.bandwidth_share:.1%})",
             "critical path": f"{len(way)} transfers: {', '.join(shown)}",
             "formula": str(self.formula) if self.formula is not None else self.formula_reason,
-            "sends": f"{self.bytes_sent:.6g} bytes at most per worker, {len(self.events)} transfers",
+            "sends": f"{with_prefix(self.bytes_sent, 'B')} at most per worker; {len(self.events)} transfers in all",
             "link": self.link,
         }
 
     def __str__(self) -> str:
         head = f"{self.kind} ({self.operation}) of {self.n} workers"
-        return "\n".join([head, *(f"{k}: {v}" for k, v in self._facts().items()), *(f"note: {note}" for note in self.notes)])
+        return "\n".join([head, *(f"{k}: {v}" for k, v in self._facts().items()), TERMS, *(f"note: {note}" for note in self.notes)])
 
     def to_dict(self, events: bool = True) -> dict[str, Any]:
         """Everything as plain data; the formula as text, events with named columns."""

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Any
 
 from verify_rates.solvers.method import UsageError, whole
+from verify_rates.theory.letters.units import with_prefix
 from verify_rates.theory.timeline import formulas, replay
 from verify_rates.theory.timeline.cycles import CycleRatio, cycle_ratio
 from verify_rates.theory.timeline.question import Costs
@@ -90,6 +91,20 @@ class EventGraph:
             return None, f"{len(names)} costs and {len(self.tasks)} tasks a round are too many for a formula"
         return (formulas.text if as_text else formulas.expression)(found, names, steps), ""
 
+    def letters(self) -> dict[str, str]:
+        """The value and the meaning of the letters that a formula may have."""
+        c = self.costs
+        told = {"T_comp": f"{c.compute[0]:.6g} s for a gradient", "T_enc": f"{c.encode:.6g} s to compress"}
+        told |= {f"T_comp_{i}": f"{time:.6g} s for a gradient of worker {i}" for i, time in enumerate(c.compute)}
+        links = {"": ("", (c.latency, c.bandwidth))} | ({"_local": (" within a node", c.local)} if c.local else {})
+        links |= {f"_{i}to{j}": (f" from {i} to {j}", link) for i, row in enumerate(c.links or ()) for j, link in enumerate(row) if i != j}
+        for near, (place, (latency, bandwidth)) in links.items():
+            for k, time in enumerate(self._sizes, 1):
+                bits, number = time * c.bandwidth, f"_{k}" if len(self._sizes) > 1 else ""
+                told[f"T_tx{near}{number}"] = f"{bits / bandwidth:.6g} s to send {with_prefix(bits / 8, 'B')}{place}"
+            told[f"lat{near}"] = f"{latency:.6g} s of latency{place}"
+        return told
+
     def words(self, found: CycleRatio) -> tuple[str, str, int]:
         """The limit, a sentence about it, and the rounds under way on the cycle."""
         edges = self.edges()
@@ -103,7 +118,8 @@ class EventGraph:
         waits = any((edges[e][0], edges[e][3]) in self.tasks[edges[e][1]].after for e in found.edges)
         if streams <= {"link", "node"} and (not waits or self.costs.blocking):
             return "link", f"link: a link is never idle ({way}).", rounds
-        return "feedback loop", f"feedback loop: {way}, {rounds} round{'s' if rounds > 1 else ''} under way.", rounds
+        overlap = f"with {rounds} rounds under way at once" if rounds > 1 else "and this chain repeats every round"
+        return "feedback loop", f"feedback loop: each task waits for the one before it ({way}), {overlap}.", rounds
 
 
 def steps_shown(steps: Any, per_round: int, tau: int) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -95,7 +96,12 @@ class TimeLine(Told):
 
     def __str__(self) -> str:
         lines = [f"{self.method}: {self.seconds_per_step:.6g} s per step, {self.seconds_per_round:.6g} s per round"]
-        lines += [f"limit: {self.sentence}", f"formula: {self._told()}"]
+        formula = self._told()
+        lines += [f"limit: {self.sentence}", f"formula: {formula}"]
+        used = set(re.findall(r"\w+", formula))
+        if letters := [f"{name} = {meaning}" for name, meaning in self.graph.letters().items() if name in used]:
+            lines.append(f"  This is the time per step, with {'; '.join(letters)}.")
+        lines += self.question.charged()
         return "\n".join([*lines, f"link: {self.link}", *(f"note: {note}" for note in self.notes)])
 
     def to_dict(self) -> dict[str, Any]:
@@ -238,7 +244,7 @@ def _notes(q: Question, given: Mapping[str, Any]) -> tuple[str, ...]:
         "no compressor and no bytes_share: whole vectors are sent.": compresses and not said,
         "encode has no effect: the method compresses nothing.": costs.encode > 0 and "compress" not in q.words,
         "latency, bandwidth and size have no effect: the method sends nothing.": not any(task.load for task in q.tasks),
-        "no collective: an average is one transfer of the whole message, however many workers there are.": not q.carried
+        "no collective: the time of an average is the same, however many workers there are.": not q.carried
         and any(task.word == "mean" for task in q.tasks)
         and (given.get("n") is not None or len(q.costs.compute) > 1),
         "a gradient over all samples is assumed to last as long as any other.": "full_grad" in q.words,

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from verify_rates.later import later
 from verify_rates.solvers.method import Method, UsageError, get_method, nearest, whole
 from verify_rates.solvers.words import Unsupported
-from verify_rates.theory.letters.units import FLOAT_BYTES, bits_per_second, number_bytes, seconds, size_bytes
+from verify_rates.theory.letters.units import FLOAT_BYTES, bits_per_second, number_bytes, seconds, size_bytes, with_prefix
 from verify_rates.theory.timeline.events import Load, Stream, Workers
 from verify_rates.theory.timeline.exchange import (
     Exchange,
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
     from verify_rates.solvers.switching import Switching
 
 LINKS = {
-    "fifo": "first in, first out in program order; a transfer holds the link for bytes/bandwidth, its latency passes beside the next one",
-    "blocking": "first in, first out in program order; a transfer holds the link for bytes/bandwidth plus latency",
+    "fifo": "first in, first out; a transfer holds the link for bytes/bandwidth, and the next one need not wait for its latency",
+    "blocking": "first in, first out; a transfer holds the link for bytes/bandwidth plus latency",
 }
 MOST_BUCKETS = 10_000  # of a given size
 AVERAGES = {"mean", "mean_sent", "gathered", "low_rank_mean"}  # the words that a collective carries out
@@ -111,6 +111,28 @@ class Question:
     def tasks(self) -> list[Task]:
         """The tasks of one period in the steady state."""
         return periodic_tasks(self.method, self.hyper, self.workers)
+
+    def charged(self) -> list[str]:
+        """Lines that say how large a message is, and what is charged in each direction."""
+        c, words = self.costs, set(self.words)
+        sizes = {"a whole vector has {}": c.dense_bits}
+        if compressed := "compress" in words and c.message_bits != c.dense_bits:
+            sizes["a compressed message has {}, with any indices"] = c.message_bits
+        if "masked" in words:
+            sizes["a message on a shared mask has {}"] = c.values_bits or c.message_bits
+        lines = ["size: " + "; ".join(text.format(with_prefix(bits / 8, "B")) for text, bits in sizes.items())]
+        if "gossip" in words:
+            lines.append("charged: a gossip costs one upload for each neighbour; the downloads run at the same time.")
+        if self.carried:
+            lines.append(f"charged: an average costs every transfer of {self.carried.name}, up and down.")
+        elif words & AVERAGES:
+            lines.append("charged: an average costs one worker's upload and one latency. Its download is not charged.")
+            lines.append(
+                "  With N workers, the download can be N - 1 compressed messages; --collective ring_all_gather --workers N charges them."
+                if compressed
+                else "  --collective ring --workers N charges a real all-reduce, up and down."
+            )
+        return lines
 
     def sending(self, bytes_share: float) -> Question:
         """A copy with another message size.  It reuses the tasks, which do not depend on the size."""

@@ -16,10 +16,12 @@ from verify_rates.theory.timeline.events import Load
 from verify_rates.theory.timeline.periods import constants, period_steps, words_used
 from verify_rates.theory.timeline.rounds import periodic_tasks
 
-DOWN = (
-    "a worker receives the messages of the other n - 1 workers, or the averaged vector if that is smaller. "
-    "It receives nothing if only the server needs the average. It receives every message of the server"
-)
+DOWN = {
+    "mean": "a worker receives the messages of the other n - 1 workers, or the averaged vector if that is smaller",
+    "server": "a worker receives nothing of an average that only the server needs",
+    "broadcast": "a worker receives every message of the server",
+    "gossip": "in each gossip a worker sends one message to each neighbour, and receives one from each",
+}
 
 
 @dataclass(frozen=True)
@@ -188,9 +190,12 @@ def _summed(
         up = sum(bits * c.copies(degree) for c, bits in zip(sent, sizes, strict=True))
         down = sum(_down(c, bits, dense, degree, n) for c, bits in zip(sent, sizes, strict=True))
     one = values if compressed and not any(load.messages for load in compressed) else message
-    what = f"{messages:g} message(s) of {made}" if made else "no compressed message"
-    each = "" if made is None else " (length depends on the data)" if one is None else f" of {one:.10g} bits"
-    formula = f"per round up: {what}{each}, {whole:g} dense vector(s) of {dense:.10g} bits; down: {DOWN}."
+    each = "(length depends on the data)" if one is None else f"of {one:.10g} bits, with any indices"
+    parts = [f"{_many(messages, 'message')} of {made or 'identity'} {each}"] if messages else []
+    parts += [f"{_many(whole, 'dense vector')} of {dense:.10g} bits ({d} numbers of {width} bits)"] if whole else []
+    kinds = {c.word if c.word in ("gossip", "broadcast") else "mean" if c.down else "server" for c in sent}
+    rule = "; ".join(text for kind, text in DOWN.items() if kind in kinds) or "nothing"
+    formula = f"up, in a round of {_many(steps, 'step')}: {'; '.join(parts) or 'nothing'}.\ndown: {rule}."
     return Traffic(
         method=method.name,
         up_per_step=None if up is None else up / steps,
@@ -201,10 +206,14 @@ def _summed(
         messages_per_round=messages,
         dense_per_round=whole,
         depends_on_data=varies,
-        rule=DOWN,
+        rule=rule,
         formula=formula,
         notes=notes,
     )
+
+
+def _many(count: float, thing: str) -> str:
+    return f"{count:g} {thing}{'' if count == 1 else 's'}"
 
 
 def _down(c: Sent, bits: float, dense: float, degree: float, n: int) -> float:

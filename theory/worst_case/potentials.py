@@ -30,6 +30,7 @@ from verify_rates.theory.worst_case.features import Features, Lyapunov, _collect
 from verify_rates.theory.worst_case.inputs import check_schedules, exact_hypers, setting_of, whole
 from verify_rates.theory.worst_case.question import functions_told
 from verify_rates.theory.worst_case.reach import fixed_point
+from verify_rates.theory.worst_case.result import minimisers
 from verify_rates.theory.worst_case.setting import Setting
 from verify_rates.theory.worst_case.steps import at_exact, field_units
 from verify_rates.theory.worst_case.world import PepWorld
@@ -79,7 +80,8 @@ class Potential(Told):
             return f"{self.status}: {self.why}"
         s = self.statement
         what = f"{s['measure']} after {s['steps']} steps" if s["take"] == "last" else f"mean {s['measure']} of steps 0..{s['steps'] - 1}"
-        return f"{what} <= {self.upper:.10g} where {s['initial']} <= {s['initial_value']:g} at the start (each link verified; {self.why})"
+        start = f"{s['initial']} <= {s['initial_value']:g} at the start"
+        return f"{what} <= {self.upper:.10g} where {start}{minimisers(s)} (each step verified; {self.why})"
 
     def to_dict(self) -> dict[str, Any]:
         """Plain data; infinities are None."""

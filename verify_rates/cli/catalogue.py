@@ -58,7 +58,7 @@ def show(name, files, as_json):
         return print_json([e.to_json() for e in entries])
     for e in entries:
         click.echo(f"{e.kind} {e.name}\n\n{e.text}\n")
-        told = {f"reading: {k}": f"{'yes' if r.applies else 'no'}; {r.says}" for k, r in e.readings.items()}
+        told = {f"analysis: {k}": "\n  ".join([f"{'yes' if r.applies else 'no'}; {r.says}", *r.notes]) for k, r in e.readings.items()}
         print_facts(e.facts | told | ({"claims": ", ".join(e.claims)} if e.claims else {}))
         if e.source:
             click.echo(f"\n{e.source.rstrip()}")

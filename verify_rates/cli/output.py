@@ -9,6 +9,7 @@ from typing import Any
 
 import click
 
+from verify_rates.cli.meanings import explained
 from verify_rates.plain import plain
 from verify_rates.solvers.method import UsageError
 
@@ -102,4 +103,4 @@ def tell(found: Any, as_json: bool) -> None:
     if as_json:
         return print_json(found.to_dict())
     click.echo(str(found))
-    return print_facts(dict(found.facts()))
+    return print_facts(explained(found))

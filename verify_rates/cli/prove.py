@@ -72,6 +72,8 @@ def prove(what: str | None, pairs: Sequence[str], path: str | None, check: bool,
         return NO_CERTIFICATE if is_method else REJECTED
     if not as_json:
         click.echo(theorem.statement)
+        if is_method:
+            say("The statement lists the assumptions, then the bound. xs is x*, g is the gradient, and K may be the reals.")
     told: dict[str, Any] = {"statement": theorem.statement, "file": path and str(theorem.write(path)), "accepted": None, "axioms": None}
     if check:
         try:

@@ -8,6 +8,7 @@ import click
 
 import verify_rates
 from verify_rates.cli.front import main
+from verify_rates.cli.meanings import of_measure
 from verify_rates.cli.options import AS_JSON, COUNT, FROM, FUNCTIONS, NATURAL, NUMBER, OBJECTIVE, PAIRS, PICTURE
 from verify_rates.cli.output import print_facts, print_json, print_rows, say
 from verify_rates.cli.waiting import doing
@@ -30,7 +31,7 @@ RECORDS_SHOWN = 12
 @click.option("--zeta2-star", metavar="NUMBER|any", help="Variance of the workers' gradients at x*, likewise.")
 @click.option("--d", type=COUNT, help="Dimension, likewise.")
 @click.option("--data", metavar="FILE", help="LIBSVM file, breast_cancer or digits, for a problem on data.")
-@click.option("--compressor", help="A compressor with parameters, as 'topk(k=10)'.")
+@click.option("--compressor", help="A compressor, as topk:10 or topk:1%. See 'list compressors'.")
 @click.option("--topology", help="A graph for gossip, as ring or 'torus(rows=2)'.")
 @click.option("--workers", type=COUNT, help="Number of workers n.")
 @click.option("--steps", type=COUNT, required=True, help="Steps T.")
@@ -93,12 +94,22 @@ def _print_history(history: Any) -> None:
             row[name] = f"{np.median(at):.6g}" + (f"  [{at.min():.3g}, {at.max():.3g}]" if len(at) > 1 else "")
         rows.append(row)
     hyper = (f"{k}={v[0]:.6g} ... {v[-1]:.6g}" if isinstance(v, list) else f"{k}={v:.6g}" for k, v in history.settings["hyper"].items())
-    settings = history.settings | {"hyper": ", ".join(hyper)}
-    print_facts(
-        {
-            k: settings[k]
-            for k in ("method", "hyper", "problem", "compressor", "topology", "n", "d", "engine", "dtype", "bits")
-            if settings.get(k)
-        }
-    )
+    s, runs = history.settings, len(history.bits)
+    facts = {
+        "method": s["method"],
+        "hyper": ", ".join(hyper),
+        "problem": s["problem"],
+        "n": f"{s['n']}  (number of workers)",
+        "d": f"{s['d']}  (dimension)",
+        **s["problem_facts"],
+        "compressor": s["compressor"],
+        "topology": s["topology"] and f"{s['topology']}  (rho: the factor by which gossip shrinks the workers' squared disagreement)",
+        "engine": s.get("engine"),
+        "dtype": s.get("dtype"),
+        "bits": f"{s['bits']}  (since the start, with indices; a number counts as 32 bits; no downloads)",
+        "measures": "; ".join(name if of_measure(name) == name else f"{name} is {of_measure(name)}" for name in history.values),
+        "runs": f"{runs}  (the table shows median [least, largest])" if runs > 1 else None,
+    }
+    print_facts({k: v for k, v in facts.items() if v})
+    click.echo()
     print_rows(rows)

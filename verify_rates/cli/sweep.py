@@ -81,6 +81,10 @@ def sweep(
         click.echo(f"Wrote {len(rows)} rows to {out}.")
     else:
         print_rows([{k: f"{v:.9g}" if isinstance(v, float) else v for k, v in row.items()} for row in rows])
+    if not as_json:
+        value = "the measure after the last step" if measure == "simulate" else "the upper end"
+        shared = " All workers share a minimiser; zeta2_star=any drops this." if measure != "simulate" and "zeta2_star" not in axes else ""
+        say(f"note: value is {value} from '{measure}', with that command's defaults for all other keys.{shared}")
     if bad := [row["status"] for row in rows if row["status"].startswith((sweeps.REFUSED, "failed", "inaccurate"))]:
         say(f"warning: {len(bad)} of {len(rows)} points have no reliable value. The status of the first is {bad[0]}")
     return 4 if bad else 0

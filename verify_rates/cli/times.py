@@ -41,7 +41,7 @@ def SENT(command: Any) -> Any:
         click.option("--topology", help="A graph for gossip."),
         click.option("--encode", default="0s", show_default=True, help="Time of compressing one vector."),
         click.option("--bytes-share", type=NUMBER, help="Share of the bytes that is sent, instead of a compressor."),
-        click.option("--compressor", help="A compressor with parameters, as 'topk(k=1000)'."),
+        click.option("--compressor", help="A compressor, as topk:1000 or topk:1%. See 'list compressors'."),
     ):
         command = option(command)
     return command
@@ -111,6 +111,7 @@ def timeline(
             print_json(mean.to_dict())
         else:
             click.echo(f"{method}: {mean}")
+            _print_charged(method, _hyper(pairs), given | {"compute": times})
         return
     if varies(times) and (plot or page or chrome or spread):
         raise UsageError("--compute says times that vary already: --stragglers says no more, and there is no one time line to show.")
@@ -125,6 +126,17 @@ def timeline(
         click.echo(found.to_json(indent=1))
     else:
         click.echo(f"{found}\n{more}" if more else str(found))
+        if varies(times) or given["link"] == "fair":
+            _print_charged(method, _hyper(pairs), given | {"compute": times})
+
+
+def _print_charged(method: str, hyper: Any, given: Mapping[str, Any]) -> None:
+    """Print what is charged, under a result that does not say it.  That does not depend on any time or rate."""
+    from verify_rates.theory.timeline.question import asked
+
+    sent: dict[str, Any] = {"latency": 0, "bandwidth": 1} | {k: v for k, v in given.items() if k not in ("steps", "link")}
+    sent["compute"] = [1] * len(given["compute"]) if isinstance(given["compute"], (list, tuple)) else 1
+    click.echo("\n".join(asked(method, hyper, **sent).charged()))
 
 
 def _outage(method: str, hyper: Any, spec: str, page: str | None, chrome: str | None, as_json: bool, **given: Any) -> None:
@@ -141,7 +153,8 @@ def _outage(method: str, hyper: Any, spec: str, page: str | None, chrome: str | 
     lost = run.seconds - calm.seconds
     if as_json:
         return print_json(run.to_dict() | {"seconds_lost": lost})
-    return click.echo(f"{run.method}: {run.steps} steps take {run.seconds:.6g} s. The outage costs {lost:.6g} s of that.")
+    click.echo(f"{run.method}: {run.steps} steps take {run.seconds:.6g} s. The outage costs {lost:.6g} s of that.")
+    return _print_charged(method, hyper, given)
 
 
 def _stragglers(method: str, hyper: Any, spec: str, given: Mapping[str, Any]) -> Any:
@@ -209,6 +222,8 @@ def trace(file, pairs, latency, gaps, generate, method, steps, chrome, page, plo
         print_json(facts)
     else:
         click.echo(f"{read}\n{run}" if run else str(read))
+        if run:
+            _print_charged(method, _hyper(pairs), given)
 
 
 @main.command()
@@ -307,7 +322,7 @@ def fit(file, plot, as_json):
 @PAIRS
 @click.option("--d", type=COUNT, required=True, help="Dimension.")
 @click.option("--workers", "n", type=COUNT, required=True, help="Number of workers.")
-@click.option("--compressor", help="A compressor with parameters, as 'topk(k=1000)'.")
+@click.option("--compressor", help="A compressor, as topk:1000 or topk:1%. See 'list compressors'.")
 @click.option("--topology", help="A graph for gossip.")
 @click.option("--dtype-bits", type=COUNT, default=32, show_default=True, help="Bits of one number of a dense vector.")
 @FROM

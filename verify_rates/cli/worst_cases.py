@@ -13,6 +13,7 @@ import click
 
 import verify_rates
 from verify_rates.cli.front import main
+from verify_rates.cli.meanings import explained
 from verify_rates.cli.options import (
     AS_JSON,
     COUNT,
@@ -27,7 +28,7 @@ from verify_rates.cli.options import (
     PICTURE,
     WORKERS,
 )
-from verify_rates.cli.output import print_json, say, tell
+from verify_rates.cli.output import print_facts, print_json, say, tell
 from verify_rates.cli.waiting import doing
 from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import UNBIASED
@@ -43,7 +44,7 @@ PROBLEMS = (
     click.option("--workers", "n", type=WORKERS, default="any", show_default=True, help="Number of workers; any: every number from 2."),
     click.option("--group", "groups", multiple=True, help="A group of equal workers, as n=3,L=1,mu=0.1,delta=0.5. May be repeated."),
     click.option("--delta", type=NUMBER, help="The compressor is contractive: E||C(v)-v||^2 <= (1-delta)||v||^2."),
-    click.option("--compressor", help="Take --delta or its like from a compressor, as 'topk(k=10)'. It needs --d."),
+    click.option("--compressor", help="Take --delta or its like from a compressor, as topk:10 or topk:1%. It needs --d."),
     click.option("--d", type=COUNT, help="Dimension, for the constants of --compressor."),
     click.option("--mixing", help="For gossip: a bound on |eigenvalues| (0.5), their range (0,0.5), or a topology with --workers (ring)."),
     click.option("--zeta2-star", type=HETEROGENEITY, default=0.0, show_default=True,
@@ -306,6 +307,9 @@ def tune(method, pairs, ranges, by, steps, schedule, certificate, files, as_json
         click.echo(str(found))
         if found.best:
             click.echo(str(found.best))
+        searched = ", ".join(f"{name} from {low:g} to {high:g}" for name, (low, high) in found.over.items())
+        rows = {"searched": f"{searched}  (--over NAME=LOW:HIGH sets a range, or tunes another parameter)"}
+        print_facts(rows | (explained(found.best, with_V=False) if found.best else problem))
     stated = {k: v for k, v in problem.items() if k != "solver"}
     proved = _certified(certificate, "certify" if by == "worst_case" else "certify_contraction", method, found.hyper, **stated)
     return 0 if proved and (found.best is None or found.best.ok) else 4

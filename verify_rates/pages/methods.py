@@ -9,8 +9,9 @@ from typing import Any
 
 import sympy as sp
 
-from verify_rates.listing import _answer, _by_words, _run, _sample, _source
+from verify_rates.listing import _source
 from verify_rates.pages.words import number, prose, tex
+from verify_rates.readings import _answer, _by_words, _run, _sample
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method
 from verify_rates.theory.letters.table import LETTERS

@@ -5,18 +5,22 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from verify_rates.plots.data import Frame
+from verify_rates.runs import problem_facts
 from verify_rates.solvers.base_compressor import FLOAT_BITS
+from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import UsageError, get_method, whole
 from verify_rates.solvers.words import Unsupported
+from verify_rates.theory.letters.units import bits_per_second, seconds, size_bytes, with_prefix
 from verify_rates.values import number
 
 SHOWN = 1e-10  # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
+OVERSHOOT = 1.01  # a gap above this multiple of the starting gap has risen visibly
 FURTHER = 20  # doublings or halvings of the step size beyond the grid, at most
 
 COMPARED: tuple[dict[str, Any], ...] = (
@@ -29,6 +33,17 @@ COMPARED: tuple[dict[str, Any], ...] = (
     {"label": "ACCO", "method": "acco"},
     {"label": "gossip on a ring", "method": "gossip_sgd", "topology": "ring"},
 )
+
+
+class Search(NamedTuple):
+    """The search for one method's step size, in units of 1/L."""
+
+    best: float
+    low: float
+    high: float
+    at_edge: bool
+    peak: float  # the largest median gap at the best step size, divided by the starting gap
+    runs: int
 
 
 def data_methods(
@@ -47,6 +62,7 @@ def data_methods(
     bandwidth: float | str = 100e3,
     size: Any = None,
     engine: str = "numba",
+    overshoot: bool = True,
     progress: Callable[[str], None] = lambda text: None,
 ) -> Frame:
     """Function gap against rounds, bits and seconds of several methods on real data, each at its own best step size.
@@ -55,7 +71,7 @@ def data_methods(
     If several fall below the shown range, the first to do so wins.  Bits: what a worker sends, indices included
     (``theory.timeline.traffic``).  Seconds: the exact steady state of the time line for float32 vectors.
     The search goes on beyond the grid while its best step size lies at an end.  With ``size``, bits and seconds are those of a model of
-    this size that sends the same share of its entries.
+    this size that sends the same share of its entries.  ``overshoot=False`` rejects step sizes whose median gap rises above its start.
 
     Columns
     -------
@@ -67,7 +83,6 @@ def data_methods(
     [[960.0, 19200.0]]
     """
     from verify_rates.problems import get_problem
-    from verify_rates.theory.letters.units import bits_per_second, seconds, size_bytes
 
     network = {"compute": seconds(compute, "compute"), "latency": seconds(latency, "latency"), "bandwidth": bits_per_second(bandwidth)}
     network |= {} if size is None else {"size": size_bytes(size)}
@@ -76,43 +91,67 @@ def data_methods(
     made = get_problem(**spec)
     shown = np.unique(np.geomspace(1, whole(rounds, "rounds"), records).round().astype(int))
     costs = [_costs(made, entry, network) for entry in compared]  # it refuses wrong input before the runs
+    curves, searches = zip(
+        *(_tuned(made, entry, rounds, shown, seeds, grid, engine, progress, overshoot) for entry in compared), strict=True
+    )
     per_method = [
-        _tuned(made, entry, rounds, shown, seeds, grid, engine, progress)
-        | {"bits": shown * bits, "seconds": shown * time, "bits_per_round": bits, "seconds_per_round": time}
-        for entry, (bits, time) in zip(compared, costs, strict=True)
+        curve | {"bits": shown * bits, "seconds": shown * time, "bits_per_round": bits, "seconds_per_round": time}
+        for curve, (bits, time) in zip(curves, costs, strict=True)
     ]
     columns = {name: np.array([part[name] for part in per_method]) for name in per_method[0]}
-    plain = [
-        {"hyper": {}, **entry} | ({"at_edge": True} if edge else {}) for entry, edge in zip(compared, columns.pop("at_edge"), strict=True)
-    ]
+    plain = [{"hyper": {}, **entry} | ({"at_edge": True} if s.at_edge else {}) for entry, s in zip(compared, searches, strict=True)]
     for entry in plain:
         method = get_method(entry["method"])
         if {"chance", "each"} & set(check_kinds(method, method.hypers(gamma=1.0, **entry["hyper"]))):
             entry["expected"] = True
     parameters = {"problem": spec, "L": _unit(made), "d": made.d, "total_rounds": rounds, "seeds": seeds, "grid": list(grid)}
-    return Frame("methods", {**parameters, **network, "methods": plain, "link": "fifo"}, columns)
+    parameters |= {**network, "methods": plain, "link": "fifo"} | ({} if overshoot else {"overshoot": False})
+    notes = _setting(parameters, made) + ([] if overshoot else ["Step sizes at which the gap rises above its start are rejected."])
+    notes += [line for entry, search in zip(plain, searches, strict=True) for line in _choice(entry, made, search)]
+    return Frame("methods", parameters, columns, tuple(notes))
 
 
-def notes(frame: Frame) -> tuple[str, ...]:
-    """The setting and the chosen step sizes, as lines of text."""
-    p, c = frame.parameters, frame.columns
-    problem = ", ".join(str(v) if k == "name" else f"{k}={v}" for k, v in p["problem"].items())
-    size = f"{p.get('size', p['d'] * FLOAT_BITS / 8):g} bytes"
-    lines = [
-        f"Problem: {problem}; {p['total_rounds']} rounds.",
-        f"Network: compute {p['compute']:g} s, latency {p['latency']:g} s, bandwidth {p['bandwidth']:g} bit/s, size {size}.",
-        "Each step size gives the smallest gap after the last round. Fewer rounds (--rounds) favour larger steps.",
+def _setting(p: Mapping[str, Any], problem: Any) -> list[str]:
+    """What all curves share, as lines of text."""
+    size = with_prefix(p.get("size", p["d"] * FLOAT_BITS / 8), "B")
+    scaled = " Bits and seconds are scaled to this size; a message keeps its share of a vector." if "size" in p else ""
+    return [
+        f"Problem (--problem): {problem.name}, {problem.n} workers, dimension d = {p['d']}.",
+        *(f"  {name}: {text}" for name, text in problem_facts(problem).items()),
+        f"Network: --compute {p['compute']:g} s, --latency {p['latency']:g} s, --bandwidth {with_prefix(p['bandwidth'], 'bit/s')}, "
+        f"--size {size}.{scaled}",
+        "Bits count what one worker sends, with indices. Seconds are those of 'timeline': by default, downloads are not charged.",
+        "  To charge them, write collective=ring in a --method, or collective=ring_all_gather if it compresses.",
+        f"Curves begin after round 1, and end early below {SHOWN:g} of the starting gap.",
+        f"Only gamma is tuned, by factors of 2. The best one has the least gap after {p['total_rounds']} rounds (--rounds), or ends first.",
+        "It fits this problem only, and may be far above a step size with a guarantee.",
     ]
-    for entry, gamma in zip(p["methods"], c["gamma"], strict=True):
-        edge = entry.get("at_edge")
-        lines.append(f"{entry['label']}: gamma = {gamma:.6g}" + (" (the search ended here without finding a best value)." if edge else "."))
-        if entry.get("expected"):
-            lines.append(f"{entry['label']} tosses coins, so its costs are expectations. An average is timed as if all workers send.")
-    return tuple(lines)
+
+
+def _choice(entry: Mapping[str, Any], problem: Any, search: Search) -> list[str]:
+    """The step size of one method, and how it was chosen."""
+    method, hyper, made, _ = _parts(entry)
+    label, L = entry["label"], _unit(problem)
+    unit = "/L" if L == problem.constants.L else ""
+    used = [f"{k}={v:g}" for k, v in method.hypers(gamma=1.0, **hyper)._asdict().items() if k != "gamma"]
+    used += [str(get_compressor(made["compressor"], problem.d))] if "compressor" in made else []
+    used += [f"median and range of {search.runs} runs"] if search.runs > 1 else []
+    lines = [
+        f"{label}: gamma = {search.best / L:.6g}{unit and f' = {search.best:g}{unit}'}, "
+        f"{'at an edge of' if search.at_edge else 'inside'} the searched range {search.low:.3g}{unit} to {search.high:g}{unit}"
+        + (f" ({', '.join(used)})." if used else ".")
+    ]
+    if search.at_edge:
+        lines.append("  warning: the search ended without finding a best value.")
+    if search.peak > OVERSHOOT:
+        lines.append(f"  warning: the gap rises to {search.peak:.3g} times its start. --no-overshoot rejects such step sizes.")
+    if entry.get("expected"):
+        lines.append(f"  {label} tosses coins, so its costs are expectations. An average is timed as if all workers send.")
+    return lines
 
 
 def compared(spec: str, label: str | None = None) -> dict[str, Any]:
-    """A method to compare, from text: its name with hyper-parameters, compressor and topology.
+    """A method to compare, from text: its name with hyper-parameters, compressor, topology and collective.
 
     >>> compared("dd_ef_sgd(tau=2, compressor=topk:3)")["hyper"]
     {'tau': 2.0}
@@ -122,7 +161,9 @@ def compared(spec: str, label: str | None = None) -> dict[str, Any]:
     name, given, named = split_spec(spec, "method")
     if given or "gamma" in named:
         raise UsageError(f"{spec!r} takes key=value pairs, and no gamma: every method is compared at its best step size.")
-    world: dict[str, Any] = {k: named.pop(k) for k in ("compressor", "topology") if k in named}
+    world: dict[str, Any] = {k: named.pop(k) for k in ("compressor", "topology", "collective") if k in named}
+    if not world.get("collective", "ring").isidentifier():  # the scaling to another size would miss a link within a node
+        raise UsageError(f"the collective of {name} takes no options here; write a name such as ring or ring_all_gather.")
     hyper = {k: number(v, what=f"{k} of {name}") for k, v in named.items()}
     get_method(name).hypers(gamma=1.0, **hyper)  # refuse a wrong name before the runs
     return {"label": label or spec, "method": name, "hyper": hyper, **world}
@@ -157,6 +198,7 @@ def _costs(problem: Any, entry: Mapping[str, Any], network: Mapping[str, Any]) -
     size = problem.d * FLOAT_BITS // 8
     scale = network.get("size", size) / size
     link = {**network, "size": size, "bandwidth": network["bandwidth"] / scale}  # a larger model takes as long as a slower link
+    link["collective"] = entry.get("collective")
     timed: Any = expected_time if "chance" in check_kinds(method, method.hypers(gamma=1.0, **hyper)) else timeline
     return scale * sent.up_per_step * per_round, timed(method, hyper, n=problem.n, **made, **link).seconds_per_step * per_round
 
@@ -189,11 +231,14 @@ def _tuned(
     grid: Sequence[float],
     engine: str,
     progress: Callable[[str], None],
-) -> dict[str, Any]:
+    overshoot: bool,
+) -> tuple[dict[str, Any], Search]:
     from verify_rates.solvers.engine.run import simulate
 
     method, hyper, made, per_round = _parts(entry)
-
+    if "compressor" in made:
+        made["compressor"] = get_compressor(made["compressor"], problem.d)
+    peaks: dict[float, float] = {}
     ends = np.round(np.arange(rounds + 1) * per_round).astype(int)  # with coins, a round need not have a whole number of steps
     every = int(np.gcd.reduce(ends))
 
@@ -216,6 +261,9 @@ def _tuned(
 
     def merit(c: float) -> tuple[float, int]:
         gap = np.median(run(c, count), axis=0)
+        peaks[c] = float(np.nanmax(gap)) / float(gap[0]) if gap[0] > 0 else 1.0
+        if not overshoot and peaks[c] > OVERSHOOT:
+            return math.inf, rounds
         reached = np.flatnonzero(gap <= SHOWN * gap[0])
         last = max(gap[-1], SHOWN * gap[0]) if np.isfinite(gap[-1]) else math.inf
         return float(last), int(reached[0]) if len(reached) else rounds
@@ -229,5 +277,4 @@ def _tuned(
         "gap_low": gaps.min(axis=0),
         "gap_high": gaps.max(axis=0),
         "gamma": best / _unit(problem),
-        "at_edge": at_edge,
-    }
+    }, Search(best, min(peaks), max(peaks), at_edge, peaks[best], count)

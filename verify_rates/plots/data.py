@@ -23,11 +23,13 @@ class Frame:
     name : of the figure.
     parameters : all that the data depend on, and the constants that follow from it; plain data.
     columns : arrays by name; NaN where there is nothing to show.
+    notes : lines that explain the data; they are printed, not stored.
     """
 
     name: str
     parameters: dict[str, Any]
     columns: dict[str, np.ndarray]
+    notes: tuple[str, ...] = ()
 
     def to_json(self) -> str:
         """Everything as JSON text; NaN becomes null, floats keep every digit."""

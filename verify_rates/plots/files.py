@@ -126,6 +126,7 @@ def figures(
     methods : what the figure "methods" compares, as ``"ef_sgd(compressor=topk:3)"`` or ``"local_sgd(H=8)"``; then no other is made.
     labels : their names in the legend, in the same order.
     setting : of that figure: ``problem``, ``workers``, ``rounds``, ``compute``, ``latency``, ``bandwidth``, ``size``, ``engine``.
+        ``overshoot=False`` rejects step sizes at which the gap rises above its start.
     venue : as in tueplots, without the year: "neurips", "icml", "iclr", "jmlr", "aistats", ...
     check : write nothing, but compute the data and compare them with those stored in the folder.
     progress : called with the name of the figure, or of the run, that is begun.
@@ -170,7 +171,7 @@ def figures(
         if check:
             made.append(Made(name, recipe.caption, (), frame.difference(stored[name], recipe.rtol)))
         else:
-            made.append(Made(name, recipe.caption, write(frame, folder, venue), notes=comparison.notes(frame) if name == "methods" else ()))
+            made.append(Made(name, recipe.caption, write(frame, folder, venue), notes=frame.notes))
     return made
 
 
