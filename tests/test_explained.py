@@ -12,6 +12,8 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.plots.comparison import compared, data_methods
+from verify_rates.problems import problems
+from verify_rates.runs import problem_facts
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method
 
@@ -54,6 +56,11 @@ def test_a_figure_can_charge_the_download_and_prints_a_widened_range():
 )
 def test_a_run_describes_its_problem(problem, says):
     assert says in run(f"simulate gd gamma=0.1 --steps 1 --problem '{problem}'")
+
+
+@pytest.mark.parametrize("name", sorted(name for name, family in problems().items() if isinstance(family, type)))
+def test_every_problem_can_be_described(name):
+    assert "without noise" in problem_facts(vr.get_problem(name))["gradients"]
 
 
 class State(NamedTuple):

@@ -51,8 +51,10 @@ SPLITS = {
 
 def problem_facts(problem: Any) -> dict[str, str]:
     """The data, constants and noise of a problem, as texts.  Constants can be slow to find, so none is computed only for this."""
+    from verify_rates.problems.sharded import Sharded
+
     base, facts = getattr(problem, "base", None) or problem, {}
-    if hasattr(base, "shards"):
+    if isinstance(base, Sharded):
         source = f" of {base.data}" if isinstance(base.data, str) else ""
         facts["data"] = f"{len(base.y)} samples{source}, given to the workers {SPLITS[base.shards]}"
         facts["regulariser"] = f"weight lam = {base.lam:g}"

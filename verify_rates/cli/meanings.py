@@ -21,6 +21,7 @@ MEANINGS = {
     "omega": "every unbiased compressor with E||C(v) - v||^2 <= omega ||v||^2",
     "reached after rounds": "the rate holds from this round on; 0 is the start",
     "take": "the iterate that is measured",
+    "apart": "each worker is modelled separately",
     "ahead": "V may use the points p1, p2, ... that so many next steps evaluate",
 }
 
@@ -44,6 +45,8 @@ def explained(found: Any, with_V: bool = True) -> dict[str, str]:
     rows = {k: f"{v}  ({meanings[k]})" if meanings.get(k) else v for k, v in facts.items() if with_V or k != "control"}
     if not found.ok:
         rows = {k: v for k, v in rows.items() if k not in ("gap", "reached after rounds")}
+    if "groups" in rows:  # each group shows its own constants
+        rows = {k: v for k, v in rows.items() if k not in ("n", "L", "mu", "delta")}
     if "sigma2" not in rows:
         rows["gradients"] = "without noise"
     if getattr(found, "contracts", False):
