@@ -35,6 +35,21 @@ FUNCTIONS = class_names()
 Point = Mapping[str, Any]
 
 
+class Name(str):
+    """The name of a method or a function that a claim was given.  It keeps the object, because a later one may take the name."""
+
+    given: Any
+
+    @classmethod
+    def of(cls, given: Any, text: str) -> Name:
+        made = cls(text)
+        made.given = given
+        return made
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return str, (str(self),)
+
+
 @dataclass(frozen=True)
 class Setting:
     """What the claim assumes: the class of functions, the workers, the compressor, the noise.
@@ -92,8 +107,9 @@ class Claim:
         Two more forms are for ``grid`` only.  ``measure(s, w, h, *, L, mu)`` gets the named letters.
         ``measure="contraction"`` is the factor per round.
     take : last | best | mean | average_iterate.  For ``grid`` only, "run" gives the measure the list of all states.
+        In a random run, "best" is the least expectation over the steps.
     relation : how the largest value over the class compares with the bound: "<=", ">=" or "==".  With "<=" no run exceeds the bound.
-        With ">=" some instance reaches the bound, so a run below it shows nothing.
+        With ">=" and "==" some instance reaches the bound, so a run below it shows nothing.
     bound : text of an expression in the standard symbols (``theory.letters.symbols``); ``N`` is the number of steps.
     lets : definitions, in order, of further symbols or of hyper-parameters (for example the step size).
     when : conditions; a parameter point that violates one is not part of the claim.  With ``check`` they are about its
@@ -147,10 +163,10 @@ class Claim:
     covers: str = ""
 
     def __post_init__(self) -> None:
-        if not isinstance(self.method, str):
-            object.__setattr__(self, "method", getattr(self.method, "name", self.method))  # a method itself
+        if hasattr(self.method, "name"):
+            object.__setattr__(self, "method", Name.of(self.method, self.method.name))
         if callable(self.check):
-            object.__setattr__(self, "check", f"{self.check.__module__}:{self.check.__qualname__}")
+            object.__setattr__(self, "check", Name.of(self.check, f"{self.check.__module__}:{self.check.__qualname__}"))
         for value, allowed, what in (
             (self.kind, KINDS, "kind"),
             (self.relation, RELATIONS, "relation"),

@@ -21,7 +21,7 @@ from joblib import cpu_count
 import verify_rates
 from verify_rates import userfile
 from verify_rates.checks.processes import DIFFERS, KILLED, optional, side_by_side
-from verify_rates.checks.store import package_digest, versions
+from verify_rates.checks.store import package_digest, self_contained, versions
 from verify_rates.solvers.kernels import cache
 from verify_rates.solvers.method import Method, UsageError, found, get_method, methods, nearest, whole
 from verify_rates.solvers.specs import comma_parts, option
@@ -101,6 +101,8 @@ def axes_of(method: Method, measure: str, grid: Mapping[str, Any], fixed: Mappin
     if twice := set(grid) & set(fixed):
         raise UsageError(f"{min(twice)} is given twice; give every key once.")
     takes = OF_A_RUN if measure == "simulate" else (*list(inspect.signature(_analysis(measure)).parameters)[2:], *CLASSES)
+    if both := set(fixed) & set(takes) & set(method.hyper._fields):
+        raise UsageError(f"{min(both)} is both an option of {measure} and a parameter of {method.name}; rename the parameter.")
     axes = {name: axis(name, values) for name, values in {**grid, **fixed}.items()}
     for name in axes:
         if name not in (known := (*method.hyper._fields, *takes, "workers")):
@@ -135,12 +137,13 @@ def rows_of(
     files = tuple(str(m.__file__) for m in userfile.loaded_modules() if Path(str(m.__file__)).is_file()) if portable else ()
     stamps = {names: _stamp(method, names, files) for names in {_names(*point.values()) for point in points}}
     tasks = [Task(method.name if portable else method, measure, point, files, stamps[_names(*point.values())]) for point in points]
-    results = {k: row for k, task in enumerate(tasks) if portable and (row := _kept(task))}
+    reusable = portable and self_contained(files)
+    results = {k: row for k, task in enumerate(tasks) if reusable and (row := _kept(task))}
     left, began = [(k, task) for k, task in enumerate(tasks) if k not in results], time.monotonic()
     solved = side_by_side(lambda item: _solve(item[1]), left, jobs if portable and len(tasks) > 1 else 1, scheduler)
     for done, ((k, task), row) in enumerate(solved, 1):
         results[k] = row or _row(math.nan, math.nan, math.nan, f"failed: {KILLED}")
-        if portable and row and not row["status"].startswith(REFUSED):
+        if reusable and row and not row["status"].startswith(REFUSED):
             _keep(task, row)
         progress(f"{len(results)} of {len(tasks)} points are done, about {(time.monotonic() - began) * (len(left) / done - 1):.0f} s left")
     if all(row["status"].startswith(REFUSED) for row in results.values()):

@@ -159,8 +159,9 @@ def _curvatures(setting: Setting, count: int) -> set[Fraction]:
     functions = setting.functions
     if functions.indicator or functions.lipschitz or functions.linear == "skew":
         return set()
-    least = setting.mu or exact(FLATTEST) * setting.L
-    return {least, setting.L, *map(exact, np.geomspace(float(least), float(setting.L), count)[1:-1])}
+    most = setting.L if functions.scales else 2 - setting.mu  # the L of a residual x - T x is only a unit
+    least = setting.mu or exact(FLATTEST) * most
+    return {least, most, *map(exact, np.geomspace(float(least), float(most), count)[1:-1])}
 
 
 def on_quadratics(asked: Round, hidden: bool = False) -> float:

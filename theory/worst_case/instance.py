@@ -121,15 +121,15 @@ class Instance:
         world.verify()
         hyper = method.hypers(**self.statement["hyper"])
         measure = self.measure or get_measure(self.statement["measure"])
-        total, steps, take = 0.0, self.statement["steps"], self.statement["take"]
+        total, steps, take = np.zeros(1), self.statement["steps"], self.statement["take"]
         chosen = world.choices()
         for world.chosen in chosen:
             world.sent = world.drawn = 0
             for weight, states in branches(method, hyper, world, start, steps):
-                total += float(weight) * float(taken(take, measure, states, world, hyper, min)) / len(chosen)
+                total = total + float(weight) * np.array(taken(take, measure, states, world, hyper, list), float) / len(chosen)
         world.check_initial(self.initial or self.statement["initial"], states, hyper)
         world.check_maps()
-        return total
+        return float(total.min())  # "best" is the least expectation
 
     def function(self, worker: int = 0, n: int | None = None, of: str = "") -> Interpolant:
         """The function of one worker, or the one named ``of``, to be evaluated anywhere: the largest of its class through its points.

@@ -161,8 +161,9 @@ class RandomWorld(PepWorld):
         made = super()._answer(settled)
         if not (random.mean or random.dev):
             return made
-        if v.shared and self.setting.n != 1:
-            self.refuse("compress", "of a mean of random vectors; a contractive compressor is read of every worker's own")
+        own = random.mean == {self.twins.get(k): c for k, c in random.dev.items()}  # otherwise the workers' errors are correlated
+        if (v.shared or not own) and self.setting.n != 1:
+            self.refuse("compress", "the vector holds a mean of random vectors; a contractive compressor may see only a worker's own noise")
         lost = self._fresh_random(self.setting.loss * self.size(v), v.shared)
         self.copies |= dict.fromkeys(lost.mean, (self.setting.loss / 2, random))
         return made + random + lost

@@ -6,6 +6,7 @@ A potential is quadratic in the fields and gradients, plus function gaps.  The c
 
 from __future__ import annotations
 
+import inspect
 import math
 import time
 from collections.abc import Iterator
@@ -304,6 +305,8 @@ def _reads_time(method: Method) -> bool:
     import dis
 
     function = getattr(method.step, "py_func", method.step)
+    if not inspect.isfunction(function) or function.__code__.co_argcount < 4:  # t has another place, as in a method of an object
+        return True
     name = function.__code__.co_varnames[3]
     used = [i.argval if isinstance(i.argval, tuple) else (i.argval,) for i in dis.get_instructions(function)]
     return name in function.__code__.co_cellvars or any(name in names for names in used)

@@ -53,15 +53,13 @@ class Solved:
         return (self.top.value - self.low.value) / max(abs(self.top.value), 1e-300) if sure else math.inf
 
     def with_better_ends_of(self, other: Solved) -> Solved:
-        """Each end from the solve in which it is better; both are of one problem and in one scaling."""
+        """Take every verified end of the other solve that is better.  Both must have the same program and scaling."""
         if not (self.raw.ok and other.raw.ok):
             return self if self.raw.ok else other
         better = self
-        least = max((s.low.value for s in (self, other) if s.low.verified), default=-math.inf)  # what lies below it bounds nothing
-        ours, theirs = ((not top.verified and top.value < least, not top.verified, top.value) for top in (self.top, other.top))
-        if theirs < ours:
+        if other.top.verified and (not self.top.verified or other.top.value < self.top.value):
             better = dataclasses.replace(better, top=other.top, lam=other.lam)
-        if (not other.low.verified, -other.low.value) < (not self.low.verified, -self.low.value):
+        if other.low.verified and (not self.low.verified or other.low.value > self.low.value):
             better = dataclasses.replace(better, low=other.low, z=other.z)
         return better
 

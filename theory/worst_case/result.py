@@ -87,14 +87,18 @@ class WorstCase(Told):
             return ""
         return f"no instance is known to reach the bound: {self.why}." if self.ok else self.message
 
+    @property
+    def title(self) -> str:
+        """What the interval is called.  It is exact only if its ends are close."""
+        close = self.upper - self.lower <= max(CLOSE * abs(self.upper), NOTHING)
+        return "exact worst case" if self.exact and close else "worst case"
+
     def __str__(self) -> str:
         if not self.ok:
             return f"{self.status}: {self.message}"
         if self.lower == -math.inf:
             return f"upper bound on the worst case: {self.upper:.10g}{minimisers(self.statement)} (verified; {self.why})"
-        close = self.upper - self.lower <= max(CLOSE * abs(self.upper), NOTHING)
-        kind = "exact worst case" if self.exact and close else "worst case"
-        return f"{kind} in [{self.lower:.10g}, {self.upper:.10g}]{minimisers(self.statement)} (verified; {self.why})"
+        return f"{self.title} in [{self.lower:.10g}, {self.upper:.10g}]{minimisers(self.statement)} (verified; {self.why})"
 
     def to_dict(self) -> dict[str, Any]:
         """Plain data; infinities and unknown numbers are None."""

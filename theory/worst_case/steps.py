@@ -53,6 +53,8 @@ def branches(method: Any, hyper: Any, world: Any, s: Any, steps: int) -> Iterato
         states = run(method, hyper, world, s, steps)
         if world.tosses and steps > 1:
             raise Unsupported("the worst case of 'chance' over several steps: ask for one step of a Lyapunov function (steps=1)")
+        if steps > 1 and (setting := getattr(world, "setting", None)) and setting.sampled not in (None, setting.n):
+            raise Unsupported("the worst case of sampled workers over several steps: ask for one step (steps=1)")
         taken = tuple(outcome for _, outcome in world.tosses)
         todo += [(*taken[:k], not taken[k]) for k in range(done, len(taken))]
         weight = Fraction(1)
@@ -93,4 +95,6 @@ def taken(take: str, measure: Measure, states: list[Any], world: Any, hyper: Any
     if take == "mean":
         values = [now(s, t) for t, s in enumerate(states[:-1])]
         return sum(values[1:], values[0]) / len(values)
+    if take == "best" and getattr(world, "tosses", None):  # a minimum in each branch is less than the least expectation
+        raise Unsupported("the worst case of 'chance' with take='best': ask for take='last'")
     return least([now(s, t) for t, s in enumerate(states)][take == "best_after" :])

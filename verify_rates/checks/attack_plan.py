@@ -17,7 +17,7 @@ from verify_rates.checks.attack import Attack, attack
 from verify_rates.checks.attack_arenas import arenas
 from verify_rates.checks.processes import KILLED, side_by_side
 from verify_rates.checks.result import Result
-from verify_rates.checks.store import Store, StoreWarning, key, write_atomically
+from verify_rates.checks.store import Store, StoreWarning, key, reusable, write_atomically
 from verify_rates.checks.verdicts import Verdict, judge, shown
 from verify_rates.solvers.method import UsageError
 from verify_rates.theory.claims import Claim, claims
@@ -62,7 +62,7 @@ def attacked(
     seconds, points = budget(settings["attack"])
     left = [i for i, r in results.items() if arenas(r.claim)]
     places = {i: _place(results[i].claim, settings) for i in left if i not in own and math.isfinite(seconds)}
-    found = {i: kept for i in places if not fresh and (kept := _kept(places[i]))}
+    found = {i: kept for i in places if not fresh and reusable(results[i].claim, settings["files"]) and (kept := _kept(places[i]))}
     until, interrupted = time.perf_counter() + seconds, False
     try:
         while (left := [i for i in left if i not in found or not found[i].over]) and (rest := until - time.perf_counter()) > 0:

@@ -13,7 +13,7 @@ from typing import Any
 from verify_rates.checks.ignored import ignored, letters_of
 from verify_rates.checks.points import steps_of, whole
 from verify_rates.checks.runs import NotApplicable, bound_at, define, hyper_of, measure_from, measure_path, words_of
-from verify_rates.checks.scope import START_LETTERS, grows_with_start, uncovered
+from verify_rates.checks.scope import START_LETTERS, falls_with_start, grows_with_start, uncovered
 from verify_rates.checks.verdicts import PART, RTOL_RUN, RTOL_SDP, Check, Verdict, outcome
 from verify_rates.solvers.method import UsageError, get_method
 from verify_rates.solvers.sums import require_names
@@ -60,10 +60,10 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
         found = replace(found, status="solved", rigorous=True, lower=found.growing[-1].value)
     if bound == 0 and abs(found.lower) < NOTHING and abs(found.upper) < NOTHING:
         found = replace(found, lower=min(found.lower, 0.0), upper=0.0)
-    whole_class, limit = _covers(claim, found, problem["n"]), uncovered(claim, values, problem)
+    whole_class, limit = _covers(claim, found, problem["n"]), uncovered(claim, values, problem, found.upper)
     kind = KIND if whole_class and not (claim.partial or limit) else PART
     status = "ok" if found.ok and found.rigorous else "not verified" if found.ok else f"{found.status}: {found.message}"
-    ends = f"{'exact worst case' if found.exact else 'upper bound'} in [{found.lower:.9g}, {found.upper:.9g}]"
+    ends = f"{found.title if found.exact else 'upper bound'} in [{found.lower:.9g}, {found.upper:.9g}]"
     ends = ends if math.isfinite(found.upper) else found.message.rstrip(".")
     check = Check(
         kind,
@@ -119,6 +119,8 @@ def _check_contraction(claim: Claim, point: Point) -> Check:
     rtol = _near_one(bound)
     check = Check(KIND if proves else PART, told, bound, math.nan, math.nan, claim.relation, proves=proves, rtol=rtol)
     check = with_contraction(check, get_method(claim.method), hyper, problem, min(INFLATION, Fraction(f"{rtol:.0e}")))
+    if claim.relation != "<=" and not proves and "groups" not in problem:
+        check = replace(check, upper=math.inf)  # the rest of the class may reach more
     witness = {"kind": KIND, "point": dict(point), "instance": {}, "value": check.lower, "bound": check.bound, "relation": claim.relation}
     return replace(check, witness=witness if math.isfinite(check.lower) else None)
 
@@ -165,6 +167,8 @@ def _values(claim: Claim, point: Point) -> dict[str, Any]:
     """The letters at a grid point; those of the start are 1 where the initial condition says so, and unknown elsewhere."""
     at_one = {"V0", STARTS_AT_ONE.get(_initial_name(claim), "V0")}
     values = define(claim, {**dict.fromkeys(at_one, 1.0), **_of_workers(claim, point), **point})
+    if missing := sorted(letters_of(claim) & {k for other in claim.grid for k in other} - values.keys() - START_LETTERS):
+        raise UsageError(f"claim {claim.id}: give {missing[0]} at every point of the grid.")
     for letter in sorted(START_LETTERS & values.keys()):
         if values[letter] != 1 if letter in at_one else not at_one & letters_of(claim):
             raise UsageError(f"claim {claim.id}: a grid must not set {letter}; a worst case starts with the claim's initial measure at 1.")
@@ -256,7 +260,7 @@ def _conditions(claim: Claim, values: Mapping[str, Any]) -> Any:
     """The initial conditions: the claim's measure, and those whose letters the point sets, such as F0."""
     first, used = _with_letters(claim, initial_of(claim), values), letters_of(claim) & values.keys()
     more = [(name, float(values[letter])) for name, letter in STARTS_AT_ONE.items() if letter in used and name != first]
-    if more and not grows_with_start(claim, values):
+    if (more or falls_with_start(claim, values)) and not grows_with_start(claim, values):
         return [(name, "==", value) for name, value in ((first, 1.0), *more)]
     return [(first, 1.0), *more] if more else first
 

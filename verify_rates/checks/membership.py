@@ -5,12 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from verify_rates.checks.ignored import ALWAYS, letters_of
 from verify_rates.checks.verdicts import RTOL_RUN
+from verify_rates.plain import plain
 from verify_rates.problems.sums import as_term
 from verify_rates.problems.terms import Term
 from verify_rates.theory.claims import Claim, Setting
 from verify_rates.theory.letters.numbers import number
 from verify_rates.theory.letters.table import SYMBOLS
+
+AT_MOST = ("L", "L_max", "sigma2", "sigma2_star", "sigma2_sup", "zeta2_star", "zeta2_sup", "omega", "Delta2", "F0", "R2", "G0", "n")
+AT_LEAST = ("mu", "mu_min", "delta", "n")
+UNMEASURED = ALWAYS | {"M", "D", "E0", "sigma2", "sigma2_star", "sigma2_sup", "zeta2_star"}  # a problem may not know these constants
 
 
 def _terms(setting: Setting, problem: Any) -> dict[str, list[Term]]:
@@ -65,4 +71,26 @@ def other_constant(setting: Setting, problem: Any, values: Mapping[str, Any]) ->
         allowed = number(text, values)
         if (value - allowed if widens else allowed - value) > RTOL_RUN * abs(allowed):
             return f"the claim assumes {key} = {allowed:.6g} of {name}, and the problem has {value:.6g}"
+    return ""
+
+
+def other_letter(claim: Claim, point: Mapping[str, Any], actual: Mapping[str, Any], values: Mapping[str, Any]) -> str:
+    """Which letter of the claim may be false of a run; empty where none is.  ``actual`` has the run's own constants.
+
+    Only the author can vouch for a constant that the problem does not know, and only on a problem that the claim lists.
+    """
+    of_terms = set() if claim.setting.functions.isidentifier() else claim.setting.letters  # other_constant compares these
+    for sign, names in ((1, AT_MOST), (-1, AT_LEAST)):
+        for k in names:
+            if k in of_terms or actual.get(k) is None or isinstance(values[k], list):
+                continue
+            if sign * (actual[k] - values[k]) > RTOL_RUN * abs(values[k]):
+                return f"the claim assumes {k} = {values[k]:.6g}, and the run has {actual[k]:.6g}"
+    used = (letters_of(claim) & values.keys()) - ((claim.lets.keys() | of_terms) - ALWAYS)
+    if "kappa" in used and values["kappa"] * values["mu"] * (1 + RTOL_RUN) < values["L"]:
+        return f"the claim assumes kappa = {values['kappa']:.6g}, and the run has a larger L/mu"
+    described = UNMEASURED | ({"sigma"} if claim.setting.noise and "sigma2" not in claim.lets else set())
+    unknown = sorted(k for k in used & described if actual.get(k) is None and values[k] is not None)
+    if unknown and not any(all(plain(run.get(k)) == plain(point.get(k)) for k in ("problem", *unknown)) for run in claim.runs):
+        return f"{unknown[0]} is not known of this problem"
     return ""

@@ -83,7 +83,7 @@ def check(
     own = {c.id: c for c in wanted if isinstance(c, Claim)}
     patterns = [g for g in wanted if not isinstance(g, Claim)]
     chosen = select(patterns, names) if patterns or not own else {}
-    if twice := next((i for i in own if i in chosen), None):
+    if twice := next((c.id for c in wanted if isinstance(c, Claim) and (c.id in chosen or c != own[c.id])), None):
         raise UsageError(f"two claims are called {twice!r}; choose another id.")
     if data is not None:
         _probe(data)
@@ -202,13 +202,13 @@ def _killed(claim_id: str) -> dict[str, str]:
 
 def _from_cluster(ids: list[str], settings: dict[str, Any], fresh: bool, scheduler: str) -> Iterator[Result | dict[str, str]]:
     """Let a cluster check the claims that are not stored here, and store its results here."""
-    from verify_rates.checks.store import Store
+    from verify_rates.checks.store import Store, reusable
 
     settings, left = settings | {"files": [os.path.abspath(f) for f in settings["files"]]}, []
     for i in ids:
         if isinstance(found := _guarded(i, _keyed, i, settings), dict):
             yield found
-        elif not fresh and (kept := Store().get(*found)):
+        elif not fresh and reusable(found[1], settings["files"]) and (kept := Store().get(*found)):
             yield kept
         else:
             left.append((i, found[0]))
@@ -250,10 +250,10 @@ def _keyed(claim_id: str, settings: dict[str, Any]) -> tuple[str, Claim]:
 
 def check_one(claim_id: str, settings: dict[str, Any], fresh: bool = False) -> Result:
     """Check one claim, or take its result from the store."""
-    from verify_rates.checks.store import Store
+    from verify_rates.checks.store import Store, reusable
 
     entry, claim = _keyed(claim_id, settings)
-    if not fresh and (kept := Store().get(entry, claim)) is not None:
+    if not fresh and reusable(claim, settings["files"]) and (kept := Store().get(entry, claim)) is not None:
         return kept
     result = _examined(claim, settings)
     Store().put(entry, result)
@@ -270,10 +270,12 @@ def _examined(claim: Claim, settings: dict[str, Any]) -> Result:
 
 def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None = None) -> list[Check]:
     """All checks of a claim: worst cases on its grid, runs, searches, or its own check."""
+    from verify_rates.checks.points import check_names, check_points
+
+    check_names(claim)
     if claim.check:
         return [check_formula(claim, point) for point in claim.grid]
     from verify_rates.checks.exact import check_worst_case
-    from verify_rates.checks.points import check_points
     from verify_rates.checks.runs import check_moments, check_run, with_data
     from verify_rates.checks.search import check_family
 

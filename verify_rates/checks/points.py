@@ -2,16 +2,29 @@
 
 from __future__ import annotations
 
+import inspect
 import math
+import sys
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from verify_rates.solvers.method import UsageError, get_method, nearest, real
-from verify_rates.theory.claims import Claim, Point
+from verify_rates.theory.claims import Claim, Name, Point
 from verify_rates.theory.letters.table import SYMBOLS
 
 RECIPE_KEYS = ("problem", "compressor", "topology", "seeds", "x0")  # of a run: what is run
 UNLIKE = ("topology", "groups")  # of a worst case: workers that are not all alike
+
+
+def check_names(claim: Claim) -> None:
+    """Raise UsageError if a later definition has taken the name of the claim's method or functions.  Checks find them by name."""
+    if isinstance(claim.method, Name) and get_method(claim.method) is not claim.method.given:
+        raise UsageError(f"two methods are called {claim.method}; give each its own name, or make the claim again for the newer one.")
+    for function in (claim.measure, claim.initial, getattr(claim.check, "given", None)):
+        if inspect.isfunction(function) and not function.__module__.startswith("verify_rates."):
+            name = function.__qualname__
+            if inspect.unwrap(getattr(sys.modules.get(function.__module__), name, function)) is not inspect.unwrap(function):
+                raise UsageError(f"two functions are called {name}; give each its own name, or make the claim again for the newer one.")
 
 
 def check_points(claim: Claim) -> None:

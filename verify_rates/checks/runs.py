@@ -17,7 +17,8 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.checks.membership import letters_of_terms, other_class, other_constant
+from verify_rates.checks.accuracy import accuracy, slope_of, unit_of
+from verify_rates.checks.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks.points import RECIPE_KEYS, steps_of
 from verify_rates.checks.statistics import e_value
 from verify_rates.checks.trust import BROKEN, Broken, vouch
@@ -37,13 +38,14 @@ from verify_rates.theory.letters.table import SYMBOLS
 
 # A minimiser counts as shared where the workers' gradients there are this small against L_max^2 (rounding of the solver for x*).
 SHARED_RTOL = 1e-20
-OF_A_SUM = 1e-9  # relative error of the solution of a sum: its last move, 1e-13, at the slowest rate that gets there
 FRESH = 1_000_003  # added to the seed where a sample is drawn again
 # Up to so many steps over all seeds, on so few samples, the array engine is done before the compiled one has loaded its kernels.
 SMALL, FEW_ROWS = 8_000, 5_000
 # On large data fewer seeds are run, never fewer than these: rows read in all, a step and its measure reading every row once.
 LEAST_TRIALS, ROWS = 4, 2.5e7
 BELOW = "a run below a lower bound on the worst case says nothing"
+HUGE = 1e50  # an overflow counts as an infinite measure only if the measure passed this size before
+NO_NUMBER = "the run gave inf or NaN, but its measure did not diverge; look for an overflow or a division by zero in the step"
 COINS = {"chance", "each", "flip"}  # words that draw in any run
 TRACK = {"last": (), "best": ("best",), "mean": ("mean",), "average_iterate": ("average",)}
 
@@ -143,11 +145,16 @@ def constants_of(claim: Claim, problem: Any, compressor: Any, topology: Any) -> 
         raise NotApplicable(f"no solution of {problem.name} was found")
     if setting.functions.startswith("smooth") and math.isinf(c.L):
         raise NotApplicable(f"{problem.name} is smooth on balls alone, its global L is infinite")
-    if setting.functions == "smooth_strongly_convex" and not c.convex:
+    mu = c.mu_min if setting.per_worker else c.mu
+    if setting.functions.startswith("smooth_lojasiewicz") and c.mu_pl and (problem.n == 1 or not setting.per_worker):
+        mu = max(mu, c.mu_pl)
+    elif setting.functions.startswith("smooth_") and (mu < 0 or not c.convex):
         raise NotApplicable(f"{problem.name} is not convex")
+    if setting.one_matrix and topology is not None and len(topology.members) > 1:
+        raise NotApplicable(f"the claim is about one mixing matrix, and {topology.name} changes")
     if setting.n != "any" and problem.n != setting.n:
         raise NotApplicable(f"the claim is about n = {setting.n}, the problem has {problem.n} workers")
-    if setting.shared_minimiser and not (c.zeta2_star is not None and c.zeta2_star <= SHARED_RTOL * _slope(problem) ** 2):
+    if setting.shared_minimiser and not (c.zeta2_star is not None and c.zeta2_star <= SHARED_RTOL * slope_of(problem) ** 2):
         raise NotApplicable("the workers have no common minimiser here")
     if problem.stochastic and not setting.noise:
         raise NotApplicable("the claim is about exact gradients")
@@ -155,7 +162,7 @@ def constants_of(claim: Claim, problem: Any, compressor: Any, topology: Any) -> 
         "n": problem.n,
         "d": problem.d,
         "L": c.L_max if setting.per_worker else c.L,
-        "mu": c.mu_min if setting.per_worker else c.mu,
+        "mu": mu,
         "L_max": c.L_max,
         "mu_min": c.mu_min,
         "sigma2": c.sigma2_sup,
@@ -187,16 +194,16 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[dict[str
     given = {k: v for k, v in point.items() if k not in RECIPE_KEYS}
     if taken := [k for k in given if values.get(k) is not None and not math.isclose(values[k], given[k], rel_tol=RTOL_RUN)]:
         raise UsageError(f"claim {claim.id}: a run must not set {taken[0]}; its problem and its compressor have {values[taken[0]]:.6g}.")
-    values |= given
     x0 = point.get("x0")
     start = _start(x0, problem)
     if start.shape != (problem.d,):
         raise UsageError(f"claim {claim.id}: x0 has shape {start.shape}, the problem's points have {(problem.d,)}.")
-    values.update(_initial(problem, start))
-    values = define(claim, values)
-    if why := other_constant(claim.setting, problem, values):
+    of_start = _initial(problem, start)
+    actual, values = values | of_start, define(claim, values | given | of_start)
+    if why := other_constant(claim.setting, problem, values) or other_letter(claim, point, actual, values):
         raise NotApplicable(why)
-    stochastic = problem.stochastic or bool(getattr(compressor, "random", False)) or not COINS.isdisjoint(words_of(claim, values))
+    drawn = any(getattr(part, "random", False) for part in (compressor, topology))
+    stochastic = problem.stochastic or drawn or not COINS.isdisjoint(words_of(claim, values))
     if stochastic and claim.initial == "gap_to_last":
         raise NotApplicable("gap_to_last is random here, so a sample does not give the bound")
     made = {
@@ -271,31 +278,45 @@ def _affordable(trials: int, steps: int, problem: Any) -> int:
 
 
 def execute(made: Mapping[str, Any]) -> dict[str, Any]:
-    """Run a recipe: ``values``, the measured value of every trial (inf where it diverged), ``V0``, the initial value, and ``engine``."""
+    """Run a recipe: ``values``, the measured value of every trial (inf where it diverged), ``V0``, the initial value, and ``engine``.
+
+    "best" is the least expectation, as in a worst case.  ``candidates`` has one row of trials for every step that may be the best one.
+    """
     measure = measure_from(made["measure"])
     start = _start_measure(made["initial"])
-    measures = tuple({f.__name__: f for f in (measure, start) if f is not None}.values())
-    history, engine = _history(made, measures, engine_of(made))
-    if history.diverged.any() and engine != "numpy" and _rests_on_own(made):
-        history, engine = _history(made, measures, "numpy")  # which says where a user's function has no number to give
-    name = measure.__name__
-    taken = {
-        "last": history.values[name][:, -1],
-        "best": history.best[name],
-        "mean": history.means[name],
-        "average_iterate": history.at_average[name],
-    }[made["take"]]
-    values = taken if made["take"] == "best" else np.where(history.diverged, np.inf, taken)  # the best came before it diverged
-    size = float(np.max(np.abs(history.values[name][:, 0])))  # of the measure at the start
-    return {"values": values, "V0": _start_value(history, start, made["initial"]), "size": size, "engine": engine}
+    name, by_step = measure.__name__, made["take"] == "best" and made["stochastic"]
+    measures = (measure,) if start is None or start.__name__ == name else (measure, start)
+    history, engine = _history(made, measures, engine_of(made), by_step)
+    if history.diverged.any():  # the array engine says where a user's function has no number to give
+        history, engine = _history(made, measures, "numpy" if _rests_on_own(made) else engine, True)
+    along = history.values[name]
+    taken = {"last": along[:, -1], "best": history.best[name], "mean": history.means[name], "average_iterate": history.at_average[name]}
+    candidates = along.T if by_step else taken[made["take"]][None, :]
+    lost = history.diverged & ~(along > HUGE).any(axis=1)
+    candidates = np.where(lost, np.nan, np.where(history.diverged & np.isnan(candidates), np.inf, candidates))
+    if start is not None and start not in measures:  # a history cannot hold two measures of one name
+        history, _ = _history({**made, "trials": 1}, (start,), engine)
+    return {
+        "values": candidates[np.argmin(candidates.mean(axis=1))],
+        "candidates": candidates,
+        "V0": _start_value(history, start, made["initial"]),
+        "size": float(np.max(np.abs(along[:, 0]))),  # of the measure at the start
+        "engine": engine,
+    }
 
 
-def _history(made: Mapping[str, Any], measures: tuple[Any, ...], engine: str) -> tuple[Any, str]:
+def _history(made: Mapping[str, Any], measures: tuple[Any, ...], engine: str, by_step: bool = False) -> tuple[Any, str]:
     """The run and the engine that did it: the array engine where a user's function does not compile."""
     from verify_rates.solvers.engine.run import simulate
 
     options = {
-        **{"steps": made["steps"], "seeds": made["trials"], "seed": made["seed"], "every": made["steps"], "x0": made["x0"]},
+        **{
+            "steps": made["steps"],
+            "seeds": made["trials"],
+            "seed": made["seed"],
+            "every": 1 if by_step else made["steps"],
+            "x0": made["x0"],
+        },
         **{"compressor": made["compressor"], "topology": made["topology"], "measures": measures, "track": TRACK[made["take"]]},
     }
     try:
@@ -323,56 +344,6 @@ def _start_value(history: Any, start: Callable[..., Any] | None, initial: str | 
     return float(first[0] - first[-1]) if initial == "gap_to_last" else float(first[0])
 
 
-def accuracy(made: Mapping[str, Any], value: float, unit: float = 1.0) -> float:
-    """Absolute accuracy of a measured value: what the uncertainty of x* and f* and the rounding of gradients can do to it.
-
-    In squared distances an error r of x* matters as 2*sqrt(v)*r + r^2; gradients at the size of ||x|| ~ 1 are rounded at
-    1e-13*L_max; function values at 1e-14 of their size, which is that of f* or of L_max*||x||^2.  A user's measure may be any of
-    these in a unit of its own, and is granted the largest.
-    """
-    value = value / unit
-    problem = problem_of(made["problem"])
-    c = problem.constants
-    if hasattr(problem, "terms"):
-        return unit * _accuracy_on_sum(problem, value, made["measure"])
-    size = 1.0 if c.x_star is None else 1 + float(np.linalg.norm(c.x_star))
-    width = c.f_star[1] - c.f_star[0] + 1e-14 * max(c.L_max * size**2, abs(c.f_star[1]))
-    radius = 1e-14 if c.x_star is None else 1e-13 * size
-    of_minimiser = radius + (math.sqrt(2 * max(0.0, c.f_star[1] - c.f_star[0]) / c.mu) if c.mu > 0 else 0.0)
-    cancelled = 1e-14 * math.sqrt(c.zeta2_star or 0.0)  # the workers' gradients cancel at x*, and their rounding stays
-    of_minimiser += cancelled / c.mu if c.mu > 0 else 0.0
-
-    def squared(r: float) -> float:
-        return 2 * math.sqrt(max(value, 0.0)) * r + r**2
-
-    known = {"function_gap": width, "grad_norm": squared(radius * c.L_max + cancelled)}
-    own = ":" in made["measure"] and not made["measure"].startswith("verify_rates.solvers.")  # a user's or a paper's
-    return unit * (max(*known.values(), squared(of_minimiser)) if own else known.get(made["measure"], squared(of_minimiser)))
-
-
-def _slope(problem: Any) -> float:
-    """The unit of gradients."""
-    if not hasattr(problem, "terms"):
-        return problem.constants.L_max
-    constants = [c for terms in problem.terms.values() for term in terms if not term.within("indicator") for c in (term.L, term.mu)]
-    return max(filter(math.isfinite, constants), default=0.0) or 1.0
-
-
-def _accuracy_on_sum(problem: Any, value: float, measure: str) -> float:
-    """The solution of a sum comes from an iteration, so it gets more room than rounding needs."""
-    c, slope = problem.constants, 1.0 if measure == "distance" else max(1.0, _slope(problem))
-    radius = OF_A_SUM * slope * (1.0 if c.x_star is None else 1 + float(np.linalg.norm(c.x_star)))
-    of_values = c.f_star[1] - c.f_star[0] + radius if measure != "distance" and math.isfinite(c.f_star[0]) else 0.0
-    return 2 * math.sqrt(max(value, 0.0)) * radius + radius**2 + of_values
-
-
-def _unit(made: Mapping[str, Any], size: float, values: Mapping[str, Any]) -> float:
-    """The unit of a user's measure, at least 1: its size over the smallest of gap, squared distance and squared gradient at the start."""
-    own = ":" in made["measure"] and not made["measure"].startswith("verify_rates.")
-    known = [v for v in (values.get(k) for k in ("F0", "R2", "G0")) if v]
-    return max(1.0, size / min(known)) if own and known and math.isfinite(size) else 1.0
-
-
 def check_run(claim: Claim, point: Point, *, seed: int, trials: int, kind: str = "runs") -> Check:
     """Simulate one parameter point of a claim and compare what is measured with the bound.
 
@@ -390,13 +361,25 @@ def check_run(claim: Claim, point: Point, *, seed: int, trials: int, kind: str =
         return Check(kind, dict(point), None, math.nan, math.nan, claim.relation, status="not applicable", message=str(why))
     except Broken as why:
         return broken(kind, claim, point, why)
-    if claim.relation == ">=" and first.bound is not None and not first.lower >= first.bound:
+    if _below(first):
         return replace(first, status="not applicable", message=BELOW, witness=None)
     check = first
     if first.evidence_against is not None and first.bound is not None and first.lower > first.bound:
         again = measured(claim, kind, point, {**made, "seed": seed + FRESH, "trials": 8 * made["trials"]}, values)
         check = replace(again, evidence_against=min(first.evidence_against, again.evidence_against or 0.0))
     return replace(check, seconds=time.perf_counter() - began)
+
+
+def _below(check: Check) -> bool:
+    """Whether a run stays below a value that only the worst case has to reach."""
+    reached = check.lower if check.samples else check.upper
+    return check.relation != "<=" and check.bound is not None and reached < check.bound - check.rtol * abs(check.bound)
+
+
+def _slack(made: Mapping[str, Any], values: Mapping[str, Any], value: float, size: float) -> float:
+    """The absolute accuracy of a measured value.  ``size`` is the measure at the start."""
+    unit = unit_of(made["measure"], max(size, abs(value)), values)
+    return accuracy(problem_of(made["problem"]), made["measure"], value, unit) if math.isfinite(value) else 0.0
 
 
 def broken(kind: str, claim: Claim, point: Point, why: Broken) -> Check:
@@ -409,8 +392,8 @@ def measured(claim: Claim, kind: str, point: Point, made: dict[str, Any], values
     done = execute(made)
     bound = bound_at(claim, {**values, "V0": done["V0"]})
     mean = float(np.mean(done["values"]))
-    slack = accuracy(made, mean, _unit(made, max(done["size"], abs(mean)), values)) if math.isfinite(mean) else 0.0
-    safe = np.where(done["values"] < 0, done["values"] - slack, np.maximum(done["values"] - slack, 0.0))
+    slack = _slack(made, values, mean, done["size"])
+    safe, candidates = (np.where(v < 0, v - slack, np.maximum(v - slack, 0.0)) for v in (done["values"], done["candidates"]))
     stochastic = made["stochastic"]
     ratio = mean / bound if bound else math.inf
     return Check(
@@ -420,8 +403,9 @@ def measured(claim: Claim, kind: str, point: Point, made: dict[str, Any], values
         lower=float(np.mean(safe)),
         upper=math.inf if stochastic else mean + slack,
         relation=claim.relation,
+        status=NO_NUMBER if math.isnan(mean) else "ok",
         rtol=RTOL_RUN,
-        evidence_against=e_value(safe, bound) if stochastic else None,
+        evidence_against=min(e_value(row, bound) for row in candidates) if stochastic else None,
         samples=safe.tolist() if stochastic else [],
         solver=done["engine"],
         seeds=[made["seed"], made["trials"]],
@@ -464,19 +448,21 @@ def check_moments(claim: Claim, point: Point, *, seed: int) -> Check | None:
             "offsets": offsets,
             "W": None if topology is None else topology.W,
         }
-        found = reading.moments(made["steps"], spectrum, x0, measures=measures, **given).values
+        along = reading.moments(made["steps"], spectrum, x0, measures=measures[:1], **given).values[measures[0].__name__]
+        V0 = reading.moments(0, spectrum, x0, measures=measures[-1:], **given).values[measures[-1].__name__][0]
+        bound = bound_at(claim, {**values, "V0": float(V0)})
     except (NotApplicable, Unsupported, Broken):
         return None
-    along = found[measures[0].__name__]
     value = float(along[-1] if claim.take == "last" else along[:-1].mean())
-    bound = bound_at(claim, {**values, "V0": float(found[measures[-1].__name__][0])})
-    message = f"exact expectation/bound = {value / bound if bound else math.inf:.3g}"
-    if claim.relation == ">=" and value < bound:
+    if not (math.isfinite(value) or (along[np.isfinite(along)] > HUGE).any()):  # another field has overflowed
         return None
+    message = f"exact expectation/bound = {value / bound if bound else math.inf:.3g}"
+    if 0 < value - bound <= _slack(made, values, value, abs(along[0])):  # they differ by rounding only
+        value = bound
     letters = {k: v for k, v in values.items() if isinstance(v, (int, float)) and k in SYMBOLS}
     witness = {"kind": "moments", "point": dict(point), "value": value, "bound": bound, "relation": claim.relation}
     known = Check("moments", {**made, "letters": letters}, bound, value, value, claim.relation, message=message, witness=witness)
-    return replace(known, seconds=time.perf_counter() - began)
+    return None if _below(known) else replace(known, seconds=time.perf_counter() - began)
 
 
 def with_data(point: Point, data: str | Path | None) -> Point:

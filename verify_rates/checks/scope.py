@@ -7,27 +7,42 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+import numpy as np
+
 from verify_rates.checks.ignored import letters_of
 from verify_rates.checks.runs import NotApplicable, bound_at, define, hyper_of, words_of
-from verify_rates.checks.verdicts import RTOL_RUN
+from verify_rates.checks.verdicts import RTOL_RUN, RTOL_SDP
 from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import Unsupported
-from verify_rates.theory.claims import Claim
+from verify_rates.theory.claims import Claim, letters_in
 from verify_rates.theory.clock import repeats
+from verify_rates.theory.worst_case.algebra import Form
 from verify_rates.theory.worst_case.classes import get_class
 
 START_LETTERS = {"V0", "R2", "F0", "G0"}
 # These letters grow with the squared size of an instance.
 SQUARES = START_LETTERS | {"E0", "G2", "Delta2", "sigma2", "sigma2_star", "sigma2_sup", "zeta2", "zeta2_star", "zeta2_sup", "zeta2_affine"}
+NOISE = {"sigma2", "sigma2_star", "sigma2_sup"}
+CLEARLY = 1e-6  # an unverified solve of a normalised program is far more accurate than this
+
+
+def _scaled(claim: Claim, values: Mapping[str, Any], factors: Mapping[str, float]) -> dict[str, Any]:
+    """The values with some letters multiplied."""
+    scaled = {k: values[k] * factor for k, factor in factors.items() if values.get(k) is not None}
+    return define(replace(claim, lets={k: v for k, v in claim.lets.items() if k not in scaled}), {**values, **scaled})
 
 
 def _bound(claim: Claim, values: Mapping[str, Any], factors: Mapping[str, float]) -> float:
     """The bound with some letters multiplied; nan where the claim says nothing then."""
-    scaled = {k: values[k] * factor for k, factor in factors.items() if values.get(k) is not None}
     try:
-        return bound_at(claim, define(replace(claim, lets={k: v for k, v in claim.lets.items() if k not in scaled}), {**values, **scaled}))
+        return bound_at(claim, _scaled(claim, values, factors))
     except (NotApplicable, UsageError):
         return math.nan
+
+
+def falls_with_start(claim: Claim, values: Mapping[str, Any]) -> bool:
+    """Whether a tiny start has a larger bound, as for ``-V0``."""
+    return claim.initial != "gap_to_last" and _bound(claim, values, dict.fromkeys(START_LETTERS, 1e-6)) > _bound(claim, values, {})
 
 
 def grows_with_start(claim: Claim, values: Mapping[str, Any]) -> bool:
@@ -60,26 +75,73 @@ def _constant(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any
     given = {**problem, **(problem.get("compressor") or {})}
     if unread := [k for k in ("sigma2", "Delta2", "zeta2_star") if given.get(k) and k not in letters_of(claim)]:
         return unread[0]
-    if "require" not in words_of(claim, values):
+    own = [f for f in (claim.measure, claim.initial) if callable(f) and not SQUARES & set(letters_in(f))]
+    if not own and "require" not in words_of(claim, values):
         return ""
-    world = _symbols(claim, values, problem).world
+    world = (made := _symbols(claim, values, problem)).world
+    if (claim.measure in own and made.aim.const) or (claim.initial in own and _initial_measure(world).const):
+        return "a number in the measure"
     return "a number in require" if any(form.const for name, form in world.constraints if name.startswith("condition")) else ""
 
 
-def uncovered(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> str:
+def _initial_measure(world: Any) -> Any:
+    """V0 as a form.  The first initial condition compares it with 1."""
+    return next((form + 1 for name, form in world.constraints if name.startswith("initial")), Form())
+
+
+def _unscaled(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> str:
+    """What does not follow when all positions and gradients grow by one factor; empty if everything does."""
+    lengths, curvatures = {"D", "M"}, set()
+    for _, kind, options in claim.setting.terms:
+        sized = get_class(kind).lipschitz or get_class(kind).bounded
+        (lengths if sized else curvatures).update(map(str, options.values()))
+    if lengths & curvatures - {"D", "M"} or lengths - values.keys() - {"D", "M"}:  # the class itself fixes a size
+        return ""
+    bound, hyper = bound_at(claim, values), hyper_of(claim, values)
+    for size in (1e-4, 1e4):
+        factors = dict.fromkeys(SQUARES, size) | dict.fromkeys(lengths, math.sqrt(size))
+        if math.isnan(other := _bound(claim, values, factors)):
+            continue
+        if other / size < bound - RTOL_RUN * abs(bound):
+            return "the bound"
+        for name, value in hyper_of(claim, _scaled(claim, values, factors)).items():
+            if name in claim.lets.keys() - factors and not np.allclose(value, hyper[name], rtol=RTOL_RUN, atol=0):
+                return name
+    return _constant(claim, values, problem)
+
+
+def _fails_below_zero(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any], upper: float) -> bool:
+    """Whether a bound ``a*V0 + b`` seems to fail where V0 is negative.  There a larger factor than the worst case's is a stronger claim."""
+    from verify_rates.theory.worst_case.backends import clarabel_dual
+    from verify_rates.theory.worst_case.program import program_of
+
+    if not callable(claim.initial) or claim.relation != "<=":
+        return False
+    bound, doubled, rest = (_bound(claim, values, {"V0": factor}) for factor in (1, 2, 0))
+    if not (max(upper, rest) < bound - RTOL_SDP * abs(bound) and math.isclose(doubled + rest, 2 * bound)):
+        return False
+    made = _symbols(claim, values, problem)
+    start = _initial_measure(made.world)
+    if not start.f and all(c >= 0 for c, _ in start.squares):
+        return False
+    excess = made.aim - (bound - rest) * start - rest
+    conic = program_of(replace(made, aim=excess, question=replace(made.question, size=1.0))).conic
+    if conic is None or not (raw := clarabel_dual(conic, 0.0)).ok:
+        return False
+    return bool(conic.c @ raw.z + float(excess.const) / conic.unit > CLEARLY)
+
+
+def uncovered(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any], upper: float) -> str:
     """Why the worst case covers a part of the claim only; empty where size and time of the start do not matter."""
     from verify_rates.theory.worst_case.question import question_of
     from verify_rates.theory.worst_case.reach import _refuse_periods, period
 
-    sized = any(get_class(kind).lipschitz or get_class(kind).bounded for _, kind, _ in claim.setting.terms)
-    if START_LETTERS & letters_of(claim) and not sized:
-        bound = bound_at(claim, values)
-        for size in (1e-4, 1e4):  # the worst case scales with the size
-            factors = dict.fromkeys(SQUARES, size) | dict.fromkeys(("D", "M"), math.sqrt(size))
-            if _bound(claim, values, factors) / size < bound - RTOL_RUN * abs(bound):
-                return "for a start of size 1 only, because the bound does not scale with it"
-        if constant := _constant(claim, values, problem):
-            return f"for a start of size 1 only, because {constant} does not scale with it"
+    if START_LETTERS & letters_of(claim) and (fixed := _unscaled(claim, values, problem)):
+        return f"for a start of size 1 only, because {fixed} does not scale with it"
+    if _fails_below_zero(claim, values, problem, upper):
+        return "for V0 = 1 only; the bound seems to fail where V0 is smaller or negative"
+    if not claim.setting.noise and any(values.get(k) for k in NOISE & letters_of(claim)):
+        return "without noise only; write noise=True in the claim's Setting"
     if "sigma2" in problem and "grad" not in (words := words_of(claim, values)) and "grad_of" in words:
         return "without noise only, because the gradient of a named function is exact; write grad(w, x) for a noisy one"
     if claim.free:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import ast
 import hashlib
 import importlib
 import json
 import os
+import re
 import sys
 import tempfile
 import warnings
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import fields, replace
 from functools import lru_cache
 from importlib import metadata
@@ -21,11 +23,13 @@ from verify_rates.checks.verdicts import SCHEMA_VERSION, Check, Verdict
 from verify_rates.solvers.kernels.cache import function_key, values_key
 from verify_rates.solvers.kernels.cache import root as cache_folder
 from verify_rates.solvers.method import UsageError, methods
-from verify_rates.theory.claims import Claim
+from verify_rates.theory.claims import Claim, claims
 from verify_rates.userfile import digest, local_sources
 
 LIBRARIES = ("numpy", "scipy", "sympy", "cvxpy", "clarabel", "numba", "scikit-learn", "networkx", "python-flint")
 _PACKAGES = ("verify_rates", "verify_rates.solvers", "verify_rates.problems", "verify_rates.theory", "verify_rates.proofs_check")
+_VERSIONED = {*LIBRARIES, "sklearn", "flint", "verify_rates", *sys.stdlib_module_names}
+_READS = re.compile(r"(open|read|load)(_.*|txt|mat)?|fromfile|genfromtxt|memmap|environ|getenv|import_module|run_path|subprocess|sqlite3")
 
 
 class StoreWarning(UserWarning):
@@ -119,6 +123,31 @@ def _objects(claim: Claim) -> dict[str, str]:
         if (name := split_spec(spec, "topology")[0]) in _OWN:
             add(f"topology {name}", _OWN[name])
     return found
+
+
+def self_contained(files: Iterable[str | Path]) -> bool:
+    """Whether the text of these files and their neighbours decides what they compute.
+
+    It does not if they read files or the environment, or if they import code whose version is not part of a key.
+    """
+    sources = {source for file in files for source in local_sources(file)}
+    known = _VERSIONED | {name for source in sources for name in (source.stem, source.parent.name)}
+    for node in (node for source in sources for node in ast.walk(ast.parse(source.read_bytes()))):
+        match node:
+            case ast.Import(names=names) if any(alias.name.partition(".")[0] not in known for alias in names):
+                return False
+            case ast.ImportFrom(module=str(module), level=0) if module.partition(".")[0] not in known:
+                return False
+            case ast.Call(func=ast.Name(id=name)) | ast.Attribute(attr=name) | ast.alias(name=name) if _READS.fullmatch(name):
+                return False
+            case ast.keyword(arg="data" | "network"):  # our own readers take a file there
+                return False
+    return True
+
+
+def reusable(claim: Claim, files: Iterable[str | Path]) -> bool:
+    """Whether the claim's key covers all that its verdict depends on."""
+    return self_contained(files) or claim.id in claims()
 
 
 def key(claim: Claim, *, suite: str, seed: int, data: str | Path | None = None, files: tuple[str | Path, ...] = ()) -> str:

@@ -118,6 +118,8 @@ def outcome(c: Check, factor: float = 1.0) -> Verdict:
         return Verdict.CONSISTENT if c.bound > 0 and c.relation == "<=" else Verdict.INCONCLUSIVE
     bound = c.bound * factor
     slack = c.rtol * max(abs(bound), abs(c.bound))
+    if c.lower > c.upper + slack:  # the ends contradict each other
+        return Verdict.INCONCLUSIVE
     above = c.lower > bound + slack
     below = c.upper < bound - slack
     broken = {"<=": above, ">=": below, "==": above or below}[c.relation]

@@ -1,0 +1,265 @@
+"""Users' own claims whose right verdict is known, and kept results that must not outlive their inputs."""
+
+import sys
+from typing import NamedTuple
+
+import pytest
+from test_wrong_verdicts import ONE_STEP, Each, Hyper, One, Two, forward, verdict
+
+import verify_rates as vr
+from verify_rates import userfile
+from verify_rates.checks.runs import check_run
+from verify_rates.checks.store import self_contained
+from verify_rates.checks.verdicts import Check, Verdict, outcome
+from verify_rates.solvers.method import _REGISTRY, Method
+from verify_rates.solvers.words import Unsupported
+from verify_rates.sweeps import rows_of
+
+RUN = {"problem": {"name": "quadratic", "n": 1, "d": 3, "L": 1, "mu": 0.5}, "N": 1, "gamma": 1}
+APART = {"name": "quadratic", "n": 4, "d": 2, "zeta2_star": 1}
+GD = ONE_STEP | {"method": "gd"}
+
+
+@pytest.fixture
+def method(monkeypatch):
+    def made(state, step, start=("x",), hyper=Hyper):
+        monkeypatch.setitem(_REGISTRY, "mine", Method("mine", step, state, hyper, start))
+        return _REGISTRY["mine"]
+
+    return made
+
+
+def claim(**given):
+    return vr.Claim("mine.1", "A claim.", source="derived", **given)
+
+
+def squared(w, x):
+    return vr.sqnorm(w, x - vr.optimum(w))
+
+
+# --- runs ------------------------------------------------------------------------------------------------------------
+
+
+def test_a_run_need_not_reach_an_exact_worst_case():
+    assert verdict(relation="==", bound="V0/4", runs=(RUN,), **GD) == "holds"
+    assert verdict(method="gd", measure="distance", relation="==", bound="V0/100", runs=(RUN,)) == "refuted"
+
+
+@pytest.mark.parametrize(
+    ("lets", "expected"), [({"mu": "0.9"}, "inconclusive"), ({"L": "0.6"}, "inconclusive"), ({"L": "2"}, "consistent")]
+)
+def test_a_run_must_meet_the_constants_that_a_claim_defines(lets, expected):
+    assert verdict(method="gd", measure="distance", bound="V0*(1 - mu/L)**2", lets=lets, runs=(RUN,)) == expected
+
+
+@pytest.mark.parametrize(("kappa", "expected"), [(1, "inconclusive"), (2, "consistent")])
+def test_a_run_must_meet_its_condition_number(kappa, expected):
+    assert verdict(method="gd", measure="distance", bound="V0*(1 - 1/kappa)**2", runs=(RUN | {"kappa": kappa},)) == expected
+
+
+def test_a_search_does_not_move_an_assumed_constant_to_another_problem():
+    given = GD | {"measure": "grad_norm", "grid": vr.product(L=1, N=1, gamma=0.1, G2=0.01)}
+    assert verdict(bound="G2", families=("huber",), **given) == "holds"
+    assert verdict(method="gd", measure="grad_norm", bound="G2/1000", runs=(RUN | {"G2": 1},)) == "refuted"
+
+
+@pytest.mark.parametrize(
+    ("problem", "expected"), [({"name": "one_minus_cos", "centre": 1}, "inconclusive"), ({"name": "pl", "waves": 3}, "consistent")]
+)
+def test_a_negative_curvature_is_no_lojasiewicz_constant(problem, expected):
+    given = {"lets": {"gamma": "1/L"}, "setting": vr.Setting("smooth_lojasiewicz"), "runs": ({"problem": problem, "N": 1},)}
+    assert verdict(method="gd", measure="function_gap", bound="G0/(2*mu)", **given) == expected
+
+
+def mixes(s, w, h, t):
+    return Each(vr.gossip(w, s.x - vr.grad(w, s.x)))
+
+
+def test_a_random_graph_is_judged_in_expectation(method):
+    run = RUN | {"problem": APART, "topology": "random_matchings(graph=ring, p=0.1)"}
+    given = {"method": method(Each, mixes), "measure": "consensus_error", "runs": (run,)}
+    assert verdict(bound="rho*zeta2_star", **given) == "consistent"
+    assert verdict(bound="zeta2_star/10", **given) == "refuted"
+    assert verdict(bound="zeta2_star/10", setting=vr.Setting(one_matrix=True), **given) == "inconclusive"
+
+
+def test_rounding_in_exact_moments_refutes_nothing(method):
+    given = {"runs": (RUN | {"problem": APART | {"sigma2": 1, "n": 5}, "topology": "complete"},), "setting": vr.Setting(noise=True)}
+    assert verdict(method=method(Each, mixes), measure="consensus_error", bound="0", **given) == "consistent"
+
+
+@pytest.mark.parametrize("sigma2", [0, 0.01])
+def test_an_overflow_refutes_only_where_the_measure_diverges(sigma2, method):
+    weighted = method(Two, lambda s, w, h, t: Two(forward(w, s.x), 1e9 * s.y + s.x))
+    run = {"problem": RUN["problem"] | {"sigma2": sigma2}, "N": 40, "gamma": 1e9, "seeds": 2}
+    given = {"measure": "distance", "bound": "V0", "runs": (run,), "setting": vr.Setting(noise=True)}
+    assert [verdict(method=m, **given) for m in (weighted, "gd")] == ["inconclusive", "refuted"]
+
+
+def test_best_is_the_least_expectation(method):
+    """The step is far too long in half of all runs, so the start has the least expectation."""
+    risky = method(One, lambda s, w, h, t: One(s.x - (11 if vr.chance(w, 0.5) else 1) * vr.mean(w, vr.grad(w, s.x))))
+    given = ONE_STEP | {"method": risky, "take": "best", "bound": "0.7*V0"}
+    assert verdict(**given) == "inconclusive"
+    assert check_run(claim(**given), RUN, seed=0, trials=10).lower == pytest.approx(1)
+    found = vr.worst_case("gd", {"gamma": 1}, steps=1, n=2, mu=0.5, sampled=1, zeta2_star=0.5, measure="distance", take="best")
+    assert found.instance.replay() == pytest.approx(found.upper)
+
+
+# --- names -----------------------------------------------------------------------------------------------------------
+
+
+def distance(s, w, h):
+    return 100 * squared(w, s.x)
+
+
+def test_a_measure_may_have_the_name_of_the_initial_one():
+    assert [verdict(method="gd", measure=distance, bound=bound, runs=(RUN,)) for bound in ("V0", "25*V0")] == ["refuted", "consistent"]
+
+
+def test_no_claim_is_dropped_for_its_id():
+    with pytest.raises(vr.UsageError, match="two claims"):
+        vr.check([claim(bound=bound, **GD) for bound in ("V0/100", "V0")])
+
+
+def test_a_claim_is_not_checked_on_a_later_definition(method, monkeypatch):
+    made = [claim(method=method(One, lambda s, w, h, t: s), bound="V0/2", **ONE_STEP)]
+    made += [claim(method="gd", measure=distance, bound="V0", runs=(RUN,)), claim(check=distance, grid=({},))]
+    method(One, lambda s, w, h, t: One(forward(w, s.x)))
+    monkeypatch.setattr(sys.modules[__name__], "distance", opposite)
+    for one in made:
+        with pytest.raises(vr.UsageError, match="its own name"):
+            vr.check([one])
+
+
+def test_a_sweep_does_not_take_an_option_for_a_parameter(method):
+    class Momentum(NamedTuple):
+        mu: float = 0.9
+
+    with pytest.raises(vr.UsageError, match="rename"):
+        rows_of(method(One, lambda s, w, h, t: s, hyper=Momentum), {"steps": "1,2"}, mu=0.1)
+
+
+# --- worst cases -----------------------------------------------------------------------------------------------------
+
+
+def less_one(s, w, h):
+    return squared(w, s.x) - 1
+
+
+def opposite(s, w, h):
+    return -1 * squared(w, s.x)
+
+
+def indefinite(s, w, h):
+    return squared(w, s.x) - 2 * squared(w, s.y)
+
+
+@pytest.mark.parametrize(
+    "false",
+    [
+        {"bound": "V0", "lets": {"gamma": "V0/L"}, "grid": vr.product(L=1, N=1)},  # at V0 = 3
+        {"bound": "V0/100", "measure": less_one},  # at V0 = 100
+        {"bound": "V0", "initial": less_one},  # at x*
+        {"bound": "V0 + sigma2/1000", "grid": vr.product(L=1, N=1, gamma=1, sigma2=100)},  # with noise
+        {"bound": "2*L*V0", "setting": vr.Setting("convex_lipschitz", n=1), "grid": vr.product(L=1, N=1, gamma=1)},  # near x*
+    ],
+)
+def test_a_false_claim_is_not_proved_by_its_easy_part(false):
+    assert verdict(**GD | false) == "consistent"
+
+
+def test_a_potential_may_be_negative(method):
+    given = ONE_STEP | {"measure": indefinite, "initial": indefinite, "free": "any"}
+    moves = method(Two, lambda s, w, h, t: Two(forward(w, s.x), s.y), ("x", "y"))
+    assert [verdict(method=moves, bound=bound, **given) for bound in ("V0/2", "2*V0")] == ["certified", "consistent"]
+
+
+def test_a_smaller_start_does_not_refute_a_negative_bound():
+    given = GD | {"measure": opposite, "grid": vr.product(L=1, mu=0.5, gamma=0.5, N=1)}
+    assert [verdict(bound=bound, **given) for bound in ("-V0/8", "-V0/2")] == ["certified", "refuted"]
+
+
+def test_a_point_without_a_letter_is_not_skipped():
+    with pytest.raises(vr.UsageError, match="give mu at every point"):
+        verdict(bound="V0*(1 - mu/L)", **GD | {"grid": (*GD["grid"], {"L": 1, "N": 1, "gamma": 5})})
+
+
+def test_errors_on_a_common_noisy_vector_do_not_average_out(method):
+    common = method(One, lambda s, w, h, t: One(s.x - vr.mean(w, vr.compress(w, vr.spread(w, vr.mean(w, vr.grad(w, s.x)))))))
+    with pytest.raises(Unsupported, match="mean of random vectors"):
+        vr.worst_case(common, {}, steps=1, n=4, sigma2=4, delta=0.75, measure="distance")
+
+
+@pytest.mark.parametrize(("analysis", "more"), [("worst_case", {}), ("certify", {"bound": 2})])
+def test_two_steps_do_not_share_their_sample(analysis, more, method):
+    """With one sample the two steps cancel.  With two samples the distance reaches 3."""
+    back = method(Two, lambda s, w, h, t: Two(s.x - (-1) ** t * vr.mean(w, vr.grad(w, s.y)), s.y), ("x", "y"))
+    with pytest.raises(Unsupported, match="one step"):
+        getattr(vr, analysis)(back, {}, steps=2, n=4, sampled=1, zeta2_star=1, measure="distance", **more)
+
+
+@pytest.mark.parametrize(("per_worker", "expected"), [(False, "consistent"), (True, "refuted")])
+def test_a_part_of_the_class_does_not_refute_a_slow_rate(per_worker, expected):
+    given = {"setting": vr.Setting(shared_minimiser=True, per_worker=per_worker), "grid": vr.product(L=1, mu=0.5, gamma=1, H=2)}
+    assert verdict(method="local_sgd", measure="contraction", relation=">=", bound="0.5", **given) == expected
+
+
+def test_a_residual_does_not_get_the_curvature_of_another_term(method):
+    """The forward step is nonexpansive, and the proximal step contracts by 2/3."""
+    splitting = method(One, lambda s, w, h, t: One(vr.prox(w, s.x - vr.grad(w, s.x, "h") / 2, 0.5, "f")))
+    found = vr.contraction(splitting, {}, n=1, functions="f: smooth_strongly_convex(L=10, mu=1) + h: nonexpansive_residual")
+    assert (found.lower, found.upper) == pytest.approx((4 / 9, 4 / 9))
+
+
+def test_a_chain_sees_the_time_in_a_method_of_an_object(method):
+    class Jumps:
+        def step(self, s, w, h, t):
+            return One(s.x - (9 if t == 2 else 1) * vr.mean(w, vr.grad(w, s.x)))
+
+    jumps = method(One, Jumps().step)
+    assert vr.potential(jumps, {}, steps=4, n=1).upper >= vr.worst_case(jumps, {}, steps=4, n=1).lower > 1
+
+
+def test_ends_that_contradict_each_other_decide_nothing():
+    assert outcome(Check("worst case", {}, 0.5, 7.0, 0.4, proves=True)) is Verdict.INCONCLUSIVE
+
+
+# --- kept results ----------------------------------------------------------------------------------------------------
+
+CONFIGURED = """
+from pathlib import Path
+from typing import NamedTuple
+import verify_rates as vr
+
+class State(NamedTuple):
+    x: vr.Shared
+
+class Hyper(NamedTuple):
+    gamma: float = float(Path(__file__).with_suffix(".txt").read_text())
+
+@vr.method(state=State, hyper=Hyper)
+def configured(s, w, h, t):
+    return State(s.x - h.gamma * vr.mean(w, vr.grad(w, s.x)))
+
+CLAIM = vr.Claim("mine.1", "A claim.", configured, measure="distance", bound="V0", grid=vr.product(L=1, N=1), source="derived")
+"""
+
+
+def test_kept_results_do_not_outlive_a_setting_from_a_file(tmp_path):
+    (file := tmp_path / "configured.py").write_text(CONFIGURED)
+    for gamma, expected, value in (("1", "certified", 1), ("5", "refuted", 16)):
+        file.with_suffix(".txt").write_text(gamma)
+        try:
+            assert vr.check(files=[file], jobs=1).results[0].verdict.value == expected
+            assert rows_of("configured", {"measure": "distance"}, steps=1, jobs=1)[0]["value"] == pytest.approx(value)
+        finally:
+            userfile.forget(file)
+
+
+@pytest.mark.parametrize("line", ["import my_package", "from my_package.a import b", "np.loadtxt('a')", "open('a')", "os.environ['A']"])
+def test_inputs_from_outside_are_noticed_in_a_neighbour(line, tmp_path):
+    (file := tmp_path / "mine.py").write_text("import helper\n")
+    for text, expected in (("import os, numpy as np", True), (line, False)):
+        (tmp_path / "helper.py").write_text(text)
+        assert self_contained([file]) is expected
