@@ -117,6 +117,12 @@ def test_a_measure_may_have_the_name_of_the_initial_one():
     assert [verdict(method="gd", measure=distance, bound=bound, runs=(RUN,)) for bound in ("V0", "25*V0")] == ["refuted", "consistent"]
 
 
+def test_a_claim_takes_the_short_names_of_commands():
+    given = {"method": "cgd", "measure": "distance", "setting": vr.Setting("smooth_convex", compressor="contractive")}
+    runs = (RUN | {"compressor": "topk:50%"},)
+    assert [verdict(bound=bound, runs=runs, **given) for bound in ("V0", "V0/100")] == ["consistent", "refuted"]
+
+
 def test_no_claim_is_dropped_for_its_id():
     with pytest.raises(vr.UsageError, match="two claims"):
         vr.check([claim(bound=bound, **GD) for bound in ("V0/100", "V0")])

@@ -13,7 +13,7 @@ from typing import Any
 
 from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.method import found as known_name
-from verify_rates.solvers.sums import Written, objective_of
+from verify_rates.solvers.sums import SMOOTH_CONVEX, Written, objective_of
 from verify_rates.theory.sums import classes_of, letters_in_sum
 from verify_rates.theory.worst_case.classes import class_names
 
@@ -77,7 +77,7 @@ class Setting:
     objective: tuple[str, ...] | None = None
 
     def __post_init__(self) -> None:
-        if not (isinstance(self.functions, str) and self.functions.isidentifier()):  # a sum is kept as its text
+        if self.functions == SMOOTH_CONVEX or not (isinstance(self.functions, str) and self.functions.isidentifier()):  # kept as a text
             object.__setattr__(self, "functions", " + ".join(map(str, self.terms)))
         if self.objective is not None:
             names = [term.name for term in self.terms]

@@ -52,7 +52,7 @@ CLAIMS = [
         measure="function_gap",
         take="average_iterate",
         bound="V0/(2*gamma*N) + gamma*L**2*(1/2 + 2*sqrt(1-delta)/delta)",
-        lets={"gamma": "c/L"},
+        lets={"gamma": "c*sqrt(V0)/L"},
         setting=Setting(functions="convex_lipschitz", n=1, compressor="contractive", per_worker=True),
         grid=product(L=1, delta=(0.5, 0.1, 0.99), c=(0.25, 1), N=5),
         source="Karimireddy et al. 2019, the theorem for convex functions, from memory",

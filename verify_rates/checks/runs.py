@@ -244,7 +244,7 @@ def _made(what: str, spec: Any, problem: Any) -> Any:
     if what == "compressor":
         from verify_rates.solvers.compressors import get_compressor
 
-        return get_compressor(spec)
+        return get_compressor(spec, problem.d)
     from verify_rates.solvers.topologies import get_topology
 
     return get_topology(spec, problem.n)
@@ -309,6 +309,7 @@ def _history(made: Mapping[str, Any], measures: tuple[Any, ...], engine: str, by
     """The run and the engine that did it: the array engine where a user's function does not compile."""
     from verify_rates.solvers.engine.run import simulate
 
+    compressor = _made("compressor", made["compressor"], problem_of(made["problem"]))
     options = {
         **{
             "steps": made["steps"],
@@ -317,7 +318,7 @@ def _history(made: Mapping[str, Any], measures: tuple[Any, ...], engine: str, by
             "every": 1 if by_step else made["steps"],
             "x0": made["x0"],
         },
-        **{"compressor": made["compressor"], "topology": made["topology"], "measures": measures, "track": TRACK[made["take"]]},
+        **{"compressor": compressor, "topology": made["topology"], "measures": measures, "track": TRACK[made["take"]]},
     }
     try:
         return simulate(made["method"], problem_of(made["problem"]), made["hyper"], engine=engine, **options), engine

@@ -91,7 +91,7 @@ def _initial_measure(world: Any) -> Any:
 
 def _unscaled(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> str:
     """What does not follow when all positions and gradients grow by one factor; empty if everything does."""
-    lengths, curvatures = {"D", "M"}, set()
+    lengths, curvatures = {"D", "M"}, set[str]()
     for _, kind, options in claim.setting.terms:
         sized = get_class(kind).lipschitz or get_class(kind).bounded
         (lengths if sized else curvatures).update(map(str, options.values()))
