@@ -294,3 +294,25 @@ def test_the_search_for_a_small_factor_does_not_stall():
     import test_known_rates as known
 
     assert known._robust_momentum({"L": 1, "mu": 0.9, "lam": 1.0}, 1).upper == pytest.approx(0.01, rel=1e-6)
+
+
+@pytest.mark.parametrize("name", ["scaffold", "diana", "gradient_tracking"])
+def test_a_conserved_quantity_leaves_a_finite_limit(name):
+    """The mean model makes gradient steps, so its variance is gamma sigma2 / (n (2 - gamma))."""
+    limit = vr.quadratic(name, gamma=0.1).stationary([1.0], 3.0, sigma2=1, n=2, W=np.full((2, 2), 0.5), measures=["distance"])
+    assert limit["distance"] == pytest.approx(1 / 38)
+
+
+def test_a_late_gossip_needs_its_matrix(method):
+    name = method(Each, lambda s, w, h, t: Each(vr.gossip(w, s.x) if t == 5 else s.x - vr.grad(w, s.x)))
+    with pytest.raises(vr.UsageError, match="mixing matrix"):
+        vr.quadratic(name).moments(6, [1.0], 1.0, sigma2=1, n=3)
+
+
+def test_a_known_mean_does_not_give_the_mean_of_a_clipped_vector(method):
+    class Late(NamedTuple):
+        x: vr.Shared
+        g: vr.PerWorker
+
+    name = method(Late, lambda s, w, h, t: Late(s.x - vr.mean(w, g := vr.grad(w, s.x)) - vr.mean(w, vr.clip(w, s.g, 1)), g))
+    assert vr.traffic(name, {}, d=100, n=4).up_per_step == 2 * 3200

@@ -148,14 +148,18 @@ class _Moments:
             for t in range(self.read.period):
                 step, noise = (m[c, d] for m in self.matrices(t))
                 A, Q = step @ A, step @ Q @ step.T + noise
-            inner, p = A[:-1, :-1], len(self.names)
-            if p and np.max(np.abs(np.linalg.eigvals(inner))) >= 1 - MARGINAL:
+            inner, noise, moved = A[:-1, :-1], Q[:-1, :-1], (A @ self.first[c, d] - self.first[c, d])[:-1]
+            U = np.eye(len(inner))
+            if abs(_radius(inner) - 1) <= MARGINAL:  # a run may conserve a quantity, as gradient tracking does
+                U = _reached(inner, np.column_stack([moved, noise]))
+            inner = U.T @ inner @ U
+            if _radius(inner) >= 1 - MARGINAL:
                 return False
-            self.first[c, d, :-1] = np.linalg.solve(np.eye(p) - inner, A[:-1, -1] * self.first[c, d, -1])
-            if p:
+            if U.size:
                 from scipy.linalg import solve_discrete_lyapunov
 
-                self.cov[c, d, :-1, :-1] = solve_discrete_lyapunov(inner, Q[:-1, :-1])
+                self.first[c, d, :-1] += U @ np.linalg.solve(np.eye(len(inner)) - inner, U.T @ moved)
+                self.cov[c, d, :-1, :-1] = U @ solve_discrete_lyapunov(inner, U.T @ noise @ U) @ U.T
         return True
 
     def weigh(self) -> tuple[np.ndarray, np.ndarray]:
@@ -171,6 +175,17 @@ class _Moments:
             square = square + of_cov * np.einsum("di,cdij,dj->cd", row, self.cov, row)
             total += float(np.sum(np.broadcast_to(weight, square.shape) * square))
         return total
+
+
+def _radius(A: np.ndarray) -> float:
+    return float(np.abs(np.linalg.eigvals(A)).max(initial=0.0))
+
+
+def _reached(A: np.ndarray, moves: np.ndarray) -> np.ndarray:
+    """An orthonormal basis of the directions that these moves and their images under A reach."""
+    from scipy.linalg import orth
+
+    return orth(np.hstack([np.linalg.matrix_power(A, k) @ moves for k in range(len(A))]))
 
 
 class _MeanMoments(_Moments):
@@ -215,7 +230,7 @@ def _expect(parts: tuple[_Moments, _Moments], terms: tuple[list[Any], list[Any]]
 
 def _chosen(measures: Any, read: Quadratic, setup: _Setup) -> dict[str, tuple[list[Any], list[Any]]]:
     """Every measure as weighted rows on the means and on the deviations."""
-    words = check_kinds(read.method, _with_numbers(read.hyper))
+    words = check_kinds(read.method, _with_numbers(read.hyper), 1 if read._repeats else setup.steps)
     if "gossip" in words and setup.mixing is None and setup.n > 1:
         raise UsageError(f"moments of {read.method.name} with n > 1 need the mixing matrix W.")
     given = measures

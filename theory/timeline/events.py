@@ -324,7 +324,7 @@ class EventWorld(World):
         return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance)
 
     def sign(self, v):
-        return self._fresh(v.ready) if v.unsent or v.ungossiped else v
+        return self._fresh(v.ready) if v.unsent or v.ungossiped or v.known else v
 
     def clip(self, v, c):
         return self.sign(v)
@@ -337,7 +337,7 @@ class EventWorld(World):
 
     def on_mask(self, v: Value, mask: int) -> Value:
         """The value restricted to a shared mask."""
-        return self._fresh(v.ready, dense=False, mask=mask) if v.unsent or v.ungossiped else v
+        return self._fresh(v.ready, dense=False, mask=mask) if v.unsent or v.ungossiped or v.known else v
 
     sqrt = log = coordinate_mean = sign
 
@@ -359,7 +359,7 @@ class EventWorld(World):
     newton_schulz = orthogonalise
 
     def part(self, v, k, count):
-        return self._fresh(v.ready, of=count) if v.unsent or v.ungossiped else v
+        return self._fresh(v.ready, of=count) if v.unsent or v.ungossiped or v.known else v
 
     def group_mean(self, v, size):
         groups = [v.ready[i : i + size] for i in range(0, self.n, size)]
