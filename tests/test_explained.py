@@ -86,6 +86,7 @@ def test_a_root_at_one_is_harmful_exactly_if_the_run_misses_the_minimiser(start)
     ("line", "says"),
     [
         ("show ef21", ("ignores compression", "f(x) = lam*x^2/2", "T_comp is")),
+        ("show demo", ("at beta = 0.5",)),
         ("show gradient_tracking", ("z = 1 is harmless", "the graph does not appear")),
         ("worst-case gd gamma=1 --steps 1", ("own function", "is at most 1 at the start", "f(x) - f*", "without noise")),
         ("contraction slowmo gamma=0.1 H=2 --mu 0.1", ("not in V", "determined by the other vectors")),

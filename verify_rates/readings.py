@@ -111,6 +111,8 @@ def _quadratic(method: Method) -> Reading:
     from verify_rates.theory.quadratic.transfer import quadratic
 
     sample = {k: v for k, v in _sample(method.hyper)._asdict().items() if k != "gamma"}
+    if "beta" in sample and "beta" not in method.hyper._field_defaults:
+        sample["beta"] = 0.5  # a momentum of 1 never decays
     found, used = quadratic(method, sample), set(_words(method))
     notes = [
         f"It describes the workers' mean on f(x) = lam*x^2/2{f', at {_pairs(sample)}' if sample else ''}.",
