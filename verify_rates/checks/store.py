@@ -138,6 +138,8 @@ def self_contained(files: Iterable[str | Path]) -> bool:
                 return False
             case ast.ImportFrom(module=str(module), level=0) if module.partition(".")[0] not in known:
                 return False
+            case ast.Call(args=[_, ast.Constant(value="w" | "wb" | "a" | "ab")]):  # a file that is only written
+                continue
             case ast.Call(func=ast.Name(id=name)) | ast.Attribute(attr=name) | ast.alias(name=name) if _READS.fullmatch(name):
                 return False
             case ast.keyword(arg="data" | "network"):  # our own readers take a file there
