@@ -15,8 +15,10 @@ from verify_rates.solvers.engine.named import OnSums
 from verify_rates.solvers.engine.plan import Plan, Trial, generators, twins
 from verify_rates.solvers.engine.proximal import proximal
 from verify_rates.solvers.layouts import OnArrays
-from verify_rates.solvers.method import UsageError
+from verify_rates.solvers.method import Method, UsageError
 from verify_rates.solvers.words import Unsupported, World
+
+TOO_MANY_FLIPS = "flip(w, v, count, p) got more faulty workers than the problem has workers; lower their number."
 
 
 def to_host(v: Any) -> np.ndarray:
@@ -48,6 +50,14 @@ class ArrayWorld(OnArrays, World):
 
     reading = "a run"
 
+    def step(self, method: Method, s: Any, h: Any) -> Any:
+        """The next state."""
+        return method.step(s, self, h, self.t)
+
+    def value(self, measure: Callable[..., Any], s: Any, h: Any) -> float:
+        """One measure of a state."""
+        return float(measure(s, self, h))
+
     def grad(self, x):
         return self.problem.grads(x, None if self.exact else self.gens, self.xp)
 
@@ -67,7 +77,11 @@ class ArrayWorld(OnArrays, World):
 
     def gossip(self, v):
         self._check("gossip", v, 2)
-        return self.W[int(self.order[min(self.t, len(self.order) - 1)]), :, :] @ v
+        return self.mixing() @ v
+
+    def mixing(self) -> Any:
+        """The matrix of this step."""
+        return self.W[int(self.order[min(self.t, len(self.order) - 1)]), :, :]
 
     def compress(self, v):
         if v.ndim == 1:  # at the server: coins of the shared generator, no worker sends anything
@@ -143,6 +157,8 @@ class ArrayWorld(OnArrays, World):
 
     def flip(self, v, count, p):
         self._check("flip", v, 2)
+        if count > v.shape[0]:
+            raise UsageError(TOO_MANY_FLIPS)
         signs = np.ones(v.shape)
         for i in range(count):
             signs[i] = np.where(self.gens[i].random(v.shape[1]) < p, -1.0, 1.0)
@@ -206,7 +222,7 @@ def measure(plan: Plan, s: Any, w: ArrayWorld, h: Any) -> list[float]:
     """All measures of a state, with full gradients."""
     w.exact = True
     try:
-        return [float(f(s, w, h)) for f in plan.measures.values()]
+        return [w.value(f, s, h) for f in plan.measures.values()]
     finally:
         w.exact = False
 
@@ -222,8 +238,8 @@ class Run:
     Until the end, ``out.final`` is the current state, ``out.means`` sums the measures, and ``total`` sums the states.
     """
 
-    def __init__(self, plan: Plan, seed: tuple[int, int], xp: Any = np) -> None:
-        self.plan, self.world, self.t = plan, world_of(plan, seed, xp), 0
+    def __init__(self, plan: Plan, seed: tuple[int, int], xp: Any = np, world: Callable[..., ArrayWorld] = world_of) -> None:
+        self.plan, self.world, self.t = plan, world(plan, seed, xp), 0
         self.out, self.total = plan.empty_trial(), np.zeros(plan.size)
 
     @np.errstate(all="ignore")
@@ -232,7 +248,8 @@ class Run:
         if self.out.diverged or stop <= self.t:
             return
         plan, w, out = self.plan, self.world, self.out
-        s, total = state_of(plan, out.final, w.xp), state_of(plan, self.total, w.xp)
+        s = first = state_of(plan, out.final, w.xp)
+        total = state_of(plan, self.total, w.xp)._asdict()
         r = int(np.searchsorted(plan.records, self.t))
         for t in range(self.t, stop):
             w.t, h, recorded = t, plan.hyper(t), t == plan.records[r]
@@ -254,11 +271,14 @@ class Run:
             if recorded or "mean" in plan.track:
                 out.means[:] += values
             if recorded or "average" in plan.track:
-                total = [a + b for a, b in zip(total, s, strict=True)]
-            s = plan.method.step(s, w, h, t)
+                for name in plan.measured:
+                    total[name] += getattr(s, name)
+            s = w.step(plan.method, s, h)
             if w.xp is not np:  # a NumPy scalar in the step turns float32 into float64
                 s = plan.method.state(*map(w.xp.asarray, s))
-        self.t, self.total, final = stop, _flat(total), _flat(s)
+        if w.xp is not np:  # NumPy's fields are views of self.total
+            self.total = _flat(total.values())
+        self.t, final = stop, out.final if s is first else _flat(s)
         self.out = out._replace(final=final, diverged=not np.isfinite(final).all())
         if self.out.diverged:
             out.means[:] = math.nan
@@ -269,7 +289,9 @@ class Run:
         plan = self.plan
         self.advance(plan.steps + 1, tick)
         if not self.out.diverged:
-            average = state_of(plan, self.total / plan.counted("average"), self.world.xp)
+            for name in plan.measured:
+                plan.split(self.total)[name] /= plan.counted("average")
+            average = state_of(plan, self.total, self.world.xp)
             self.out.at_average[:] = measure(plan, average, self.world, plan.hyper(plan.steps))
             self.out.means[:] /= plan.counted("mean")
         return self.out

@@ -7,12 +7,15 @@ import logging
 import os
 import threading
 from collections.abc import Callable
+from concurrent.futures import CancelledError
 from typing import Any
 
 import numpy as np
 
 from verify_rates.solvers.engine.arrays import Run, measure, run_trial, state_of, world_of
 from verify_rates.solvers.engine.plan import Plan, Trial
+from verify_rates.solvers.engine.streamed import streamed_world, streams
+from verify_rates.solvers.engine.threads import in_threads
 from verify_rates.solvers.method import UsageError, nearest
 from verify_rates.solvers.words import Unsupported
 
@@ -34,6 +37,9 @@ def run_on(engine: Any, dtype: Any, plan: Plan, seeds: list[tuple[int, int]], jo
     if precision not in ("float64", "float32"):
         raise UsageError(f"dtype must be float64 or float32, not {dtype!r}.")
     notes = {"engine": engine if isinstance(engine, str) else engine.__name__, "dtype": precision}
+    if engine in ("numba", "auto") and precision == "float64" and streams(plan):
+        notes |= {"engine": "numba", "worker_by_worker": True, "compile_seconds": 0.0, "from_cache": False}
+        return _stream(plan, seeds, jobs, progress), notes
     if engine == "numba":
         if precision != "float64":
             raise UsageError("the engine numba computes in float64 only; float32 needs the engine numpy or cupy.")
@@ -51,6 +57,21 @@ def run_on(engine: Any, dtype: Any, plan: Plan, seeds: list[tuple[int, int]], jo
             return trials, notes | more
     xp = _library(engine) if precision == "float64" else Float32(_library(engine))
     return [run_trial(plan, seed, xp, _ticker(progress, k, len(seeds), plan)) for k, seed in enumerate(seeds)], notes
+
+
+def _stream(plan: Plan, seeds: list[tuple[int, int]], jobs: int | None, progress: Progress) -> list[Trial]:
+    """Run a large job worker by worker."""
+    done, stopped = dict.fromkeys(seeds, 0), threading.Event()
+
+    def trial(seed: tuple[int, int]) -> Trial:
+        def tick(t: int) -> None:
+            done[seed] = t
+            if stopped.is_set():
+                raise CancelledError
+
+        return Run(plan, seed, world=streamed_world).finish(tick)
+
+    return in_threads(trial, seeds, jobs, progress, share=lambda seed: max(1, done[seed]) / plan.steps, stop=stopped.set)
 
 
 def _hand_over(plan: Plan, seeds: list[tuple[int, int]], step: int, jobs: int | None, progress: Progress) -> Outcome:

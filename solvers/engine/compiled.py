@@ -10,11 +10,9 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any, NamedTuple
 
 import numpy as np
-from joblib import cpu_count
 from numba import njit, types
 from numba.core.caching import NullCache
 
@@ -22,6 +20,7 @@ from verify_rates.solvers.engine import compiled_layouts, compiled_words  # noqa
 from verify_rates.solvers.engine.arrays import Run
 from verify_rates.solvers.engine.integers import check_integers
 from verify_rates.solvers.engine.plan import Plan, Trial
+from verify_rates.solvers.engine.threads import in_threads
 from verify_rates.solvers.kernels import cache
 from verify_rates.solvers.kernels.bits import bits_of, generator, generator_rows
 from verify_rates.solvers.kernels.kept import kept
@@ -251,7 +250,7 @@ def run_trials(
 def take_over(
     plan: Plan, runs: list[Run], jobs: int | None, progress: Callable[[float], None] | None
 ) -> tuple[list[Trial], dict[str, Any]]:
-    """Finish the trials.  One thread does a whole trial, so the numbers do not depend on the number of threads."""
+    """Finish the trials in compiled code."""
     if hasattr(plan.problem, "terms"):
         raise Unsupported("a compiled run of a sum: its terms have no kernels; engine='numpy' runs it")
     began = time.perf_counter()
@@ -264,23 +263,13 @@ def take_over(
     cold = [f for f in (step, *compiled, drive) if not f.stats.cache_hits]
     work = [_job(plan, run, step, compiled) for run in runs]
     compile_seconds = time.perf_counter() - began
-    with ThreadPoolExecutor(jobs or cpu_count()) as pool:
-        waiting = [pool.submit(drive, job.words) for job in work]
-        try:
-            _watch(waiting, work, plan.steps, progress)
-        except BaseException:  # an interrupt as well: the compiled loops look at this flag
-            for job in work:
-                job.members["control"][0] = 1
-            raise
-    trials = [job.run.out._replace(diverged=not good.result()) for job, good in zip(work, waiting, strict=True)]
+
+    def stop() -> None:
+        for job in work:
+            job.members["control"][0] = 1
+
+    def finish(job: Job) -> Trial:
+        return job.run.out._replace(diverged=not drive(job.words))
+
+    trials = in_threads(finish, work, jobs, progress, share=lambda job: max(1, int(job.words[AT_STEP])) / plan.steps, stop=stop)
     return trials, {"compile_seconds": compile_seconds, "from_cache": not cold}
-
-
-def _watch(waiting: list[Any], work: list[Job], steps: int, progress: Callable[[float], None] | None) -> None:
-    while wait(waiting, timeout=0.2).not_done:
-        if progress:
-            progress(sum(max(1, int(job.words[AT_STEP])) for job in work) / (steps * len(work)))
-    for future in waiting:
-        future.result()
-    if progress:
-        progress(1.0)

@@ -12,11 +12,13 @@ from numba.extending import register_jitable
 from verify_rates.solvers import words
 from verify_rates.solvers.base_compressor import FLOAT_BITS
 from verify_rates.solvers.chunks import largest_divisor
+from verify_rates.solvers.engine.arrays import TOO_MANY_FLIPS
 from verify_rates.solvers.engine.proximal import proximal
 from verify_rates.solvers.kernels.bits import generator
 from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.own_kernels import meaning
 from verify_rates.solvers.kernels.world import call_compress, call_grad, call_value, shaped, store
+from verify_rates.solvers.method import UsageError
 
 
 def word(fn: Callable[..., Any]) -> Any:
@@ -275,6 +277,8 @@ def _orthogonalise(w, v, rows, eps):
 @meaning(words.flip)
 def _flip(w, v, count, p):
     def flip(w, v, count, p):
+        if count > w.n:
+            raise UsageError(TOO_MANY_FLIPS)
         out = v.copy()
         for i in range(count):
             for j in range(w.d):

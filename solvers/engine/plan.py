@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, get_type_hints
 
 import numpy as np
 
+from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method
 
 
@@ -63,6 +64,12 @@ class Plan:
         """Which hyper-parameters are whole numbers."""
         hints = get_type_hints(self.method.hyper)
         return tuple(hints[name] is int for name in self.method.hyper._fields)
+
+    @cached_property
+    def measured(self) -> tuple[str, ...]:
+        """The fields that a measure may read.  Only these are averaged.  Our own measures name their fields; a user's may read any."""
+        functions = self.measures.values()
+        return tuple(name for name in self.shapes if any(f not in MEASURES.values() or name in f.__code__.co_names for f in functions))
 
     def mixing(self, seed: tuple[int, int]) -> tuple[np.ndarray, np.ndarray]:
         """The mixing matrices, (P, n, n), and the index of each step's matrix.  Later steps repeat the last index."""

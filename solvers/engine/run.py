@@ -19,6 +19,7 @@ from verify_rates.solvers.engine.choice import run_on
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.engine.named import WORDS_OF_SUMS
 from verify_rates.solvers.engine.plan import Plan, Trial, generators
+from verify_rates.solvers.engine.streamed import LARGE, streamed_world, streams
 from verify_rates.solvers.kinds import check_kinds, words_at
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, UsageError, get_method, nearest, whole
@@ -234,24 +235,28 @@ def _try_own(plan: Plan) -> None:
         gens = (generators(plan.n, 0, 0)[0] for _ in range(2))
         repeats(f"the gradient of {plan.problem.name}", *(plan.problem.grads(plan.x0, g) for g in gens))
     if is_own(plan.compressor):
-        v = np.linspace(-1.0, 2.0, plan.n * plan.d).reshape(plan.n, plan.d)
-        repeats(f"compressor {plan.compressor.name}", *(plan.compressor(v.copy(), generators(plan.n, 0, 0)[0]) for _ in range(2)))
+        n = max(1, min(plan.n, LARGE // plan.d))
+        v = np.linspace(-1.0, 2.0, n * plan.d).reshape(n, plan.d)
+        repeats(f"compressor {plan.compressor.name}", *(plan.compressor(v.copy(), generators(n, 0, 0)[0]) for _ in range(2)))
     if not plan.method.step.__module__.startswith("verify_rates."):
-        states = (plan.method.step(_locked(state_of(plan, plan.start())), world_of(plan, (0, 0)), plan.hyper(0), 0) for _ in range(2))
+        states = (_first_step(plan) for _ in range(2))
         for name, first, second in zip(plan.method.state._fields, *states, strict=True):
             repeats(f"{name} of {plan.method.name}", first, second)
 
 
-def _locked(s: Any) -> Any:
-    """Make the state read-only.  The analyses of a step would not see a change in place."""
+def _first_step(plan: Plan) -> Any:
+    """The fields after one step; of a large job only their sums over the workers."""
+    s = state_of(plan, plan.start())
+    if streams(plan):
+        return [v.reshape(-1, plan.d).sum(axis=0) for v in streamed_world(plan, (0, 0)).step(plan.method, s, plan.hyper(0))]
     for v in s:
-        v.setflags(write=False)
-    return s
+        v.setflags(write=False)  # the analyses of a step would not see a change in place
+    return world_of(plan, (0, 0)).step(plan.method, s, plan.hyper(0))
 
 
 def _try_measures(plan: Plan) -> None:
     """Evaluate every measure once, so that a missing field or minimiser gives a clear message."""
-    s, w, h = state_of(plan, plan.start()), world_of(plan, (0, 0)), plan.hyper(0)
+    s, w, h = state_of(plan, plan.start()), (streamed_world if streams(plan) else world_of)(plan, (0, 0)), plan.hyper(0)
     for name, function in plan.measures.items():
         try:
             values = measure(replace(plan, measures={name: function}), s, w, h)
@@ -308,8 +313,19 @@ def _rounds(plan: Plan) -> np.ndarray:
     return np.floor(shares[plan.records] * (1 + ROUNDING))
 
 
+def _stacked(trials: list[Trial]) -> Any:
+    """One array for each field, seeds first.  It empties the list on the way, so that large states do not exist twice."""
+    if len(trials) == 1:
+        return Trial._make(np.asarray(v)[None] for v in trials.pop())
+    arrays = [np.empty_like(v, shape=(len(trials), *np.shape(v))) for v in trials[0]]
+    while trials:
+        for array, v in zip(arrays, trials.pop(), strict=True):
+            array[len(trials)] = v
+    return Trial._make(arrays)
+
+
 def _history(plan: Plan, trials: list[Trial], settings: dict[str, Any]) -> History:
-    stacked: Any = Trial._make(map(np.array, zip(*trials, strict=True)))  # one array a field, seeds first
+    stacked = _stacked(trials)
 
     def named(values: np.ndarray) -> dict[str, np.ndarray]:
         return {name: values[..., j] for j, name in enumerate(plan.measures)}
