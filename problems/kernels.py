@@ -12,7 +12,7 @@ from functools import cache
 
 import numpy as np
 
-from verify_rates.solvers.kernels.bits import BLOCK, columns, dot, exp, floats, halves, indices, log1p, soon, uniforms
+from verify_rates.solvers.kernels.bits import BLOCK, columns, dot, exp, floats, fma, halves, indices, log1p, pade, reduced, soon, uniforms
 from verify_rates.solvers.kernels.kept import kept
 
 LOGISTIC, SQUARES, SQUARED_HINGE = 0.0, 1.0, 2.0  # params[5]
@@ -106,12 +106,12 @@ def _slopes(data, rows, size, count, z):
     for k in range(size):
         y[k] = data.y[rows[k]]
     if data.params[5] == LOGISTIC:
-        for k in range(size):
-            z[k] = min(max(y[k] * z[k], -700.0), 700.0)
+        power, share = floats(), -1.0 / count
         for k in range(size):  # short loops let the processor overlap more iterations
-            z[k] = exp(z[k])
+            power[k], z[k] = reduced(min(max(y[k] * z[k], -700.0), 700.0))
         for k in range(size):
-            z[k] = -y[k] / ((1.0 + z[k]) * count)
+            p, q = pade(z[k])
+            z[k] = share * y[k] * q / fma(power[k], p, q)
     elif data.params[5] == SQUARES:
         for k in range(size):
             z[k] = (z[k] - y[k]) / count

@@ -11,6 +11,7 @@ from numba import njit
 from verify_rates.solvers.chunks import largest_divisor, sampled_selection
 from verify_rates.solvers.kernels.bits import BLOCK, bits_of, floats, halves
 from verify_rates.solvers.kernels.kept import kept
+from verify_rates.solvers.kernels.sorting import ENTRIES, LANES, RANKS, largest_keys
 
 FLOAT_BITS = 32.0  # payload of one number
 MOST = np.int64(2**63 - 1)
@@ -30,6 +31,10 @@ def index_bits(d):
 @kept(_nrt=False, forceinline=True)
 def _coarse_level(v, k, keys):
     """``(level, count)``: the upper 32 bits of ``count`` sizes reach the level.  Only ties and zeros make the count differ from k."""
+    if LANES <= v.size <= ENTRIES and 0 < k < RANKS:
+        largest_keys(v, keys)
+        if keys[k - 1] > keys[k]:
+            return np.int64(keys[k - 1]), k
     padded, top = (v.size + 31) & ~31, np.int32(0)  # the padding leaves no scalar end to the vector loops
     for i in range(32):
         keys[padded - 32 + i] = 0

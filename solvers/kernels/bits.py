@@ -31,7 +31,9 @@ def float_of(context, bits):
 
 def _scratch(kind, element, size):
     def generate(c, builder, sig, args):
-        return cgutils.alloca_once(builder, element, size=size)
+        memory = cgutils.alloca_once(builder, element, size=size)
+        memory.align = 64  # no vector then lies in two cache lines
+        return memory
 
     return types.CPointer(kind)(), generate
 
@@ -122,18 +124,33 @@ _ARTANH = tuple(1.0 / k for k in range(33, 1, -2))
 
 
 @njit(forceinline=True, error_model="numpy")
-def exp(x):
-    """e^x for |x| <= 700 to one unit in the last place, without calls or branches: 2^n times the series of the rest."""
+def reduced(x):
+    """``(2^n, r)`` with ``e^x = 2^n e^r`` and |r| <= log(2)/2, for |x| <= 700."""
     shifted = fma(x, _LOG2E, _SHIFT)
     n = shifted - _SHIFT
-    r = fma(n, -_LN2_REST, fma(n, -_LN2, x))
+    return float_of((bits_of(shifted) + 1023) << 52), fma(n, -_LN2_REST, fma(n, -_LN2, x))
+
+
+@njit(forceinline=True, error_model="numpy")
+def pade(r):
+    """``(p, q)`` with ``e^r = p/q`` to rounding, for |r| <= log(2)/2.  It is the Padé approximant of degree 6."""
+    r2 = r * r
+    even = fma(fma(fma(1 / 665280, r2, 1 / 792), r2, 5 / 44), r2, 1.0)
+    odd = fma(fma(1 / 15840, r2, 1 / 66), r2, 1 / 2)
+    return fma(odd, r, even), fma(-odd, r, even)
+
+
+@njit(forceinline=True, error_model="numpy")
+def exp(x):
+    """e^x for |x| <= 700 to one unit in the last place, without calls or branches: 2^n times the series of the rest."""
+    power, r = reduced(x)
     r2 = r * r
     r4 = r2 * r2  # Estrin's scheme: the processor computes the three groups side by side
     low = fma(fma(_5, r, _4), r2, fma(_3, r, _2))
     middle = fma(fma(_9, r, _8), r2, fma(_7, r, _6))
     high = fma(fma(_13, r, _12), r2, fma(_11, r, _10))
     p = 1.0 + fma(fma(fma(high, r4, middle), r4, low), r2, r)
-    return p * float_of((bits_of(shifted) + 1023) << 52)
+    return p * power
 
 
 @njit(forceinline=True, error_model="numpy")
