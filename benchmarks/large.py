@@ -1,4 +1,4 @@
-"""Time and memory of runs on large sparse data.  Every case has its own process.  It needs Linux or macOS, and 6 GB of memory.
+"""Time and memory of runs on large sparse data.  Every case has its own process.  It needs Linux or macOS, and 3 GB of memory.
 
 python benchmarks/large.py [--docs] [--examples 100000 1000000]
 """
@@ -23,21 +23,20 @@ from verify_rates.problems import get_problem
 from verify_rates.solvers.engine.run import simulate
 
 FEATURES, ENTRIES, OWN, BATCH, STEPS = 100_000, 20, 1000, 32, 10
-METHODS = {"gd": None, "ef_sgd": "topk:100"}
+METHODS = {"gd": None, "cgd": "topk:100", "ef_sgd": "topk:100", "ef21": "topk:100"}  # by the size of their state, because a peak only grows
 TEXT = f"""# Large problems
 
 `python benchmarks/large.py --docs` wrote this section. The problem is logistic regression on random sparse data with {FEATURES:,} features.
-An example has about {ENTRIES} entries. A worker holds {OWN:,} examples and draws batches of {BATCH}. `ef_sgd` uses top-100.
+An example has about {ENTRIES} entries. A worker holds {OWN:,} examples and draws batches of {BATCH}. Messages keep the top 100.
 Times are CPU seconds. The set-up proves L and finds the minimum. A step is the whole call for {STEPS} steps, divided by {STEPS}.
 Memory is the peak of the process, less what it used before it had the data.
 
-| examples | workers | data, MB | set-up, s | `gd` step, s | `gd`, MB | `ef_sgd` step, s | `ef_sgd`, MB |
-| --- | --- | --- | --- | --- | --- | --- | --- |
+| examples | workers | data, MB | job | seconds | state, MB | memory, MB |
+| --- | --- | --- | --- | --- | --- | --- |
 {{rows}}
 
-The set-up and compiled `gd` need memory in proportion to the data. A method such as `ef_sgd` keeps a dense vector for each worker,
-which makes 800 MB for 1,000 workers, and a run needs about five such arrays. The array engine also holds all workers' gradients at once.
-It evaluates your own method and each measure at the start of every run, so `grad_norm` briefly needs one such array."""
+Memory follows the data and the method's own state. Error feedback keeps a dense vector for each worker, and no engine can avoid that.
+[Large runs](methods.md#large-runs) says when more is needed."""
 
 
 def examples(count: int) -> tuple[Any, np.ndarray]:
@@ -54,26 +53,29 @@ def peak() -> float:
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024) / 1e6
 
 
-def step_seconds(method: str, problem: Any) -> float:
+def run(method: str, problem: Any) -> tuple[float, float]:
+    """Seconds of a step, and megabytes of the state."""
     began = time.process_time()
     history = simulate(method, problem, {"gamma": 1 / problem.constants.L_max}, steps=STEPS, every=STEPS, compressor=METHODS[method])
     if history.growing.any():
         raise SystemExit(f"{method} diverged.")
-    return (time.process_time() - began) / STEPS
+    return (time.process_time() - began) / STEPS, sum(v.nbytes for v in history.final.values()) / 1e6
 
 
 def row(count: int) -> str:
     small = get_problem("logistic", data=examples(OWN), n=1, batch=BATCH)
     for method in METHODS:
-        step_seconds(method, small)  # loads the compiled code
+        run(method, small)  # loads the compiled code
     before, (A, y), began = peak(), examples(count), time.process_time()
     problem = get_problem("logistic", data=(A, y), n=count // OWN, batch=BATCH)
     low, high = problem.constants.f_star
-    cells = [f"{count:,}", f"{problem.n:,}", f"{(A.data.nbytes + A.indices.nbytes) / 1e6:.0f}", f"{time.process_time() - began:.1f}"]
+    sizes = f"{count:,} | {problem.n:,} | {(A.data.nbytes + A.indices.nbytes) / 1e6:.0f}"
+    lines = [f"| {sizes} | set-up | {time.process_time() - began:.1f} | | {peak() - before:.0f} |"]
     print(f"{count:,} examples: the minimum is known to {high - low:.0e}", file=sys.stderr)
     for method in METHODS:
-        cells += [f"{step_seconds(method, problem):.3f}", f"{peak() - before:.0f}"]
-    return f"| {' | '.join(cells)} |"
+        seconds, state = run(method, problem)
+        lines.append(f"| | | | a step of `{method}` | {seconds:.3f} | {state:.0f} | {peak() - before:.0f} |")
+    return "\n".join(lines)
 
 
 def main() -> None:

@@ -12,7 +12,20 @@ from functools import cache
 
 import numpy as np
 
-from verify_rates.solvers.kernels.bits import BLOCK, columns, dot, exp, floats, fma, halves, indices, log1p, pade, reduced, soon, uniforms
+from verify_rates.solvers.kernels.bits import (
+    BLOCK,
+    columns,
+    dot,
+    floats,
+    fma,
+    halves,
+    indices,
+    pade,
+    random_rows,
+    reduced,
+    soon,
+    sum_log1p,
+)
 from verify_rates.solvers.kernels.kept import kept
 
 LOGISTIC, SQUARES, SQUARED_HINGE = 0.0, 1.0, 2.0  # params[5]
@@ -86,17 +99,14 @@ def _count(data, i, exact):
 
 
 @kept(_nrt=False, forceinline=True)
-def _draw(data, i, gen, exact, start, size, rows):
-    """The numbers of the next rows, and their targets on the way to the processor."""
+def _draw(data, i, gen, exact, start, size, rows, table, width):
+    """The numbers of the next rows.  The processor begins to fetch random rows of the table, which has that width."""
     first = data.offsets[i]
     if exact or data.params[1] == 0.0:
         for k in range(size):
             rows[k] = np.uint64(first + start + k)
     else:
-        m, drawn = data.offsets[i + 1] - first, floats()
-        uniforms(gen, drawn, size)
-        for k in range(size):
-            rows[k] = np.uint64(first + np.int32(drawn[k] * m))  # only the conversion to 32 bits is a vector instruction
+        random_rows(gen, rows, size, first, data.offsets[i + 1] - first, table, width)
 
 
 @kept(_nrt=False, forceinline=True, error_model="numpy")
@@ -135,12 +145,19 @@ def _regularise(params, x, out):
 @kept(_nrt=False, forceinline=True, error_model="numpy")
 def _losses(data, first, size, z):
     """Sum of the losses at the margins z of some rows in succession."""
+    total = 0.0
     if data.params[5] == LOGISTIC:
-        small = floats()
+        power, small = floats(), floats()
         for k in range(size):
-            small[k] = exp(max(-abs(z[k]), -700.0))
+            power[k], small[k] = reduced(max(-abs(z[k]), -700.0))
         for k in range(size):
-            z[k] = max(-data.y[np.uint64(first + k)] * z[k], 0.0) + log1p(small[k])
+            p, q = pade(small[k])
+            small[k] = power[k] * p / q
+        for k in range(size, BLOCK):
+            small[k] = 0.0
+        total = sum_log1p(small)
+        for k in range(size):
+            z[k] = max(-data.y[np.uint64(first + k)] * z[k], 0.0)
     elif data.params[5] == SQUARES:
         for k in range(size):
             z[k] = (z[k] - data.y[first + k]) * (z[k] - data.y[first + k]) / 2.0
@@ -148,7 +165,6 @@ def _losses(data, first, size, z):
         for k in range(size):
             short = max(1.0 - data.y[first + k] * z[k], 0.0)
             z[k] = short * short / 2.0
-    total = 0.0
     for k in range(size):
         total += z[k]
     return total
@@ -181,7 +197,7 @@ def glm_dense(data, i, x, gen, exact, out):
     rows, z, count = indices(), floats(), _count(data, i, exact)
     for start in range(0, count, BLOCK):
         size = min(BLOCK, count - start)
-        _draw(data, i, gen, exact, start, size, rows)
+        _draw(data, i, gen, exact, start, size, rows, data.y, 1)
         _dense_margins(data.rows, rows, size, x, z)
         _slopes(data, rows, size, count, z)
         for k in range(size, (size + 3) & ~3):
@@ -227,9 +243,7 @@ def binary_kernels(fixed):
         point, total = columns(), columns()
         for start in range(0, count, BLOCK):
             size = min(BLOCK, count - start)
-            _draw(data, i, gen, exact, start, size, rows)
-            for k in range(size):
-                soon(data.cols8, np.int64(rows[k]) * length * 4)
+            _draw(data, i, gen, exact, start, size, rows, data.cols8, 4 * length)
             if start == 0:  # this work hides the wait for the rows
                 _regularise(data.params, x, total)
                 for j in range(d):
@@ -247,7 +261,7 @@ def binary_kernels(fixed):
     @kept(_nrt=False)
     def value(data, i, x):
         z, total, first, last = floats(), 0.0, data.offsets[i], data.offsets[i + 1]
-        cols, length, d = halves(data.cols8), data.cols8.size // data.y.size // 4, x.size
+        cols, length, d = halves(data.cols8), words or data.cols8.size // data.y.size // 4, x.size
         point = columns()
         for j in range(d):
             point[j] = x[j]
@@ -285,7 +299,7 @@ def glm_sparse(data, i, x, gen, exact, out):
     rows, z, count = indices(), floats(), _count(data, i, exact)
     for start in range(0, count, BLOCK):
         size = min(BLOCK, count - start)
-        _draw(data, i, gen, exact, start, size, rows)
+        _draw(data, i, gen, exact, start, size, rows, data.indptr, 1)
         _sparse_margins(data.indptr, data.cols, data.vals, rows, size, x, z)
         _slopes(data, rows, size, count, z)
         for k in range(size):

@@ -32,6 +32,7 @@ from verify_rates.solvers.words import (
     PerWorker,
     PerWorkerQueue,
     Shared,
+    SharedQueue,
     Unsupported,
     chance,
     clip,
@@ -284,6 +285,20 @@ def test_words_that_no_method_of_the_catalogue_uses():
     a, b = (simulate(EVERYTHING, problem, {"gamma": 0.1}, engine=e, **options) for e in ("numpy", "numba"))
     assert difference(a, b) < AGREE
     assert (a.bits == 0).all()
+
+
+def test_fields_may_change_places():
+    class Pair(NamedTuple):
+        x: Shared
+        y: Shared
+        q: SharedQueue
+        z: Shared
+
+    def swap(s, w, h, t):
+        return Pair(x=s.y, y=s.x, q=delay(w, s.q, s.z + mean(w, grad(w, s.x)))[0], z=s.q[0])
+
+    run = partial(simulate, Method("swap", swap, Pair, Numbers, start=("x",)), get_problem("quadratic", d=3), {"gamma": 1}, x0=[1, 2, 3])
+    assert difference(run(steps=7, engine="numpy"), run(steps=7)) < AGREE
 
 
 @pytest.mark.parametrize("late", [2, 200])

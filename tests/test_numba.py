@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import tomllib
 from pathlib import Path
 
@@ -13,9 +14,11 @@ from numba.core.bytecode import FunctionIdentity
 from numba.core.registry import cpu_target
 from packaging.requirements import Requirement
 
-from verify_rates.solvers.kernels import bits
+from verify_rates.solvers.kernels import bits, sorting
 from verify_rates.solvers.kernels.arithmetic import Lean
 from verify_rates.solvers.kernels.kept import kept
+
+ROWS = 3**33  # so many that every bit of a draw counts
 
 
 def twice(x):
@@ -24,8 +27,8 @@ def twice(x):
 
 @njit
 def block(gen):
-    out = bits.floats()
-    bits.uniforms(gen, out, bits.BLOCK)
+    out = bits.indices()
+    bits.random_rows(gen, out, bits.BLOCK, 7, ROWS, np.zeros(1), 0)
     return [out[k] for k in range(bits.BLOCK)]
 
 
@@ -54,14 +57,31 @@ def test_a_generator_has_the_layout_that_we_write():
 @pytest.mark.parametrize("kind", [np.random.PCG64, np.random.PCG64DXSM, np.random.MT19937])
 def test_a_block_of_draws_is_numpys(kind):
     ours, numpys = (np.random.Generator(kind(5)) for _ in range(2))
-    assert from_rows(bits.generator_rows([ours])) + block(ours) == numpys.random(2 * bits.BLOCK).tolist()
+    assert from_rows(bits.generator_rows([ours])) + block(ours) == [7 + int(ROWS * u) for u in numpys.random(2 * bits.BLOCK)]
     assert ours.random() == numpys.random()
 
 
 def test_exp_and_log1p_are_accurate():
     wide, unit = np.linspace(-700, 700, 5001), np.geomspace(1e-6, 1, 5001)
-    np.testing.assert_array_max_ulp([bits.exp(x) for x in wide], np.exp(wide), 2)  # one unit for each side
+    found = [power * np.divide(*bits.pade(r)) for power, r in map(bits.reduced, wide)]
+    np.testing.assert_array_max_ulp(found, np.exp(wide), 4)  # one unit each for p, q, their quotient and NumPy
     np.testing.assert_array_max_ulp([bits.log1p(x) for x in unit], np.log1p(unit), 4)
+
+
+@pytest.mark.parametrize("scale", [0, 1e-200, 1e-9, 0.02, 0.03, 1])
+def test_a_sum_of_logarithms_keeps_its_digits(scale):
+    for x in (scale * np.random.default_rng(0).random(bits.BLOCK), scale * np.ones(bits.BLOCK)):
+        np.testing.assert_array_max_ulp(bits.sum_log1p(x.copy()), math.fsum(np.log1p(x)), 4)
+
+
+def test_the_sorting_network_finds_the_largest():
+    rng, out = np.random.default_rng(0), np.empty(sorting.RANKS, np.int32)
+    largest = njit(lambda v, out: sorting.largest_keys(v, bits.halves(out)))
+    for d in list(range(sorting.LANES, sorting.ENTRIES + 1)) * 20:
+        v = rng.standard_normal(d).round(rng.integers(4))
+        v[rng.integers(d)] = rng.choice([np.nan, -np.inf, -0.0, 1e-320])
+        largest(v, out)
+        assert out.tolist() == sorted([*np.abs(v).view(np.int64) >> 32, *[0] * sorting.RANKS], reverse=True)[: sorting.RANKS]
 
 
 def test_a_dispatcher_uses_our_cache_and_survives_damage(tmp_path, monkeypatch):

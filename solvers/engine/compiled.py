@@ -35,6 +35,7 @@ from verify_rates.solvers.kernels.world import (
     STEP,
     VALUES,
     address,
+    apart,
     call_measure,
     call_step,
     shaped,
@@ -64,7 +65,7 @@ def drive(words):
     w = world_at(words)
     records, table, M = w.records, w.table, w.measures.size
     T, last = records[-1], table.shape[0] - 1
-    s, following, fields = w.final, np.empty(w.final.size), w.total
+    s, fields = w.final, w.total
     values, good, r = np.zeros(M), True, 0
     while records[r] < w.t:
         r += 1
@@ -98,10 +99,7 @@ def drive(words):
         if recorded or w.every[2]:
             for k in range(s.size):
                 fields[k] += s[k]
-        call_step(w.step, s, w, table[min(t, last)], following)
-        s, following = following, s
-    for k in range(s.size):
-        w.final[k] = s[k]
+        call_step(w.step, s, w, table[min(t, last)])
     for j in range(M):
         w.means[j] = w.means[j] / w.counts[0] if good else np.nan
     if good:
@@ -137,9 +135,11 @@ def _unpacking(plan: Plan) -> list[str]:
 
 
 def _step_source(plan: Plan) -> str:
-    stores = [f"store(r.{name}, out, end_{name} - field_{name}.size)" for name in plan.method.state._fields]
-    body = [*_unpacking(plan), "r = inner(s, w, h, w.t)", *stores]
-    return "\n    ".join(["def outer(flat, w, row, out):", *body])
+    fields = plan.method.state._fields
+    body = [*_unpacking(plan), "r = inner(s, w, h, w.t)"]
+    body += [f"new_{name} = apart(r.{name}, field_{name}, flat)" for name in fields]
+    body += [f"store(new_{name}, flat, end_{name} - field_{name}.size)" for name in fields]
+    return "\n    ".join(["def outer(flat, w, row):", *body])
 
 
 def _measure_source(plan: Plan) -> str:
@@ -153,7 +153,7 @@ def _compile(plan: Plan, inner: Callable[..., Any], source: str, signature: Any)
     """The wrapped function, from memory or disk where nothing it depends on has changed."""
     scope: dict[str, Any] = {
         **{"inner": inner, "State": plan.method.state, "Hyper": plan.method.hyper},
-        **{"shaped": shaped, "store": store, "__name__": __name__},
+        **{"shaped": shaped, "store": store, "apart": apart, "__name__": __name__},
     }
     exec(source, scope)
     key = cache.kernel_key(scope["outer"])

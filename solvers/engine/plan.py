@@ -14,6 +14,8 @@ import numpy as np
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method
 
+LINE = 8  # floats in a cache line
+
 
 class Trial(NamedTuple):
     """The result of one seed.  A state is the concatenation of its fields, (size,)."""
@@ -99,8 +101,10 @@ class Plan:
         return {name: part.reshape(flat.shape[:-1] + shape) for (name, shape), part in zip(self.shapes.items(), parts, strict=True)}
 
     def start(self) -> np.ndarray:
-        """The first state, concatenated."""
-        flat = np.zeros(self.size)
+        """The first state, concatenated.  The largest field begins at a cache line, which makes its loops faster."""
+        memory = np.zeros(self.size + LINE)
+        largest = max(self.split(memory[: self.size]).values(), key=np.size)
+        flat = memory[-largest.ctypes.data // 8 % LINE :][: self.size]
         for name, field in self.split(flat).items():
             if name in self.method.start:
                 field[...] = self.x0

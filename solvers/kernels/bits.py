@@ -1,11 +1,11 @@
-"""Building blocks for fast loops: bits of numbers, scratch memory, prefetching, exp, log1p and random draws."""
+"""Building blocks for fast loops: bits of numbers, scratch memory, prefetching, exponentials, logarithms and random draws."""
 
 from __future__ import annotations
 
 import ctypes
-import math
 import sys
 from functools import cache
+from typing import Any
 
 import numpy as np
 from llvmlite import ir
@@ -95,16 +95,19 @@ def dot(a, b):
     return total
 
 
+def _prefetch(builder: Any, place: Any) -> None:
+    byte, word = ir.IntType(8).as_pointer(), ir.IntType(32)
+    fetch = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ir.VoidType(), [byte, word, word, word]), "llvm.prefetch.p0")
+    builder.call(fetch, [builder.bitcast(place, byte), word(0), word(3), word(1)])
+
+
 @intrinsic
 def soon(context, array, index):
     """Tell the processor that this entry of a contiguous array, counted over all its dimensions, is read soon."""
 
     def generate(c, builder, sig, args):
         data = c.make_array(sig.args[0])(c, builder, args[0]).data
-        byte, word = ir.IntType(8).as_pointer(), ir.IntType(32)
-        kind = ir.FunctionType(ir.VoidType(), [byte, word, word, word])
-        fetch = cgutils.get_or_insert_function(builder.module, kind, "llvm.prefetch.p0")
-        builder.call(fetch, [builder.bitcast(builder.gep(data, [args[1]]), byte), word(0), word(3), word(1)])
+        _prefetch(builder, builder.gep(data, [args[1]]))
         return c.get_dummy_value()
 
     return types.void(array, index), generate
@@ -118,8 +121,7 @@ def fma(context, a, b, c):
 
 _LOG2E, _SHIFT = 1.4426950408889634, 6755399441055744.0  # 1.5 * 2^52: adding it rounds to a whole number, in the last bits
 _LN2, _LN2_REST = 6.93147180369123816490e-01, 1.90821492927058770002e-10  # the first has so few bits that n times it is exact
-_TERMS = tuple(1.0 / math.factorial(k) for k in range(2, 14))
-_2, _3, _4, _5, _6, _7, _8, _9, _10, _11, _12, _13 = _TERMS
+_LEVELS = BLOCK.bit_length()
 _ARTANH = tuple(1.0 / k for k in range(33, 1, -2))
 
 
@@ -141,19 +143,6 @@ def pade(r):
 
 
 @njit(forceinline=True, error_model="numpy")
-def exp(x):
-    """e^x for |x| <= 700 to one unit in the last place, without calls or branches: 2^n times the series of the rest."""
-    power, r = reduced(x)
-    r2 = r * r
-    r4 = r2 * r2  # Estrin's scheme: the processor computes the three groups side by side
-    low = fma(fma(_5, r, _4), r2, fma(_3, r, _2))
-    middle = fma(fma(_9, r, _8), r2, fma(_7, r, _6))
-    high = fma(fma(_13, r, _12), r2, fma(_11, r, _10))
-    p = 1.0 + fma(fma(fma(high, r4, middle), r4, low), r2, r)
-    return p * power
-
-
-@njit(forceinline=True, error_model="numpy")
 def log1p(x):
     """log(1 + x) for 0 <= x <= 1, to a few units in the last place: 2 artanh(x / (2 + x)) by its series."""
     s = x / (2.0 + x)
@@ -162,6 +151,18 @@ def log1p(x):
     for term in _ARTANH:
         odd, even = even, fma(odd, q * q, term)
     return 2.0 * fma(s * q, fma(odd, q, even), s)
+
+
+@njit(forceinline=True, error_model="numpy", _nrt=False)
+def sum_log1p(x):
+    """The sum of log(1 + x_k) over BLOCK scratch numbers in [0, 1], by one logarithm of a product.  It overwrites them."""
+    for level in range(1, _LEVELS):
+        half = BLOCK >> level
+        for k in range(half):  # (1 + a)(1 + b) - 1, which keeps the digits of small numbers
+            x[k] = fma(x[k], x[k + half], x[k] + x[k + half])
+    whole = bits_of(1.0 + x[0])
+    n = (whole >> 52) - 1023
+    return fma(float(n), _LN2 + _LN2_REST, log1p(float_of(whole - (n << 52)) - 1.0 if n else x[0]))
 
 
 # --- generators without reference counts -----------------------------------------------------------------------------
@@ -206,8 +207,22 @@ def generator(context, rows, i):
 _PCG_MULTIPLIER = 0x2360ED051FC65DA44385DF649FCCF645
 
 
+def _pcg_step(builder: Any, state: Any, increment: Any) -> tuple[Any, Any]:
+    """Advance the 128-bit state, and return its halves.  The old upper half enters last, so that the next draw waits least."""
+    word, wide = ir.IntType(64), ir.IntType(128)
+
+    def split(v: Any) -> tuple[Any, Any]:
+        return builder.trunc(v, word), builder.trunc(builder.lshr(v, wide(64)), word)
+
+    (old_low, old_high), (upper, lower) = split(builder.load(state)), divmod(_PCG_MULTIPLIER, 2**64)
+    low, carry = split(builder.add(builder.mul(builder.zext(old_low, wide), wide(lower)), increment))
+    high = builder.add(builder.add(carry, builder.mul(old_low, word(upper))), builder.mul(old_high, word(lower)))
+    builder.store(builder.or_(builder.shl(builder.zext(high, wide), wide(64)), builder.zext(low, wide)), state)
+    return low, high
+
+
 @intrinsic
-def _pcg_uniforms(context, gen, out, size):
+def _pcg_rows(context, gen, out, size, first, m, table, width):
     """Draw with PCG64's state in registers.  Returns False, and draws nothing, unless :func:`generator_rows` allowed it."""
 
     def generate(c, builder, sig, args):
@@ -219,23 +234,24 @@ def _pcg_uniforms(context, gen, out, size):
             state = cgutils.alloca_once_value(builder, builder.load(place, align=8))
             increment = builder.load(builder.gep(place, [word(1)]), align=8)
             rotate = cgutils.get_or_insert_function(builder.module, ir.FunctionType(word, [word] * 3), "llvm.fshr.i64")
+            scale = builder.fmul(builder.sitofp(args[4], ir.DoubleType()), ir.DoubleType()(2.0**-53))
+            data = c.make_array(table)(c, builder, args[5]).data
             with cgutils.for_range(builder, args[2]) as loop:
-                now = builder.add(builder.mul(builder.load(state), wide(_PCG_MULTIPLIER)), increment)
-                builder.store(now, state)
-                high = builder.trunc(builder.lshr(now, wide(64)), word)
-                mixed = builder.xor(high, builder.trunc(now, word))
+                low, high = _pcg_step(builder, state, increment)
+                mixed = builder.xor(high, low)
                 drawn = builder.lshr(builder.call(rotate, [mixed, mixed, builder.lshr(high, word(58))]), word(11))
-                uniform = builder.fmul(builder.sitofp(drawn, ir.DoubleType()), ir.DoubleType()(2.0**-53))
-                builder.store(uniform, builder.gep(args[1], [loop.index]))
+                row = builder.add(args[3], builder.fptosi(builder.fmul(builder.sitofp(drawn, ir.DoubleType()), scale), word))
+                builder.store(row, builder.gep(args[1], [loop.index]))
+                _prefetch(builder, builder.gep(data, [builder.mul(row, args[6])]))
             builder.store(builder.load(state), place, align=8)
         return allowed
 
-    return types.boolean(gen, out, types.int64), generate
+    return types.boolean(gen, out, types.int64, types.int64, types.int64, table, types.int64), generate
 
 
 @njit(forceinline=True, _nrt=False)
-def uniforms(gen, out, size):
-    """Write the numbers of ``gen.random(size)`` to scratch memory."""
-    if not _pcg_uniforms(gen, out, size):
+def random_rows(gen, out, size, first, m, table, width):
+    """Write ``first + int(m * gen.random())`` to scratch memory, ``size`` times.  These rows of a table of that width are read soon."""
+    if not _pcg_rows(gen, out, size, first, m, table, width):
         for k in range(size):
-            out[k] = gen.random()
+            out[k] = first + int(m * gen.random())

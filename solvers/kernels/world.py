@@ -18,6 +18,7 @@ from numba.core.typing.templates import AttributeTemplate
 from numba.extending import infer_getattr, intrinsic, lower_getattr_generic, models, overload, register_model
 from numba.np.arrayobj import populate_array
 
+from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.signatures import DATA, GENERATORS, MATRIX, VECTOR
 
 INTS = types.Array(types.int64, 1, "C")
@@ -118,7 +119,9 @@ def shaped(context, flat, start, shape):
 def _copy(context, source, target, start):
     def generate(c: Any, builder: Any, sig: Any, args: Any) -> Any:
         source, target = (c.make_array(kind)(c, builder, v) for kind, v in zip(sig.args[:2], args[:2], strict=True))
-        cgutils.raw_memcpy(builder, builder.gep(target.data, [args[2]]), source.data, source.nitems, source.itemsize)
+        place = builder.gep(target.data, [args[2]])
+        with builder.if_then(builder.icmp_unsigned("!=", place, source.data)):
+            cgutils.raw_memcpy(builder, place, source.data, source.nitems, source.itemsize)
         return c.get_dummy_value()
 
     return types.void(source, target, start), generate
@@ -138,6 +141,22 @@ def _store(v, out, start):
             out[start + k] = x
 
     return entry_by_entry
+
+
+@intrinsic
+def place_of(context, array):
+    """The address of an array's first entry."""
+    return ADDRESS(array), lambda c, builder, sig, args: builder.ptrtoint(c.make_array(array)(c, builder, args[0]).data, ir.IntType(64))
+
+
+@kept()
+def apart(v, field, state):
+    """The new value of a field.  It is copied if it lies in another field, which the step's results are about to overwrite."""
+    if place_of(v) == place_of(field) or not 0 <= place_of(v) - place_of(state) < 8 * state.size:
+        return v
+    out = np.empty(v.shape)
+    store(v, shaped(out, 0, (out.size,)), 0)
+    return out
 
 
 # --- calls of compiled functions by their address ---------------------------------------------------------------------
@@ -167,7 +186,7 @@ def calling(signature: Any) -> Any:
 GRADS = types.void(WORLD, types.int64, MATRIX, GENERATORS, types.int64, MATRIX)  # (world, first worker, x (n or 1, d), gens, exact, out)
 VALUES = types.float64(WORLD, VECTOR)  # (world, x) -> the mean of the workers' functions
 COMPRESSES = types.float64(WORLD, MATRIX, GENERATORS, MATRIX)  # (world, v, gens, out) -> bits of all
-STEP = types.void(VECTOR, WORLD, VECTOR, VECTOR)  # (state, world, hyper row, next state)
+STEP = types.void(VECTOR, WORLD, VECTOR)  # (state, world, hyper row); it overwrites the state
 MEASURE = types.float64(VECTOR, WORLD, VECTOR)  # (state, world, hyper row)
 
 
@@ -187,7 +206,7 @@ def call_compress(context, function, w, v, gens, out):
 
 
 @intrinsic
-def call_step(context, function, s, w, row, out):
+def call_step(context, function, s, w, row):
     return calling(STEP)
 
 
