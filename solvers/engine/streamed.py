@@ -103,7 +103,7 @@ class Recorder(World):
 
     def _plain(self, v: np.ndarray) -> np.ndarray:
         """A vector as kernels take it.  They do not check its length."""
-        return np.require(v, float, "CW").reshape(self.d)
+        return np.require(v, float, ["C", "W"]).reshape(self.d)
 
     def grad(self, x: Value) -> Value:
         return self._gradient(x, self.w.gens, self.w.exact)

@@ -58,7 +58,7 @@ def _network(builder: Any, keys: Any) -> Any:
             axes[0], axes[j] = bit, axes[0]
             first, second = places().swapaxes(0, j)
             if bit == merged:  # the largest of one list meets the smallest of the other
-                second = np.flip(second, [k for k, other in enumerate(axes[1:]) if other < bit])
+                second = np.flip(second, tuple(k for k, other in enumerate(axes[1:]) if other < bit))
             a, b = _taken(builder, keys, keys, first), _taken(builder, keys, keys, second)
             larger = builder.icmp_signed(">", a, b)
             keys = builder.select(larger, a, b)
