@@ -17,7 +17,8 @@ from verify_rates.solvers.inferred import LONGEST, period_of
 from verify_rates.solvers.kinds import words_at
 from verify_rates.solvers.method import Method, UsageError, at, get_method
 from verify_rates.solvers.words import Unsupported
-from verify_rates.theory.timeline.events import EventWorld, Load
+from verify_rates.theory.timeline.events import EventWorld, Workers
+from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.periods import Unsteady, constants, words_used
 from verify_rates.theory.timeline.rounds import periodic_tasks
 from verify_rates.theory.timeline.traffic import Sent, _message, _sent, traffic
@@ -140,7 +141,7 @@ def _step_by_step(history: History, method: Method, hyper: Any, compressor: Any,
     message, values, _ = _message(compressor, d, ("compress",), FLOAT_BITS)
     if message is None:
         raise Unsupported("the length of a message depends on the data, and the rounds differ")
-    world, total = _Messages(), [0.0]
+    world, total = _Messages(Workers(changing=len(getattr(topology, "graphs", ())) > 1)), [0.0]
     s = world.start(method, at(hyper, 0), 0)
     world.uses = (*world.uses, "mean", "gossip")  # a later round may use them
     for t in range(history.steps[-1]):

@@ -17,7 +17,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.solvers.method import Method, UsageError, whole
-from verify_rates.theory.timeline.events import ALONE, Load, Stream, Value, Workers, structure
+from verify_rates.theory.timeline.events import ALONE, Stream, Value, Workers, structure
+from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.periods import period_steps, require_steady
 from verify_rates.theory.timeline.question import asked, takes
 from verify_rates.theory.timeline.simulate import ClockWorld, Cost, CostOf

@@ -14,14 +14,16 @@ from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates.solvers.chunks import largest_divisor
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World, of_each_worker
+from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.periods import words_used
 from verify_rates.theory.timeline.transfers import LOCAL, Transfer
 
 MOST_MESSAGES = 128  # unsent messages that a sum tracks; without a limit, a sum that is never sent would grow for ever
 WEIGHTS_RTOL = 1e-9  # two sums with the same weights, up to the rounding of a few products
+GRADIENTS = {"grad", "full_grad", "grad_pair", "uneven_grad", "grad_of", "prox", "prox_of"}
+CHANGING = "the graph changes and a new neighbour lacks earlier messages, so a gossip sends a whole vector where it would need them."
 
 
 class Atom(NamedTuple):
@@ -63,6 +65,11 @@ class Value:
     outside: tuple[int, Value] | None = None
     parts: tuple[tuple[Any, ...], ...] = ()
 
+    @property
+    def private(self) -> bool:
+        """Whether the workers may hold different vectors."""
+        return bool(self.unsent or self.ungossiped or self.known)
+
     def _with(self, other: Any, sign: int = 1) -> Value:
         if not isinstance(other, Value):
             return self
@@ -83,7 +90,7 @@ class Value:
 
     def __mul__(self, factor: Any) -> Value:
         parts = [{a: c * factor for a, c in part.items()} if factor else {} for part in (self.unsent, self.ungossiped)]
-        return replace(self, unsent=parts[0], ungossiped=parts[1], mask=0, outside=None)
+        return replace(self, unsent=parts[0], ungossiped=parts[1], known=self.known if factor else (), mask=0, outside=None)
 
     __rmul__ = __mul__
 
@@ -116,42 +123,6 @@ class Sent(NamedTuple):
         return all(math.isclose(parts[atom] * a, self.parts[atom] * b, rel_tol=WEIGHTS_RTOL) for atom in rest)
 
 
-class Load(NamedTuple):
-    """What a collective, an exchange or one of their transfers carries."""
-
-    messages: int
-    dense: bool
-    masked: int = 0  # messages on a shared mask, which need no indices
-    share: Fraction | None = None  # the share that one transfer carries; None if the load is one task
-    local: bool = False  # whether that transfer stays within a node
-    part: Fraction | None = None  # the bucket's share of the gradient
-    between: tuple[int, int] | None = None  # sender and receiver of a transfer
-    of: int = 1  # the vector is cut into this many parts, and this is one of them
-    factor: tuple[int, int, int] | None = None  # of a low-rank matrix: the rank, the most rows, and 0 for the left factor, 1 for the right
-    chance: float = 1.0  # probability that a worker sends it
-
-    def bits(self, message: float, dense: float, values: float | None = None, width: int = 32) -> float:
-        """The size in bits.  A sum of several messages is sent as one dense vector if that is smaller.
-
-        ``values`` is the size of a message without indices, by default ``message``. ``width`` is the size of one number.
-        """
-        bits = dense if self.of == 1 else dense / self.of
-        if self.factor:
-            (rank, most, side), d = self.factor, max(1, round(dense / width))
-            shape = (rows := largest_divisor(d, most)), d // rows
-            bits = dense * min(rank, *shape) / shape[1 - side]
-        if not self.dense:
-            bits = self.messages * message + self.masked * (message if values is None else values)
-            bits = bits if self.messages + self.masked == 1 else min(bits, dense)
-        bits = bits if self.part is None else self.part * bits
-        return bits if self.share is None else self.share * bits
-
-    @property
-    def whole(self) -> Load:
-        """The load of all transfers and buckets together."""
-        return self._replace(share=None, local=False, part=None, between=None)
-
-
 class Workers(NamedTuple):
     """The workers of a time line, and the way in which they communicate.
 
@@ -162,6 +133,7 @@ class Workers(NamedTuple):
     carriers : for each word that is split into transfers, the possible lists of transfers with their probabilities.
     parts : each bucket's share of the gradient's time.
     shares : each bucket's share of the bytes.
+    changing : whether the neighbours change from step to step.
     """
 
     neighbours: Sequence[Sequence[int]] = ((0,),)
@@ -169,6 +141,7 @@ class Workers(NamedTuple):
     carriers: Mapping[str, Sequence[tuple[float, Sequence[Transfer]]]] = {}
     parts: Sequence[Fraction] = ()
     shares: Sequence[Fraction] = ()
+    changing: bool = False
 
 
 ALONE = Workers()  # one stands for all, and every word is one task
@@ -314,17 +287,20 @@ class EventWorld(World):
     def each(self, p, a, b):
         """Each worker's coin chooses between two values.  The time line waits for both, as if every worker took part."""
         if (a.unsent, a.ungossiped) == (b.unsent, b.ungossiped):
-            return a + b
-        if not (a.unsent or a.ungossiped):
+            if a is b or not (a.known or b.known):
+                return replace(a, ready=self.meet(a.ready, b.ready))
+            if a.private and b.private:
+                return self._fresh((a + b).ready)
+        if b.private and not (a.unsent or a.ungossiped):
             a, b, p = b, a, 1 - p
         if b.unsent or b.ungossiped:
             return self.refuse("each", "what is left to send differs from worker to worker")
         atoms = {*a.unsent, *a.ungossiped}
-        one = atoms.pop() if len(atoms) == 1 and not a.known else Atom(0, dense=True)
+        one = atoms.pop() if len(atoms) == 1 and not (a.known or b.known) else Atom(0, dense=True)
         return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance)
 
     def sign(self, v):
-        return self._fresh(v.ready) if v.unsent or v.ungossiped or v.known else v
+        return self._fresh(v.ready) if v.private else v
 
     def clip(self, v, c):
         return self.sign(v)
@@ -337,7 +313,7 @@ class EventWorld(World):
 
     def on_mask(self, v: Value, mask: int) -> Value:
         """The value restricted to a shared mask."""
-        return self._fresh(v.ready, dense=False, mask=mask) if v.unsent or v.ungossiped or v.known else v
+        return self._fresh(v.ready, dense=False, mask=mask) if v.private else v
 
     sqrt = log = coordinate_mean = sign
 
@@ -351,7 +327,8 @@ class EventWorld(World):
         return replace(rest, outside=(m.mask, v)) if m.mask else rest
 
     def flip(self, v, count, p):
-        return v  # flipping signs does not change the length
+        """Flipping signs does not change the length of a message.  What was sent before the flip must be sent again."""
+        return self._fresh(v.ready) if count and p and self._known(v) else v
 
     def orthogonalise(self, v, rows, eps=0):
         return self.sign(v)
@@ -359,7 +336,7 @@ class EventWorld(World):
     newton_schulz = orthogonalise
 
     def part(self, v, k, count):
-        return self._fresh(v.ready, of=count) if v.unsent or v.ungossiped or v.known else v
+        return self._fresh(v.ready, of=count) if v.private else v
 
     def group_mean(self, v, size):
         groups = [v.ready[i : i + size] for i in range(0, self.n, size)]
@@ -384,7 +361,9 @@ class EventWorld(World):
 
     def grad_of(self, x, of):
         """A term that all workers share takes no time.  The workers' own terms take the time of a gradient."""
-        return self.grad(x) if of_each_worker(of) else x if of != "f" else self.mean(self.grad(x)) if x.shared else self.grad(x)
+        if of == "f" and x.shared:
+            return self.mean(self.grad(x))
+        return self.grad(x) if of == "f" or of_each_worker(of) else self.sign(x)
 
     def prox_of(self, v, gamma, of, error):
         return self.prox(v, gamma) if of in ("", "f") or of_each_worker(of) else self.clip(v, gamma)
@@ -444,6 +423,8 @@ class EventWorld(World):
         v = replace(v, outside=None, parts=())
         averaged = self._averaged(v)
         left = [self._merged(_left(v.unsent, self.sent)), self._merged(_left(v.ungossiped, self.gossiped))]
+        if self.workers.changing and _before(v.ungossiped, self.gossiped):  # the next neighbours have not received it
+            left[1] = {self._atom(True): 1.0}
         return replace(v, unsent=left[0], ungossiped=left[1], known=self._known(v), averaged=averaged)
 
     def _merged(self, left: Parts) -> Parts:
@@ -452,13 +433,15 @@ class EventWorld(World):
         return left
 
     def start(self, method: Method, hyper: Any, moment: Any) -> Any:
-        """The first state.  Every worker knows all of it at ``moment``."""
+        """The first state, at ``moment``.  All workers know it, unless the method reads no gradient: then their vectors are its data."""
         self.uses = words_used(method, hyper)
         tau = int(getattr(hyper, "tau", 0))
 
         def value(kind: Kind) -> Any:
             if kind.is_queue:
                 return (value(kind.item),) * tau
+            if kind is Kind.PER_WORKER and GRADIENTS.isdisjoint(self.uses):
+                return self._fresh((moment,) * self.n)
             return Value(self, (moment,) * (1 if kind is Kind.SHARED else self.n), shared=kind is Kind.SHARED)
 
         return method.state(*(value(kind) for kind in method.kinds.values()))

@@ -14,6 +14,7 @@ from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, nearest
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.timeline import replay, simulate
+from verify_rates.theory.timeline.events import CHANGING
 from verify_rates.theory.timeline.exchange import Exchange, Link, too_long
 from verify_rates.theory.timeline.graph import EventGraph, steps_shown
 from verify_rates.theory.timeline.periods import period_steps
@@ -255,6 +256,7 @@ def _notes(q: Question, given: Mapping[str, Any]) -> tuple[str, ...]:
         "an average within a group is one transfer; collective='hierarchical(...)' gives it a link of its own speed.": "group_mean"
         in q.words,
         "no topology: every worker exchanges with one neighbour.": "gossip" in q.words and not topology,
+        CHANGING: q.workers.changing and compresses,
         "the topology has no effect: the method does not gossip.": "gossip" not in q.words and topology,
         "buckets have no effect: the method does not send its gradients as they are.": bool(q.workers.parts)
         and not any(task.load and task.load.part for task in q.tasks),

@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 from verify_rates.solvers.method import Method, whole
 from verify_rates.theory.inputs.traces import Trace
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline.events import Load, Stream
+from verify_rates.theory.timeline.events import Stream
+from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.question import Costs, asked, takes
 from verify_rates.theory.timeline.simulate import ClockWorld, Event
 

@@ -13,7 +13,7 @@ from verify_rates.later import later
 from verify_rates.solvers.method import Method, UsageError, get_method, nearest, whole
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.letters.units import FLOAT_BYTES, bits_per_second, number_bytes, seconds, size_bytes, with_prefix
-from verify_rates.theory.timeline.events import Load, Stream, Workers
+from verify_rates.theory.timeline.events import Stream, Workers
 from verify_rates.theory.timeline.exchange import (
     Exchange,
     Link,
@@ -27,6 +27,7 @@ from verify_rates.theory.timeline.exchange import (
     unlike_links,
     workers_of,
 )
+from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.periods import constants, words_used
 from verify_rates.theory.timeline.rounds import Task, periodic_tasks
 from verify_rates.theory.timeline.simulate import Cost
@@ -281,7 +282,7 @@ def _matched(q: Question, found: Algorithm, n: int, given: dict[str, Any], topol
         raise Unsupported(f"the time line of topology {topology!r}: its steps take different times in turn")
     times = q.costs.compute[:1] if alike else q.costs.compute if len(q.costs.compute) == n else q.costs.compute[:1] * n
     carriers = {"gossip": [(chance, sent) for sent, chance in chances.items()]}
-    workers = q.workers._replace(neighbours=[[i] for i in range(len(times))], carriers=carriers)
+    workers = q.workers._replace(neighbours=[[i] for i in range(len(times))], carriers=carriers, changing=bool(changing and len(drawn) > 1))
     return replace(q, workers=workers, costs=replace(q.costs, compute=times))
 
 

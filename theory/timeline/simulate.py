@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.solvers.method import Method
-from verify_rates.theory.timeline.events import ALONE, EventWorld, Load, Stream, Value, Workers, structure
+from verify_rates.theory.timeline.events import ALONE, EventWorld, Stream, Value, Workers, structure
+from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.periods import longest_stay, period_steps
 
 ROUNDING = 1e-13  # relative: a moment is a sum of at most some thousands of times

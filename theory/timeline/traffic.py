@@ -12,7 +12,8 @@ from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, UsageError, get_method, whole
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline.events import Load
+from verify_rates.theory.timeline.events import CHANGING, Workers
+from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.periods import constants, period_steps, words_used
 from verify_rates.theory.timeline.rounds import periodic_tasks
 
@@ -104,9 +105,10 @@ def traffic(
     check_kinds(method, h)
     words = words_used(method, h)
     message, values, made = _message(compressor, d, words, dtype_bits)
-    degree = _degree(topology, n, "gossip" in words)
-    steps, sent = period_steps(method, h), _sent(method, h, words)
-    return _summed(method, steps, sent, message, values, dtype_bits, d, degree, n, made, _notes(words, compressor, topology, made))
+    degree, changing = _graph(topology, n, "gossip" in words)
+    steps, sent = period_steps(method, h), _sent(method, h, words, Workers(changing=changing))
+    notes = _notes(words, compressor, topology, made) + ((CHANGING,) if changing and made else ())
+    return _summed(method, steps, sent, message, values, dtype_bits, d, degree, n, made, notes)
 
 
 class Sent(NamedTuple):
@@ -122,15 +124,15 @@ class Sent(NamedTuple):
         return self.times * self.load.chance * {"gossip": degree, "broadcast": 0.0}.get(self.word, 1.0)
 
 
-def _sent(method: Method, h: Any, words: tuple[str, ...]) -> list[Sent]:
+def _sent(method: Method, h: Any, words: tuple[str, ...], workers: Workers) -> list[Sent]:
     try:
-        return [Sent(t.word, t.load, t.down, 1.0) for t in periodic_tasks(method, h) if t.load is not None]
+        return [Sent(t.word, t.load, t.down, 1.0) for t in periodic_tasks(method, h, workers) if t.load is not None]
     except Unsupported:
         if "chance" not in words:
             raise
     from verify_rates.theory.timeline.coins import begin, explore
 
-    first = begin(method, h)
+    first = begin(method, h, workers=workers)
     chain = explore(method, h, first)
     if chain is None:
         raise Unsupported(f"the traffic of {method.name!r}: its coins lead to too many states")
@@ -156,14 +158,16 @@ def _message(compressor: Any, d: int, words: tuple[str, ...], dtype_bits: int) -
     return made.bits(d), float(dtype_bits * np.count_nonzero(mask)), made
 
 
-def _degree(topology: Any, n: int, used: bool) -> float:
+def _graph(topology: Any, n: int, used: bool) -> tuple[float, bool]:
+    """The mean number of neighbours, and whether they change."""
     if not used:
-        return 0.0
+        return 0.0, False
     if topology is None:
         raise UsageError("the traffic of a gossip needs a topology.")
     from verify_rates.solvers.topologies import get_topology
 
-    return get_topology(topology, n).mean_degree
+    made = get_topology(topology, n)
+    return made.mean_degree, len(getattr(made, "graphs", ())) > 1
 
 
 def _summed(
