@@ -1,6 +1,7 @@
 """Users' own claims whose right verdict is known, and kept results that must not outlive their inputs."""
 
 import sys
+from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
@@ -269,3 +270,72 @@ def test_inputs_from_outside_are_noticed_in_a_neighbour(line, tmp_path):
     for text, expected in (("import os, numpy as np", True), (line, False)):
         (tmp_path / "helper.py").write_text(text)
         assert self_contained([file]) is expected
+
+
+# --- letters with no meaning or with two -----------------------------------------------------------------------------
+
+
+class Relaxed(NamedTuple):
+    mu: float = 3.0
+
+
+class Informed(NamedTuple):
+    mu: float
+    rho: float = 1.0
+
+
+@pytest.mark.parametrize("points", [{"grid": vr.product(L=1, mu=0.5, N=1)}, {"runs": ({"problem": RUN["problem"], "N": 1},)}])
+def test_a_default_is_not_replaced_by_a_constant_of_the_problem(points, method):
+    """The step 3 diverges, and the step 0.5 does not."""
+
+    def step(s, w, h, t):
+        return One(s.x - h.mu * vr.mean(w, vr.grad(w, s.x)))
+
+    found = vr.check([claim(method=method(One, step, hyper=Relaxed), measure="distance", bound="V0", **points)]).results[0]
+    assert found.verdict is Verdict.INCONCLUSIVE and "rename" in found.message
+    found = vr.check([claim(method=method(One, step, hyper=Informed), measure="distance", bound="V0", **points)]).results[0]
+    assert found.verdict in (Verdict.CERTIFIED, Verdict.CONSISTENT) and "the method and the problem share mu" in found.message
+
+
+@pytest.mark.parametrize("name", ["beta", "sigma2", "delta", "rho", "kappa"])
+def test_a_letter_without_effect_is_reported(name):
+    report = vr.check([claim(bound="V0", **GD | {"grid": (GD["grid"][0] | {name: 0.5},)})])
+    assert report.results[0].verdict is Verdict.CERTIFIED
+    assert f"nothing uses {name}," in report.warnings[0] and f"nothing uses {name}," in report.results[0].message
+
+
+def test_a_definition_without_effect_is_reported():
+    given = {"method": "gd", "measure": "distance", "bound": "V0", "runs": (RUN | {"c": 1},)}
+    assert "nothing uses Beta or c," in vr.check([claim(lets={"Beta": "c/2"}, **given)]).warnings[0]
+    assert not vr.check([claim(lets={"a": "c/2", "b": "a"}, when=("b < 1",), **given)]).warnings
+
+
+# --- signs and messages ----------------------------------------------------------------------------------------------
+
+
+def lead(s, w, h):
+    return squared(w, s.x) - vr.sqnorm(w, s.y)
+
+
+def total(s, w, h):
+    return squared(w, s.x) ** 0.5 + h.gamma * vr.sqnorm(w, s.y)
+
+
+def test_rare_negative_values_are_not_overlooked(method):
+    """The lead is 1 in almost all runs, but its expectation is below -1e5."""
+    rare = method(Two, lambda s, w, h, t: Two(s.x, (1e6 if vr.chance(w, 1e-6) else 0) * vr.mean(w, vr.grad(w, s.x))))
+    assert [verdict(method=rare, measure=m, bound="V0/10", runs=(RUN,)) for m in (lead, total)] == ["inconclusive", "refuted"]
+
+
+@pytest.mark.parametrize(("width", "exact"), [(0, True), (0.01, False)])
+def test_only_a_narrow_interval_is_called_exact(width, exact, monkeypatch):
+    found = vr.worst_case("gd", {"gamma": 1}, steps=1, n=1, mu=0.5, measure="distance")
+    monkeypatch.setattr("verify_rates.theory.worst_case.solve.worst_case", lambda *_, **__: replace(found, upper=found.upper + width))
+    message = vr.check([claim(bound="V0", **GD)]).results[0].message
+    assert "worst case in [" in message and ("exact worst case" in message) is exact
+
+
+@pytest.mark.parametrize("given", [{"method": "cgd"}, {"measure": lambda s, w, h: w.delta * squared(w, s.x)}])
+def test_a_claim_without_its_compressor_is_told_what_to_write(given):
+    with pytest.raises(vr.UsageError, match="; write compressor='contractive' in its Setting"):
+        verdict(bound="V0", **GD | given)

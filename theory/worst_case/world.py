@@ -11,6 +11,7 @@ from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.worst_case.algebra import Form, Vec, combination, exact, sqnorm
 from verify_rates.theory.worst_case.conditions import in_hull, state_conditions
+from verify_rates.theory.worst_case.errors import NoCompressor
 from verify_rates.theory.worst_case.oracles import NECESSARY, Oracles
 from verify_rates.theory.worst_case.points import Answer, Part
 from verify_rates.theory.worst_case.setting import INFIMUM
@@ -43,7 +44,7 @@ class PepWorld(Oracles):
     def delta(self) -> Fraction | float:
         """The compressor's contraction constant, for measures that need it."""
         if self.setting.delta is None:
-            raise UsageError("this measure needs the compressor's delta; give compressor={'delta': ...}.")
+            raise NoCompressor("this measure needs the compressor's delta", "give compressor={'delta': ...}.")
         return self.setting.delta
 
     @property
@@ -115,8 +116,8 @@ class PepWorld(Oracles):
     def compress(self, v):
         delta, Delta2 = self.setting.delta, self.setting.Delta2
         if delta is None and Delta2 is None:
-            raise UsageError(
-                "this method compresses; give compressor={'delta': ...} (k/d for top-k) or {'Delta2': ...} (an absolute error)."
+            raise NoCompressor(
+                "this method compresses", "give compressor={'delta': ...} (k/d for top-k) or {'Delta2': ...} (an absolute error)."
             )
         if delta == 1 or Delta2 == 0 or (not (v.mean or v.dev) and Delta2 is None):
             return v

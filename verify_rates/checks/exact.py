@@ -11,9 +11,11 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.checks.ignored import ignored, letters_of
+from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.points import steps_of, whole
-from verify_rates.checks.runs import NotApplicable, bound_at, define, hyper_of, measure_from, measure_path, words_of
+from verify_rates.checks.runs import NotApplicable, bound_at, broken, define, hyper_of, measure_from, measure_path, words_of
 from verify_rates.checks.scope import START_LETTERS, falls_with_start, grows_with_start, uncovered
+from verify_rates.checks.trust import Broken
 from verify_rates.checks.verdicts import PART, RTOL_RUN, RTOL_SDP, Check, Verdict, outcome
 from verify_rates.solvers.method import UsageError, get_method
 from verify_rates.solvers.sums import require_names
@@ -47,6 +49,7 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
         if claim.measure == CONTRACTION:
             return _check_contraction(claim, point)
         values, problem = start_of(claim, point)
+        keep_defaults(claim, point, hyper_of(claim, values))
         bound = bound_at(claim, values)
         found = worst_case(claim.method, hyper_of(claim, values), **problem)
         if found.exact and found.lower <= bound * (1 + RTOL_SDP) < found.upper < math.inf:  # a large program has wider ends by default
@@ -54,6 +57,8 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
             found = finer if finer.gap < found.gap else found
     except NotApplicable as why:
         return replace(nothing, status="not applicable", message=str(why))
+    except Broken as why:
+        return broken(kind, claim, point, why)
     except Unsupported as why:
         return replace(nothing, status=f"not supported: {why}", message=str(why))
     if found.growing:  # the worst case is infinite: its largest instance is the evidence
@@ -112,6 +117,7 @@ def _check_contraction(claim: Claim, point: Point) -> Check:
 
     values, problem = _contraction_at(claim, point)
     setting, hyper = claim.setting, hyper_of(claim, values)
+    keep_defaults(claim, point, hyper)
     part = claim.partial or setting.noise or "groups" in problem or ("mixing" in problem and not setting.one_matrix)
     proves = not part and (setting.per_worker or problem["n"] == 1)
     told = {**point, "n": problem["n"], "method": claim.method, "hyper": hyper}

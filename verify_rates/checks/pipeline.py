@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.checks.formula import check_formula
+from verify_rates.checks.meanings import shared, unused
 from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
 from verify_rates.checks.report import Report
 from verify_rates.checks.result import Result
@@ -21,6 +22,7 @@ from verify_rates.solvers.method import UsageError, nearest, whole
 from verify_rates.solvers.own import blamed
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.claims import COVERS, Claim, claims, collect, papers
+from verify_rates.theory.worst_case.errors import NoCompressor
 
 Progress = Callable[[dict[str, Any]], None]
 
@@ -116,8 +118,8 @@ def check(
     if mistakes and not (found or errors or interrupted):
         first = min(mistakes, key=lambda m: [*chosen, *own].index(m["claim"]))
         raise UsageError(f"{first['claim']} cannot be checked as it is written: {first['message']}")
-    loose = [f"{r.claim.id}: {r.loose}" for r in found if r.loose]
-    return Report(found, settings, interrupted=interrupted, errors=errors, mistakes=mistakes, warnings=loose)
+    warnings = [f"{r.claim.id}: {text}" for r in found for text in (r.loose, unused(r.claim, r.checks)) if text]
+    return Report(found, settings, interrupted=interrupted, errors=errors, mistakes=mistakes, warnings=warnings)
 
 
 def _work(claim: Claim) -> int:
@@ -229,10 +231,11 @@ def _guarded(claim_id: str, examine: Callable[..., Any], *how: Any) -> Any:
     """Return the result, or a record of the failure.  The record of an internal error has a traceback."""
     try:
         return examine(*how)
+    except NoCompressor as mistake:
+        advice = "write compressor='contractive' in its Setting, and give delta in its grid."
+        return {"claim": claim_id, "message": f"{mistake.args[0]}; {advice}"}
     except (UsageError, Unsupported) as mistake:
-        message, hinted, _ = str(mistake).partition("give compressor={'delta'")
-        hint = "write compressor='contractive' in its Setting, and give delta in its grid." if hinted else ""
-        return {"claim": claim_id, "message": message.replace("this method compresses", "the claim's method compresses") + hint}
+        return {"claim": claim_id, "message": str(mistake)}
     except Exception as error:  # a bug: the other claims go on, and the exit code says so
         message = f"{type(error).__name__}: {error}"
         return {"claim": claim_id, "message": message, "traceback": traceback.format_exc()}
@@ -265,7 +268,7 @@ def _examined(claim: Claim, settings: dict[str, Any]) -> Result:
     with blamed():
         checks = [] if claim.not_checkable else evidence(claim, SUITES[settings["suite"]], settings["seed"], settings["data"])
     found = Result(claim, judge(claim, checks), checks, "", time.perf_counter() - began)
-    return replace(found, message=_message(found))
+    return replace(found, message="; ".join(filter(None, (_message(found), shared(claim, checks), unused(claim, checks)))))
 
 
 def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None = None) -> list[Check]:

@@ -18,8 +18,10 @@ from typing import Any
 import numpy as np
 
 from verify_rates.checks.accuracy import accuracy, slope_of, unit_of
+from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks.points import RECIPE_KEYS, steps_of
+from verify_rates.checks.signs import never_negative
 from verify_rates.checks.statistics import e_value
 from verify_rates.checks.trust import BROKEN, Broken, vouch
 from verify_rates.checks.verdicts import RTOL_RUN, Check
@@ -46,6 +48,7 @@ LEAST_TRIALS, ROWS = 4, 2.5e7
 BELOW = "a run below a lower bound on the worst case says nothing"
 HUGE = 1e50  # an overflow counts as an infinite measure only if the measure passed this size before
 NO_NUMBER = "the run gave inf or NaN, but its measure did not diverge; look for an overflow or a division by zero in the step"
+SIGNED = "; the measure may be negative, so a sample cannot refute the claim"
 COINS = {"chance", "each", "flip"}  # words that draw in any run
 TRACK = {"last": (), "best": ("best",), "mean": ("mean",), "average_iterate": ("average",)}
 
@@ -118,7 +121,7 @@ def bound_at(claim: Claim, values: Mapping[str, Any]) -> float:
 def hyper_of(claim: Claim, values: Mapping[str, Any]) -> dict[str, Any]:
     """The method's hyper-parameters among the values."""
     method = get_method(claim.method)
-    return {f: values[f] for f in method.hyper._fields if f in values}
+    return {f: values[f] for f in method.hyper._fields if values.get(f) is not None}
 
 
 def measure_path(measure: str | Callable[..., Any]) -> str:
@@ -200,6 +203,7 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[dict[str
         raise UsageError(f"claim {claim.id}: x0 has shape {start.shape}, the problem's points have {(problem.d,)}.")
     of_start = _initial(problem, start)
     actual, values = values | of_start, define(claim, values | given | of_start)
+    keep_defaults(claim, point, hyper_of(claim, values))
     if why := other_constant(claim.setting, problem, values) or other_letter(claim, point, actual, values):
         raise NotApplicable(why)
     drawn = any(getattr(part, "random", False) for part in (compressor, topology))
@@ -397,6 +401,12 @@ def measured(claim: Claim, kind: str, point: Point, made: dict[str, Any], values
     safe, candidates = (np.where(v < 0, v - slack, np.maximum(v - slack, 0.0)) for v in (done["values"], done["candidates"]))
     stochastic = made["stochastic"]
     ratio = mean / bound if bound else math.inf
+    against, note = min(e_value(row, bound) for row in candidates) if stochastic else None, ""
+    if against is not None and against >= 1:
+        method = get_method(claim.method)
+        hyper = method.hypers(**made["hyper"])
+        if not never_negative(measure_from(made["measure"]), method, hyper, made["steps"], values.get("delta", 1.0)):
+            against, note = 0.0, SIGNED
     return Check(
         kind,
         {**made, "letters": {k: v for k, v in values.items() if isinstance(v, (int, float)) and k in SYMBOLS}},
@@ -406,11 +416,11 @@ def measured(claim: Claim, kind: str, point: Point, made: dict[str, Any], values
         relation=claim.relation,
         status=NO_NUMBER if math.isnan(mean) else "ok",
         rtol=RTOL_RUN,
-        evidence_against=min(e_value(row, bound) for row in candidates) if stochastic else None,
+        evidence_against=against,
         samples=safe.tolist() if stochastic else [],
         solver=done["engine"],
         seeds=[made["seed"], made["trials"]],
-        message=f"{made['trials']} run{'s' if made['trials'] > 1 else ''}, measured/bound = {ratio:.3g}",
+        message=f"{made['trials']} run{'s' if made['trials'] > 1 else ''}, measured/bound = {ratio:.3g}{note}",
         witness={
             "kind": "run",
             "point": dict(point),

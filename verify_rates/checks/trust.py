@@ -12,7 +12,7 @@ BROKEN = "a declaration is wrong"  # how the status of a check begins that rests
 
 
 class Broken(Exception):
-    """A test contradicted a declared class or constant.  The message has the numbers."""
+    """A test contradicted a declared class or constant, or a name has two meanings.  The message has the numbers."""
 
 
 def vouch(problem: Any, compressor: Any = None, *, kernels: bool = True) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.checks.formula import check_formula
+from verify_rates.checks.trust import Broken
 from verify_rates.checks.verdicts import Check, Verdict, outcome
 from verify_rates.plain import plain
 from verify_rates.solvers.method import UsageError
@@ -161,7 +162,7 @@ def _run(claim: Claim, made: Mapping[str, Any]) -> tuple[Check, float]:
         raise UsageError(f"the witness of {claim.id} is damaged: seed and trials must be whole numbers.")
     try:
         again, values = recipe(claim, point, seed, trials)
-    except NotApplicable as why:
+    except (NotApplicable, Broken) as why:
         raise UsageError(f"the witness of {claim.id} lies outside of the claim: {why}.") from None
     check = measured(claim, "run", point, {**again, "trials": trials if again["stochastic"] else 1}, values)
     assert check.witness is not None
