@@ -12,7 +12,7 @@ from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, UsageError, get_method, whole
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline.events import CHANGING, Workers
+from verify_rates.theory.timeline.events import ALONE, CHANGING, Workers
 from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.periods import constants, period_steps, words_used
 from verify_rates.theory.timeline.rounds import periodic_tasks
@@ -124,7 +124,7 @@ class Sent(NamedTuple):
         return self.times * self.load.chance * {"gossip": degree, "broadcast": 0.0}.get(self.word, 1.0)
 
 
-def _sent(method: Method, h: Any, words: tuple[str, ...], workers: Workers) -> list[Sent]:
+def _sent(method: Method, h: Any, words: tuple[str, ...], workers: Workers = ALONE) -> list[Sent]:
     try:
         return [Sent(t.word, t.load, t.down, 1.0) for t in periodic_tasks(method, h, workers) if t.load is not None]
     except Unsupported:
