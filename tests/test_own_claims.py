@@ -162,10 +162,55 @@ def indefinite(s, w, h):
     return squared(w, s.x) - 2 * squared(w, s.y)
 
 
+def times_start(s, w, h, *, V0):
+    return V0 * squared(w, s.x)
+
+
+def less_step(s, w, h, *, L):
+    return squared(w, s.x) - (h.gamma * L) ** 2
+
+
+def less_limit(s, w, h, *, G2):
+    return vr.sqnorm(w, vr.grad(w, s.x)) - G2
+
+
+def over_rate(s, w, h, *, kappa):
+    return squared(w, s.x) / (1 - 1 / kappa) ** 2
+
+
+def test_a_letter_of_a_measure_is_an_assumption_too():
+    assert verdict(bound="V0/1000", **GD | {"measure": less_limit, "grid": vr.product(L=1, N=1, gamma=0.1, G2=0.01)}) == "holds"
+    assert verdict(bound="V0", **GD | {"measure": over_rate, "grid": vr.product(L=1, N=1, gamma=1, kappa=2)}) == "inconclusive"
+
+
+@pytest.mark.parametrize(
+    "true",
+    [
+        {"bound": "V0", "measure": less_step},
+        {"bound": "V0 + c**2", "lets": {"gamma": "c/L"}, "grid": vr.product(L=1, N=1, c=0.5)},
+        {"bound": "V0 + gamma**2", "setting": vr.Setting("f: convex_lipschitz(L=1)", n=1)},
+    ],
+)
+def test_the_subgradient_inequality_is_certified_in_any_spelling(true):
+    assert verdict(**GD | {"setting": vr.Setting("convex_lipschitz", n=1), "grid": vr.product(L=1, N=1, gamma=0.5)} | true) == "certified"
+
+
+def test_a_contraction_has_no_start():
+    assert verdict(bound="0.3", lets={"gamma": "V0"}, **GD | {"measure": "contraction", "grid": vr.product(L=1, mu=0.5)}) == "inconclusive"
+
+
 @pytest.mark.parametrize(
     "false",
     [
         {"bound": "V0", "lets": {"gamma": "V0/L"}, "grid": vr.product(L=1, N=1)},  # at V0 = 3
+        {"bound": "V0", "measure": times_start},  # at V0 = 5
+        {"bound": "V0**2", "when": ("0.01 <= V0 <= 100",)},  # at V0 = 0.1
+        {"bound": "V0*(V0 - 2)**2"},  # at V0 = 2
+        {"bound": "V0/4 + Abs(V0 - 1)", "relation": ">="},
+        {"bound": "(V0**2 + 1)/8", "relation": "=="},
+        {"bound": "V0/4", "lets": {"mu": "V0/(1 + V0)"}, "grid": vr.product(L=1, N=1, gamma=1)},  # at V0 < 1
+        {"bound": "2*V0", "setting": vr.Setting("f: convex_lipschitz(L=1)", n=1), "grid": vr.product(N=1, gamma=1)},  # near x*
+        {"bound": "2*V0", "setting": vr.Setting("convex_lipschitz", n=1), "grid": vr.product(L=1, N=1, gamma=1)},
         {"bound": "V0/100", "measure": less_one},  # at V0 = 100
         {"bound": "V0", "initial": less_one},  # at x*
         {"bound": "V0 + sigma2/1000", "grid": vr.product(L=1, N=1, gamma=1, sigma2=100)},  # with noise

@@ -10,7 +10,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.checks.ignored import ignored, letters_of
+from verify_rates.checks.ignored import ignored, letters_in_texts, letters_of
 from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.points import steps_of, whole
 from verify_rates.checks.runs import NotApplicable, bound_at, broken, define, hyper_of, measure_from, measure_path, words_of
@@ -135,6 +135,8 @@ def _contraction_at(claim: Claim, point: Point) -> tuple[dict[str, Any], dict[st
     """The values of the letters, and the arguments of the contraction; Unsupported where it would ignore an assumption."""
     values = {"N": 1} | _values(claim, point)
     problem = rate_question(claim, values)
+    if start := START_LETTERS & letters_of(claim):
+        raise Unsupported(f"a contraction that depends on {min(start)}: its factor holds for every start")
     if more := [*sorted(_assumed(claim, values).keys() - problem.keys()), *ignored(claim, values, problem["n"])]:
         raise Unsupported(f"a contraction with {'a topology (give rho)' if 'apart' in more else more[0]}")
     return values, problem
@@ -297,7 +299,7 @@ def _classes(claim: Claim, values: Mapping[str, Any]) -> dict[str, Any]:
     require_names(get_method(claim.method), [term.name for term in setting.terms], "the functions of the setting")
     if setting.functions.isidentifier():
         return {"L": known["L"], "mu": known["mu"]}
-    if unbound := sorted({"L", "mu"} & letters_of(claim) - setting.letters - claim.lets.keys()):
+    if unbound := sorted({"L", "mu"} & letters_in_texts(claim) - setting.letters - claim.lets.keys()):
         raise UsageError(
             f"claim {claim.id}: no term has the constant {unbound[0]}; write {unbound[0]}={unbound[0]} in the class that has it."
         )

@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from verify_rates.theory.claims import Claim
+from verify_rates.theory.claims import Claim, letters_in
 from verify_rates.theory.letters.symbols import parse, parse_condition
 
 ROUNDED = 1e-15  # mu = L/kappa in doubles
@@ -37,6 +37,11 @@ ALWAYS = {"zeta2", "zeta2_sup", "zeta2_affine", "G2"}
 
 
 def letters_of(claim: Claim) -> set[str]:
+    """The letters in the claim's texts and measures."""
+    return {*letters_in_texts(claim), *letters_in(claim.measure), *letters_in(claim.initial)}
+
+
+def letters_in_texts(claim: Claim) -> set[str]:
     """The letters in the claim's bound, definitions and conditions."""
     texts = [parse(text) for text in (claim.bound, *claim.lets.values())] + [parse_condition(text) for text in claim.when]
     return {symbol.name for text in texts for symbol in getattr(text, "free_symbols", ())}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import math
 from collections.abc import Mapping
 from dataclasses import replace
@@ -14,8 +15,9 @@ from verify_rates.checks.runs import NotApplicable, bound_at, define, hyper_of, 
 from verify_rates.checks.verdicts import RTOL_RUN, RTOL_SDP
 from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import Unsupported
-from verify_rates.theory.claims import Claim, letters_in
+from verify_rates.theory.claims import COMPRESSORS, Claim, letters_in
 from verify_rates.theory.clock import repeats
+from verify_rates.theory.letters.symbols import parse
 from verify_rates.theory.worst_case.algebra import Form
 from verify_rates.theory.worst_case.classes import get_class
 
@@ -23,6 +25,8 @@ START_LETTERS = {"V0", "R2", "F0", "G0"}
 # These letters grow with the squared size of an instance.
 SQUARES = START_LETTERS | {"E0", "G2", "Delta2", "sigma2", "sigma2_star", "sigma2_sup", "zeta2", "zeta2_star", "zeta2_sup", "zeta2_affine"}
 NOISE = {"sigma2", "sigma2_star", "sigma2_sup"}
+SIZES = (1e-12, 1e-4, 0.1, 0.99, 1.01, 10.0, 1e4, 1e12)  # squared sizes of a start; a claim's conditions may allow only the near ones
+FREE_CONSTANTS = {"a", "b", "c", "u", "alpha", "eta", "theta", "R"}
 CLEARLY = 1e-6  # an unverified solve of a normalised program is far more accurate than this
 
 
@@ -75,12 +79,9 @@ def _constant(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any
     given = {**problem, **(problem.get("compressor") or {})}
     if unread := [k for k in ("sigma2", "Delta2", "zeta2_star") if given.get(k) and k not in letters_of(claim)]:
         return unread[0]
-    own = [f for f in (claim.measure, claim.initial) if callable(f) and not SQUARES & set(letters_in(f))]
-    if not own and "require" not in words_of(claim, values):
+    if "require" not in words_of(claim, values):
         return ""
-    world = (made := _symbols(claim, values, problem)).world
-    if (claim.measure in own and made.aim.const) or (claim.initial in own and _initial_measure(world).const):
-        return "a number in the measure"
+    world = _symbols(claim, values, problem).world
     return "a number in require" if any(form.const for name, form in world.constraints if name.startswith("condition")) else ""
 
 
@@ -89,25 +90,87 @@ def _initial_measure(world: Any) -> Any:
     return next((form + 1 for name, form in world.constraints if name.startswith("initial")), Form())
 
 
-def _unscaled(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> str:
-    """What does not follow when all positions and gradients grow by one factor; empty if everything does."""
-    lengths, curvatures = {"D", "M"}, set[str]()
-    for _, kind, options in claim.setting.terms:
-        sized = get_class(kind).lipschitz or get_class(kind).bounded
-        (lengths if sized else curvatures).update(map(str, options.values()))
-    if lengths & curvatures - {"D", "M"} or lengths - values.keys() - {"D", "M"}:  # the class itself fixes a size
-        return ""
-    bound, hyper = bound_at(claim, values), hyper_of(claim, values)
-    for size in (1e-4, 1e4):
+def _measures(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any], letters: Mapping[str, Any]) -> list[Form]:
+    """The claim's own measures as forms, with other values for the letters that they ask for."""
+
+    def again(given: Any) -> Any:
+        if isinstance(given, functools.partial):
+            return functools.wraps(given)(functools.partial(given, **{k: letters[k] for k in given.keywords}))
+        return type(given)(map(again, given)) if isinstance(given, (list, tuple)) else given
+
+    if not (callable(claim.measure) or callable(claim.initial)):
+        return []
+    made = _symbols(claim, values, {**problem, "measure": again(problem["measure"]), "initial": again(problem["initial"])})
+    return [form for given, form in ((claim.measure, made.aim), (claim.initial, _initial_measure(made.world))) if callable(given)]
+
+
+def _numbers(forms: list[Form], size: float) -> list[float]:
+    """The coefficients of the forms.  Their constants are divided by the size."""
+    found: list[Any] = []
+    for form in forms:
+        found += [form.const / size, *form.f.values()]
+        found += [c for weight, v in form.squares for c in (weight, *v.mean.values(), *v.dev.values())]
+    return [float(c) for c in found]
+
+
+def _close(a: Any, b: Any) -> bool:
+    return np.shape(a) == np.shape(b) and np.allclose(a, b, rtol=RTOL_RUN, atol=0)
+
+
+def _left_behind(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any], lengths: set[str]) -> str:
+    """What does not follow when positions, gradients and the letters in ``lengths`` grow by one factor; empty if everything does."""
+    bound, forms = bound_at(claim, values), _measures(claim, values, problem, values)
+    decisive = {*hyper_of(claim, values), *claim.setting.letters, COMPRESSORS.get(claim.setting.compressor), "N", "n"}
+    for size in SIZES:
         factors = dict.fromkeys(SQUARES, size) | dict.fromkeys(lengths, math.sqrt(size))
         if math.isnan(other := _bound(claim, values, factors)):
             continue
-        if other / size < bound - RTOL_RUN * abs(bound):
+        weaker = {"<=": other / size > bound, ">=": other / size < bound, "==": False}[claim.relation]
+        if not (weaker or _close(other / size, bound)):
             return "the bound"
-        for name, value in hyper_of(claim, _scaled(claim, values, factors)).items():
-            if name in claim.lets.keys() - factors and not np.allclose(value, hyper[name], rtol=RTOL_RUN, atol=0):
+        scaled = _scaled(claim, values, factors)
+        for name in claim.lets:
+            if name in decisive - factors.keys() and not _close(scaled[name], values[name]):
                 return name
+        moved = any(scaled[k] != values[k] for k in (*letters_in(claim.measure), *letters_in(claim.initial)))
+        if not _close(_numbers(_measures(claim, values, problem, scaled) if moved else forms, size), _numbers(forms, 1)):
+            return "a number in the measure"
     return _constant(claim, values, problem)
+
+
+def _fails_at_other_starts(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> bool:
+    """Whether a smaller or a larger start beats the bound in the same class."""
+    from verify_rates.theory.worst_case.solve import worst_case
+
+    if claim.partial or claim.relation != "<=":
+        return False
+    conditions = problem["initial"] if isinstance(problem["initial"], list) else [(problem["initial"], 1.0)]
+    for size in (0.01, 100.0):
+        factors = dict.fromkeys(START_LETTERS, size)
+        if math.isfinite(bound := _bound(claim, values, factors)):
+            asked = {**problem, "initial": [(*condition, size * value) for *condition, value in conditions]}
+            if worst_case(claim.method, hyper_of(claim, _scaled(claim, values, factors)), **asked).lower > bound + RTOL_SDP * abs(bound):
+                return True
+    return False
+
+
+def _unscaled(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> str:
+    """What keeps a start of size 1 from standing for all starts; empty if nothing does."""
+    sizes, curvatures = set[str](), set[str]()
+    for _, kind, options in claim.setting.terms:
+        sized = get_class(kind).lipschitz or get_class(kind).bounded
+        (sizes if sized else curvatures).update(map(str, options.values()))
+    fixed = sizes & curvatures - {"D", "M"} or sizes - values.keys()  # the class itself fixes a size
+    if (fixed or sizes - letters_of(claim)) and _fails_at_other_starts(claim, values, problem):
+        return "the class"
+    lengths = sizes | {"D", "M"}
+    if fixed or not (behind := _left_behind(claim, values, problem, lengths)):
+        return ""
+    # In a step size such as c/L, where L bounds the gradients, c is a length too.
+    hyper = hyper_of(claim, values).keys()
+    steps = {s.name for name in hyper & claim.lets.keys() for s in parse(claim.lets[name]).free_symbols}
+    free = (steps & FREE_CONSTANTS) - claim.lets.keys() - hyper - claim.setting.letters
+    return "" if sizes & steps and free and not _left_behind(claim, values, problem, lengths | free) else behind
 
 
 def _fails_below_zero(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any], upper: float) -> bool:
