@@ -4,7 +4,8 @@ from verify_rates.solvers.method import UsageError
 
 
 class NoCompressor(UsageError):
-    """The question names no class of compressors.  The arguments are the reason why one is needed, and the advice."""
+    """The question names no class of compressors.  ``reason`` says why one is needed."""
 
-    def __str__(self) -> str:
-        return "; ".join(self.args)
+    def __init__(self, reason: str, advice: str = "") -> None:
+        super().__init__(f"{reason}; {advice}" if advice else reason)
+        self.reason = reason

@@ -233,7 +233,7 @@ def _guarded(claim_id: str, examine: Callable[..., Any], *how: Any) -> Any:
         return examine(*how)
     except NoCompressor as mistake:
         advice = "write compressor='contractive' in its Setting, and give delta in its grid."
-        return {"claim": claim_id, "message": f"{mistake.args[0]}; {advice}"}
+        return {"claim": claim_id, "message": f"{mistake.reason}; {advice}"}
     except (UsageError, Unsupported) as mistake:
         return {"claim": claim_id, "message": str(mistake)}
     except Exception as error:  # a bug: the other claims go on, and the exit code says so
