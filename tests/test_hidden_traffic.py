@@ -2,9 +2,11 @@
 
 from typing import NamedTuple
 
+import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method
 
 DENSE = 3200
@@ -64,3 +66,23 @@ def test_a_new_neighbour_lacks_the_earlier_messages():
     assert vectors(made(lambda s, w, h, t: State(vr.gossip(w, s.x) - vr.grad(w, vr.gossip(w, s.y)), s.x)), **given) == 2
     line = vr.timeline("choco_sgd", n=8, **given, **LINK | {"compute": 0.01})
     assert line.seconds_per_step >= 1 and any("new neighbour" in note for note in line.notes)
+
+
+def on_mask(s, w, h, t):
+    return State(s.x - vr.spread(w, vr.mean(w, vr.masked(w, vr.grad(w, s.x)))), s.y)
+
+
+@pytest.mark.parametrize("compressor", ["topk:3", "randk:3", "block_topk(k=3, chunk=10)", "dct_topk(k=3, chunk=10)", "identity"])
+def test_time_and_traffic_count_the_mask_of_a_run(compressor):
+    share = np.count_nonzero(get_compressor(compressor)(np.ones((1, 100)), [np.random.default_rng(0)])) / 100
+    assert vectors(made(on_mask), compressor=compressor) == share
+    assert vr.timeline(made(on_mask), compressor=compressor, **LINK).seconds_per_step == pytest.approx(1 + share)
+
+
+def test_the_traffic_of_a_large_model_needs_no_vector():
+    large = {"d": 7 * 10**9, "n": 4}
+    assert "(45.5 Gbit up, 136.5 Gbit down)" in str(vr.traffic("ef_sgd", compressor="topk:10%", **large))
+    assert vr.traffic("dgc", {"beta": 0.9}, compressor="scaled_sign", **large).up_per_step == 7e9 + 32
+    assert vr.traffic(made(on_mask), compressor="randk:10%", **large).up_per_step == 32 * 7e8
+    with pytest.raises(vr.UsageError, match="at most"):
+        vr.traffic(made(on_mask), compressor="qsgd:4", **large)

@@ -138,7 +138,7 @@ class _Messages(EventWorld):
 def _step_by_step(history: History, method: Method, hyper: Any, compressor: Any, topology: Any) -> np.ndarray:
     """The same count for a run whose rounds differ, as with a warm-up or a schedule of H."""
     d, degree = history.settings["d"], topology.mean_degree if topology else 0.0
-    message, values, _ = _message(compressor, d, ("compress",), FLOAT_BITS)
+    message, values, _ = _message(compressor, d, ("compress", "outside"), FLOAT_BITS)
     if message is None:
         raise Unsupported("the length of a message depends on the data, and the rounds differ")
     world, total = _Messages(Workers(changing=len(getattr(topology, "graphs", ())) > 1)), [0.0]

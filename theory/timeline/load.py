@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fractions import Fraction
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from verify_rates.solvers.chunks import largest_divisor
 
@@ -42,3 +42,15 @@ class Load(NamedTuple):
     def whole(self) -> Load:
         """The load of all transfers and buckets together."""
         return self._replace(share=None, local=False, part=None, between=None)
+
+
+def mask_entries(compressor: Any, d: int) -> int | None:
+    """The entries of a compressor's mask; None if no formula gives them."""
+    from verify_rates.solvers.block_compressors import BlockTopK, DctTopK
+    from verify_rates.solvers.common_compressors import Identity
+
+    if isinstance(compressor, (DctTopK, Identity)):  # the decoded message is dense
+        return d
+    if isinstance(compressor, BlockTopK):
+        return d // compressor.size(d) * compressor.k
+    return getattr(compressor, "k", None)

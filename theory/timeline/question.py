@@ -27,7 +27,7 @@ from verify_rates.theory.timeline.exchange import (
     unlike_links,
     workers_of,
 )
-from verify_rates.theory.timeline.load import Load
+from verify_rates.theory.timeline.load import Load, mask_entries
 from verify_rates.theory.timeline.periods import constants, words_used
 from verify_rates.theory.timeline.rounds import Task, periodic_tasks
 from verify_rates.theory.timeline.simulate import Cost
@@ -412,5 +412,5 @@ def _message_bits(compressor: Any, bytes_share: Any, dense: Any, width: int) -> 
     bits = made.bits(int(d))
     if bits is None:
         raise UsageError(f"the bits of {made.name} depend on the data; give bytes_share instead.")
-    kept = getattr(made, "k", None)
+    kept = mask_entries(made, int(d))
     return bits, None if kept is None else 8 * FLOAT_BYTES * int(kept)

@@ -10,13 +10,17 @@ import numpy as np
 
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, UsageError, get_method, whole
+from verify_rates.solvers.own import is_own
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.units import with_prefix
 from verify_rates.theory.timeline.events import ALONE, CHANGING, Workers
-from verify_rates.theory.timeline.load import Load
+from verify_rates.theory.timeline.load import Load, mask_entries
 from verify_rates.theory.timeline.periods import constants, period_steps, words_used
 from verify_rates.theory.timeline.rounds import periodic_tasks
 
+LONGEST_MASK = 10**7  # entries of a mask that is made in order to count them
+MANY_BITS = 1e6  # from here on, an amount is also shown with a prefix
 DOWN = {
     "mean": "a worker receives the messages of the other n - 1 workers, or the averaged vector if that is smaller",
     "server": "a worker receives nothing of an average that only the server needs",
@@ -57,6 +61,8 @@ class Traffic(Told):
             amount = "depends on the data"
         else:
             amount = f"up {self.up_per_step:.10g}, down {self.down_per_step:.10g} bits per worker and step"
+            if max(self.up_per_step or 0, self.down_per_step or 0) >= MANY_BITS:
+                amount += f" ({with_prefix(self.up_per_step, 'bit')} up, {with_prefix(self.down_per_step, 'bit')} down)"
         return "\n".join([f"{self.method}: {amount}", self.formula, *(f"note: {note}" for note in self.notes)])
 
     def facts(self) -> Iterable[tuple[str, str]]:
@@ -154,8 +160,18 @@ def _message(compressor: Any, d: int, words: tuple[str, ...], dtype_bits: int) -
     made.constants(d)  # refuses parameters that do not fit d
     if "masked" not in words and made.bits(d) is None:
         return None, None, made
-    mask = made(np.ones((1, d)), [np.random.default_rng(0)])  # the number of entries does not depend on the draw
-    return made.bits(d), float(dtype_bits * np.count_nonzero(mask)), made
+    return made.bits(d), float(dtype_bits * _entries(made, d, words)), made
+
+
+def _entries(made: Any, d: int, words: tuple[str, ...]) -> int:
+    """The entries of the compressor's mask.  Without ``masked``, the upper bound d stands in where they are costly to count."""
+    if not is_own(made) and (known := mask_entries(made, d)) is not None:
+        return known
+    if d <= LONGEST_MASK and {"masked", "outside"} & set(words):
+        return int(np.count_nonzero(made(np.ones((1, d)), [np.random.default_rng(0)])))
+    if "masked" in words:
+        raise UsageError(f"the mask of {made.name} has no formula, so d must be at most {LONGEST_MASK:,}; topk and randk take any d.")
+    return d
 
 
 def _graph(topology: Any, n: int, used: bool) -> tuple[float, bool]:
