@@ -122,6 +122,15 @@ def test_divergence_shows():
         assert simulate("ef_sgd", PROBLEM, {"gamma": 1e100}, steps=20, every=20, compressor=compressor).diverged.all()
 
 
+def peak_of(run):
+    tracemalloc.start()
+    try:
+        run()
+        return tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+
+
 class Model(NamedTuple):
     x: vr.Shared
 
@@ -135,13 +144,34 @@ def test_a_run_holds_no_array_of_gradients_or_messages(method):
     problem, hyper = get_problem("huber", n=200, d=4000, shift=0.5), hyper_of(get_method(method))
     run = partial(simulate, method, problem, hyper, steps=3, every=3, compressor="topk:9", measures=("function_gap", "grad_norm"))
     state = sum(v.nbytes for v in run().final.values())
-    tracemalloc.start()
-    try:
-        run()
-        peak = tracemalloc.get_traced_memory()[1]
-    finally:
-        tracemalloc.stop()
-    assert peak - 2 * state < 8 * problem.n * problem.d / 2  # tracemalloc also counts the untouched zeros for the average state
+    assert peak_of(run) - 2 * state < 8 * problem.n * problem.d / 2  # tracemalloc also counts the untouched zeros for the average state
+
+
+def test_a_change_in_place_reaches_every_name():
+    def scales(s, w, h, t):
+        g = same = vr.grad(w, s.x)
+        g *= h.gamma
+        return Model(s.x - vr.mean(w, same))
+
+    compare(Method("scales", scales, Model, Numbers), {"gamma": 0.1}, on_tape=False)
+
+
+def test_a_mistake_in_a_measure_names_its_line():
+    with pytest.raises(UsageError, match=r"test_large_runs\.py"):
+        simulate("gd", PROBLEM, {"gamma": 0.1}, steps=1, measures=lambda s, w, h: vr.sqnorm(w, s.x - np.ones(3)))
+
+
+def test_loops_in_a_step_need_no_more_memory():
+    def loops(s, w, h, t):
+        x = vr.spread(w, s.x)
+        for k in range(60):
+            x = x - h.gamma * vr.grad(w, x) if k < 30 else vr.gossip(w, x)
+        return Model(vr.mean(w, x))
+
+    problem = get_problem("huber", n=4, d=50_000)
+    run = partial(simulate, Method("loops", loops, Model, Numbers), problem, {"gamma": 0.1}, steps=1, topology="ring")
+    run()
+    assert peak_of(run) < 5 * 8 * problem.n * problem.d
 
 
 @pytest.mark.parametrize(("engine", "large"), [("numpy", 10**9), ("numba", 10**9), ("numba", 0)])

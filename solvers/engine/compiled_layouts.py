@@ -1,14 +1,18 @@
 """The words of :mod:`verify_rates.solvers.layouts` in compiled code."""
 
+from functools import cache
+
 from numba.extending import register_jitable
 
 from verify_rates.solvers import words
-from verify_rates.solvers.engine.compiled_words import average, gradients
+from verify_rates.solvers.engine.compiled_words import average, gradients, word
 from verify_rates.solvers.kernels.own_kernels import meaning
 from verify_rates.solvers.layouts import group_mean, length, newton_schulz, part, power_step, product, weighted
 
 for function in (group_mean, length, newton_schulz, part, power_step, product, weighted):
     register_jitable(function)
+
+alone = cache(word)  # compiles one such function for calls from Python
 
 
 @meaning(words.part)

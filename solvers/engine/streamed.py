@@ -23,7 +23,7 @@ from verify_rates.solvers.words import Kind, Unsupported, World
 
 # The interpreter works for every worker, so a vector must be long.  Below these sizes the compiled driver is faster.
 LONG, LARGE = 2**13, 2**22  # entries of one vector, and of all workers' vectors
-ROW_BY_ROW = "sign clip rescale sqrt log times divide outside coordinate_mean dct idct newton_schulz"  # words that need no other worker
+ROW_BY_ROW = "sign clip rescale sqrt log times divide outside coordinate_mean dct idct part newton_schulz"  # they need no other worker
 
 
 def streams(plan: Plan) -> bool:
@@ -53,16 +53,37 @@ class StreamedWorld(ArrayWorld):
 
         if self._played(s, lambda old, w: (old, fields(method.step(old, w, h, self.t)))):
             return s
-        return s._make(map(np.array, fields(super().step(method, s, h))))  # copies, since later steps overwrite them
+        locked = s._make(np.broadcast_to(v, v.shape) for v in s)  # read-only views
+        return s._make(map(np.array, fields(super().step(method, locked, h))))  # copies, since later steps overwrite them
 
     def value(self, measure: Callable[..., Any], s: Any, h: Any) -> float:
         found = np.empty(())
         played = self._played(s, lambda old, w: ([w.tape.given(found, per_worker=False)], [measure(old, w, h)]))
         return float(found) if played else super().value(measure, s, h)
 
+    # These words avoid BLAS, whose sums depend on its threads, and loops of the interpreter.
+
+    def mixing(self) -> Any:
+        from scipy import sparse
+
+        return sparse.csr_array(super().mixing())
+
+    def dct(self, v: Any, chunk: int, inverse: bool = False) -> Any:
+        from verify_rates.solvers.engine.compiled_words import by_chunks
+
+        return self._by_rows(by_chunks, v, chunk, inverse)
+
+    def idct(self, v: Any, chunk: int) -> Any:
+        return self.dct(v, chunk, inverse=True)
+
+    def _by_rows(self, function: Callable[..., np.ndarray], v: Any, *more: Any) -> Any:
+        from verify_rates.solvers.engine.compiled_layouts import alone
+
+        return super()._by_rows(alone(function), v, *more)
+
     def _played(self, s: Any, record: Callable[[Any, Recorder], Any]) -> bool:
         """Record ``(targets, results)`` and compute them.  False, with nothing changed, if the code needs real arrays."""
-        tape, kinds, before = Tape(self.problem.n), self.kinds, (self.shared.bit_generator.state, self.sent)
+        tape, kinds, before = Tape(self.problem.n, self.problem.d), self.kinds, (self.shared.bit_generator.state, self.sent)
         old = s._make(tape.given(v, kind in (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE)) for v, kind in zip(s, kinds, strict=True))
         tape.queues.update(v for v, kind in zip(old, kinds, strict=True) if kind.is_queue)
         try:
@@ -140,9 +161,7 @@ class Recorder(World):
         return self.tape.apply(lambda _, v: v, WORKER, self._of_kind(v, per_worker=False))
 
     def gossip(self, v: Value) -> Value:
-        from scipy import sparse
-
-        return self.tape.mix(sparse.csr_array(self.w.mixing()), self._of_kind(v, per_worker=True))
+        return self.tape.mix(self.w.mixing(), self._of_kind(v, per_worker=True))
 
     def group_mean(self, v: Value, size: int) -> Value:
         from scipy import sparse
@@ -169,9 +188,6 @@ class Recorder(World):
     def masked(self, v: Value) -> Value:
         mask = self._at_once().masked(np.ones((1, self.d) if v.per_worker else self.d))
         return self.tape.apply(np.where, mask.ravel() != 0, v, 0.0)
-
-    def part(self, v: Value, k: int, count: int) -> Value:
-        return self.tape.apply(np.where, self.w.part(np.ones(self.d), k, count) != 0, v, 0.0)
 
     def each(self, p: float, a: Value, b: Value) -> Value:
         return self.tape.apply(lambda i, a, b: a if self.w.gens[i].random() < p else b, WORKER, a, b, draws=True)

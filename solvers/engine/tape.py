@@ -53,14 +53,15 @@ class Value:
     __radd__, __rsub__, __rmul__ = (_sign(f, swapped=True) for f in (operator.add, operator.sub, operator.mul))
     __neg__, __pow__ = _sign(operator.neg), _sign(operator.pow)
     __bool__ = __eq__ = __iter__ = __array__ = _unknown
+    __iadd__ = __isub__ = __imul__ = __itruediv__ = __ipow__ = _unknown  # on arrays they also change every other name of the value
     __hash__, __array_ufunc__ = object.__hash__, None
 
 
 class Tape:
     """The operations of one step or measure for n workers, in the order in which they were written."""
 
-    def __init__(self, n: int) -> None:
-        self.n = n
+    def __init__(self, n: int, d: int) -> None:
+        self.n, self.d = n, d
         self.values: list[Value] = []
         self.queues: set[Value] = set()
         self.drawn: dict[bool, int] = {}  # phase of the last draw of the workers (True) and of the server (False)
@@ -87,8 +88,8 @@ class Tape:
         return self._add(lambda rows: matrix @ rows, (v,), in_pass=False, per_worker=True)
 
     def _add(self, function: Any, args: tuple[Any, ...], in_pass: bool, per_worker: bool) -> Value:
-        if any(not isinstance(v, Value) and np.ndim(v) > 1 for v in args):
-            raise TypeError("a matrix would broadcast against one worker's row")
+        if any(not isinstance(v, Value) and np.shape(v) not in ((), (self.d,)) for v in args):
+            raise TypeError("a constant must be a number or a shared vector")
         first = max((v.known for v in args if isinstance(v, Value)), default=0)
         self.values.append(Value(self, function, args, first + (first - in_pass) % 2, per_worker))
         return self.values[-1]
@@ -100,12 +101,15 @@ class Tape:
         for phase in range(max([*(v.phase for v in self.values), *when.values()], default=0) + 1):
             now = [v for v in self.values if v.phase == phase]
             due = {target: result for target, result in writes.items() if when[target] == phase}
+            spent = _spent(now, keep={*due.values(), *(v for v in last if last[v] > phase)})
             if phase % 2:
                 for i in range(self.n):
-                    self._visit(i, now, due, last)
+                    self._visit(i, spent, due, last)
             else:
                 for v in now:
                     v.whole = v.function(*(a.whole if isinstance(a, Value) else a for a in v.args))
+                    for a in spent[v]:
+                        a.whole = None
                 _write([target.whole for target in due], [result.whole for result in due.values()])
             for v in self.values:
                 if last.get(v, v.phase) == phase:
@@ -128,7 +132,7 @@ class Tape:
                 last[result] = max(last[result], when[target])
         return last, when
 
-    def _visit(self, i: int, now: list[Value], due: dict[Value, Value], last: dict[Value, int]) -> None:
+    def _visit(self, i: int, spent: dict[Value, list[Value]], due: dict[Value, Value], last: dict[Value, int]) -> None:
         """Worker i's part of a pass."""
         rows: dict[Value, Any] = {}
 
@@ -137,16 +141,24 @@ class Tape:
                 return i if v is WORKER else v
             return rows[v] if v in rows else v.whole[..., i, :] if v.per_worker else v.whole
 
-        for v in now:
-            if not v.per_worker:
+        for v, inputs in spent.items():
+            if v.per_worker:
+                rows[v] = made = v.function(*map(row, v.args))
+                if last.get(v, 0) > v.phase:
+                    if i == 0:
+                        v.whole = np.empty((*made.shape[:-1], self.n, self.d))
+                    v.whole[..., i, :] = made
+            else:
                 v.whole = operator.iadd(v.whole if i else np.float64(0), row(v.args[0]))
-                continue
-            rows[v] = made = v.function(*map(row, v.args))
-            if last.get(v, 0) > v.phase:
-                if i == 0:
-                    v.whole = np.empty((*made.shape[:-1], self.n, made.shape[-1]))
-                v.whole[..., i, :] = made
+            for a in inputs:
+                rows.pop(a, None)
         _write([row(target) for target in due], [row(result) for result in due.values()])
+
+
+def _spent(now: list[Value], keep: set[Value]) -> dict[Value, list[Value]]:
+    """For each operation of a phase, in order: the computed values that nobody reads after it."""
+    reader = {a: v for v in now for a in (v, *v.inputs)}
+    return {v: [a for a in (v, *v.inputs) if a.args and reader[a] is v and a not in keep] for v in now}
 
 
 def _write(targets: list[np.ndarray], results: list[Any]) -> None:
