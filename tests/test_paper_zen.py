@@ -34,7 +34,7 @@ def test_other_densities_bitmaps_and_rounds_are_noticed(monkeypatch):
     monkeypatch.setattr(zen, "hash_owners", lambda M, n: owners(M - 1, n))
     assert zen.bitmap_words(64, 4).lower > 0
     monkeypatch.setattr(zen.math, "ceil", lambda x: int(x))
-    assert zen.broadcast(3, True, 0).lower > 0
+    assert zen.broadcast(3, 12, True).lower > 0
 
 
 def test_the_probability_of_imbalance_needs_its_constant(monkeypatch):

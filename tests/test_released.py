@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import importlib
+import inspect
 import json
 from pathlib import Path
 
@@ -81,6 +82,16 @@ def test_functions_and_classes_under_their_old_paths():
         return [name for name in names if not hasattr(module, name)]
 
     assert {path: " ".join(lost) for path, names in stored("modules.json").items() if (lost := missing(path, names))} == GONE
+
+
+def test_functions_under_their_old_paths_take_their_old_arguments():
+    for path, before in stored("arguments.json.gz").items():
+        module, _, name = path.rpartition(".")
+        if name not in GONE.get(module, "").split():
+            signature = inspect.signature(getattr(importlib.import_module(f"verify_rates.{module}"), name))
+            assert list(signature.parameters)[: len(before["by place"])] == before["by place"], path
+            signature.bind_partial(**dict.fromkeys(before["by name"]))
+            assert before["more"] or signature.bind(**dict.fromkeys(before["needed"])), path
 
 
 @pytest.mark.parametrize(("name", "sentence"), stored("sentences.json").items(), ids=stored("sentences.json"))

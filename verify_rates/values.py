@@ -126,7 +126,7 @@ def split(pairs: Iterable[str]) -> dict[str, str]:
     return found
 
 
-def hyper(given: Iterable[str] | Mapping[str, Any], known: Mapping[str, Any] | None = None) -> dict[str, Any]:
+def hyper(pairs: Iterable[str] | Mapping[str, Any], known: Mapping[str, Any] | None = None) -> dict[str, Any]:
     """Hyper-parameters from ``key=value`` texts, or from a dict whose values may be texts.
 
     A text may use the known constants and the keys before it.
@@ -138,7 +138,7 @@ def hyper(given: Iterable[str] | Mapping[str, Any], known: Mapping[str, Any] | N
     """
     letters = {k: v for k, v in (known or {}).items() if _is_number(v)}
     found: dict[str, Any] = {}
-    for key, text in (given if isinstance(given, Mapping) else split(given)).items():
+    for key, text in (pairs if isinstance(pairs, Mapping) else split(pairs)).items():
         if isinstance(text, (list, tuple)):
             text = [number(v, letters, key) if isinstance(v, str) else v for v in text]
         found[key] = value(text, letters, key) if isinstance(text, str) else text

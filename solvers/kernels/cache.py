@@ -94,9 +94,9 @@ def _base() -> bytes:
     return digest.digest()
 
 
-def function_key(fn: Callable[..., Any]) -> str:
+def function_key(fn: Callable[..., Any], extra: str = "") -> str:
     """Hash of a user's function with all it reaches: helpers, plain global values, its file and the local files imported there."""
-    digest = hashlib.sha256(values_key(fn).encode())
+    digest = hashlib.sha256((values_key(fn) + extra).encode())
     for file in sorted(_local_files(fn)):
         digest.update(file.read_bytes())
     return digest.hexdigest()[:20]

@@ -347,7 +347,7 @@ def goodput_model() -> Found:
     domain={"M": (1, 64), "chips": (1, 3000000), "loss": (1, 3600)},
     printed="goodput of M learners on N chips is about that of one learner on N/M chips",
 )
-def isolation(M: int, chips: int, loss: int, quorum: int = 1) -> Found:
+def isolation(M: int = 8, chips: int = 150_000, loss: int = 30, quorum: int = 1) -> Found:
     """Compute the exact stationary distribution of the number of failed learners.  Work counts while a quorum is up."""
     weights = [Fraction(1)]
     for down in range(M):  # failures from `down` balance repairs from `down + 1`

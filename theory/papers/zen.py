@@ -234,17 +234,20 @@ def sparse_ps_all(M: int, n: int, count: int) -> Found:
     printed="2*(n-1)*s_n*d_G*M/n/b + 2*r*d_G^n*M/b",
     domain={"n": (2, 24)},
 )
-def broadcast(n: int, tree: bool, seed: int) -> Found:
-    """The push into contiguous slices is counted, and the broadcast of the sum is played message by message."""
-    M, rng = 8 * n, np.random.default_rng([seed, n])
-    profile = rng.integers(1, 8, n)
-    sets = [frozenset(8 * i + int(x) for i in range(n) for x in rng.choice(8, profile[i], replace=False)) for _ in range(n)]
+def broadcast(n: int, words: int = 8, tree: bool = True, seed: int = 0) -> Found:
+    """The push into contiguous slices is counted, and the broadcast of the sum is played message by message.
+
+    A slice has ``words`` entries.
+    """
+    M, rng = words * n, np.random.default_rng([seed, n])
+    profile = rng.integers(1, max(words, 2), n)
+    sets = [frozenset(words * i + int(x) for i in range(n) for x in rng.choice(words, profile[i], replace=False)) for _ in range(n)]
     net, total = Network(n, 0, 1), Fraction(COO * len(union(sets)))
     for target in () if tree else range(1, n):
         net.together([(0, target, total / n)])
     carry(net, "broadcast" if tree else "ring_all_gather", [[0] * n] * n, lambda values: total * len(values) / n)
     r, d, dn = math.ceil(math.log2(n)) if tree else Fraction(2 * (n - 1), n), Fraction(len(sets[0]), M), Fraction(len(union(sets)), M)
-    push, _ = parallel(sets, [x // 8 for x in range(M)])
+    push, _ = parallel(sets, [x // words for x in range(M)])
     return _equal(max(push) + net.seconds, 2 * (n - 1) * skewness(sets[0], M, n) * d * M / n + 2 * r * dn * M)
 
 

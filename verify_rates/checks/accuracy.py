@@ -11,7 +11,7 @@ import numpy as np
 OF_A_SUM = 1e-9  # relative error of the solution of a sum: its last move, 1e-13, at the slowest rate that gets there
 
 
-def accuracy(problem: Any, measure: str, value: float, unit: float = 1.0) -> float:
+def accuracy_on(problem: Any, measure: str, value: float, unit: float = 1.0) -> float:
     """Absolute accuracy of a measured value: what the uncertainty of x* and f* and the rounding of gradients can do to it.
 
     In squared distances an error r of x* matters as 2*sqrt(v)*r + r^2; gradients at the size of ||x|| ~ 1 are rounded at

@@ -17,7 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.checks.accuracy import accuracy, slope_of, unit_of
+from verify_rates.checks.accuracy import accuracy_on, slope_of, unit_of
 from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks.points import RECIPE_KEYS, steps_of
@@ -381,10 +381,15 @@ def _below(check: Check) -> bool:
     return check.relation != "<=" and check.bound is not None and reached < check.bound - check.rtol * abs(check.bound)
 
 
+def accuracy(made: Mapping[str, Any], value: float, unit: float = 1.0) -> float:
+    """The absolute accuracy of a value that a recipe measured."""
+    return accuracy_on(problem_of(made["problem"]), made["measure"], value, unit)
+
+
 def _slack(made: Mapping[str, Any], values: Mapping[str, Any], value: float, size: float) -> float:
     """The absolute accuracy of a measured value.  ``size`` is the measure at the start."""
     unit = unit_of(made["measure"], max(size, abs(value)), values)
-    return accuracy(problem_of(made["problem"]), made["measure"], value, unit) if math.isfinite(value) else 0.0
+    return accuracy(made, value, unit) if math.isfinite(value) else 0.0
 
 
 def broken(kind: str, claim: Claim, point: Point, why: Broken) -> Check:
