@@ -10,6 +10,7 @@ import sympy as sp
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates.checks.attack import attack
 from verify_rates.cli import main
 from verify_rates.plots.comparison import compared, data_methods
 from verify_rates.problems import problems
@@ -152,3 +153,39 @@ def test_smooth_convex_is_a_class_without_mu():
 def test_the_run_that_is_advised_for_unbiased_compressors_works():
     advice = re.search(r"--compressor '.*'", run("contraction cgd gamma=1 --omega 1", 2))[0]
     assert "median [least, largest]" in run(f"simulate cgd gamma=0.01 --steps 1 --seeds 2 {advice}")
+
+
+@pytest.mark.parametrize(("size", "d", "dense"), [("400MB", 10**8, 32), ("7B:bf16", 7 * 10**9, 16)])
+def test_a_figure_counts_the_messages_of_the_large_model(size, d, dense):
+    specs = ("gd", "ef_sgd(compressor=topk:3)", "ef_sgd(compressor=scaled_sign)", "ef_sgd(compressor=block_topk(1, 5))")
+    network = {"compute": 0, "latency": 0, "bandwidth": 1e9, "size": size}
+    frame = data_methods(compared=[compared(spec) for spec in specs], rounds=2, grid=(1,), engine="numpy", **network)
+    bits = [dense * d, d / 10 * (32 + d.bit_length()), 32 + d, d / 5 * (32 + 3)]
+    assert frame.columns["bits_per_round"] == pytest.approx(bits) and 1e9 * frame.columns["seconds_per_round"] == pytest.approx(bits)
+
+
+def test_an_attack_does_not_offer_rounds_that_never_end():
+    class State(NamedTuple):
+        x: vr.Shared
+
+    class Hyper(NamedTuple):
+        gamma: float
+        H: int
+
+    @vr.method(state=State, hyper=Hyper)
+    def late_leap(s, w, h, t):
+        return State(s.x - (9 if (t + 1) % h.H == 0 else 1) * h.gamma * vr.mean(w, vr.grad(w, s.x)))
+
+    claim = vr.Claim(
+        "leap.1",
+        "No growth.",
+        method=late_leap,
+        measure="distance",
+        bound="V0",
+        lets={"gamma": "1/L"},
+        source="derived",
+        grid=vr.product(L=1, H=8, N=2),
+        domain={"N": (1, 3)},
+    )
+    found = attack(claim, points=40)
+    assert found.beaten and "H >=" not in found.border

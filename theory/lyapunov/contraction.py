@@ -115,7 +115,7 @@ def contraction(
     ---------
     ``upper`` is the verified worst case of one round for ``V = found.lyapunov``.  You can repeat it with
     ``worst_case(..., start="reachable", initial=V, measure=V)``.  It covers every run after ``statement["reached after rounds"]`` rounds.
-    V is at least ``statement["control"]`` times the squared gradients at the iterates, less those at x*.  In a sum it bounds the
+    V bounds the squared gradients at the iterates, less those at x*, with the margin ``statement["control"]``.  In a sum it bounds the
     squared distances to x* of the points that a step asks.  ``lower`` holds for every such V over the same features.
 
     Parameters

@@ -251,6 +251,12 @@ class Inquiry:
     def late(self) -> bool:
         return time.perf_counter() > self.until
 
+    @property
+    def steps(self) -> float:
+        """The most steps that are tried."""
+        r = self.arena.domain.ranges.get("N")
+        return math.inf if r is None else max(r.marks)
+
     def false(self, point: Values) -> bool:
         return not self.late and self.arena.domain.has(point) and outcome(_asked(self.arena.scout, point)) is Verdict.REFUTED
 
@@ -297,6 +303,8 @@ class Inquiry:
         """The sentence on a border.  The border moves when a violation is found behind it."""
         domain, again = self.arena.domain, list[Values]()
         for _ in range(NARROWED):
+            if name in ("H", "tau") and sign > 0 and 2 * limit > self.steps:  # the bound may hold only because few messages arrive
+                break
             behind, front = replace(domain, limits={name: (limit, math.inf) if sign > 0 else (-math.inf, limit)}), Front("", "")
             stream = itertools.chain(again, candidates(behind, front, self.seed))
             in_time = itertools.takewhile(lambda _: not self.late, itertools.islice(stream, BEHIND))
@@ -313,4 +321,5 @@ class Inquiry:
         where = f" (gamma = {step})" if name in names_in(step) else ""
         most = f", largest measured/bound {front.ratio:.4g}" if front.ratio else ""
         border = f"{name} {'>=' if sign > 0 else '<='} {domain.ranges[name].text(limit)}{where}"
-        return f"with {border} it holds at all {front.points} points that were decided{most}"
+        short = f" (N <= {self.steps:g})" if name != "N" and self.steps < math.inf else ""
+        return f"with {border} it holds at all {front.points} points that were decided{short}{most}"

@@ -102,7 +102,9 @@ def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
         click.echo(report.dumps(), nl=False)
     elif len(report):
         print_table(report.table(shutil.get_terminal_size().columns if sys.stdout.isatty() else None))
-        click.echo("measured/bound is the largest ratio found; * marks a bound that is claimed to be exact. x2 counts the checked points.")
+        click.echo(
+            "measured/bound is the largest ratio found; * marks a bound that is claimed to be exact. The number after x counts points."
+        )
         for verdict in dict.fromkeys(r.verdict for r in report.results):
             click.echo(f"'{verdict.value}' means: {verdict.sentence}.")
         for line in (*report.attacks(), *report.scope()):

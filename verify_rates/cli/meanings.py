@@ -73,7 +73,7 @@ def _meanings(found: Any) -> dict[str, str]:
         meanings["measure"] = of_measure(asked["measure"]) + (", after the last step" if asked.get("take") == "last" else "")
     if V := getattr(found, "lyapunov", None):
         bounded = "||grad f_i(x) - grad f_i(x*)||^2, averaged over the workers" if V.features.evaluated else "the squared distances to x*"
-        meanings["control"] = f"V is at least this share of {bounded}, in scaled units"
+        meanings["control"] = f"a margin of the search: V stays above a positive multiple of {bounded}; see docs/rates.md"
     return meanings
 
 

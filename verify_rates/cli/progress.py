@@ -58,8 +58,7 @@ class Progress:
         now = time.monotonic()
         if now - self._last >= PLAIN_EVERY or self._done == event["total"]:
             self._last = now
-            last = f"{event['id']}: {event['result'].verdict.value}"
-            self._console.print(f"{self._done} of {event['total']} claims checked, last {last}", soft_wrap=True)
+            self._console.print(f"{self._done} of {event['total']} claims checked, last {event['id']}", soft_wrap=True)
 
     def _attacked(self, event: dict[str, Any]) -> None:
         import time

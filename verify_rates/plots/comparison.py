@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import cache
 from typing import Any, NamedTuple
 
@@ -12,11 +13,13 @@ import numpy as np
 from verify_rates.plots.data import Frame
 from verify_rates.runs import problem_facts
 from verify_rates.solvers.base_compressor import FLOAT_BITS
+from verify_rates.solvers.common_compressors import RandK, TopK
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import UsageError, get_method, whole
+from verify_rates.solvers.own import is_own
 from verify_rates.solvers.words import Unsupported
-from verify_rates.theory.letters.units import bits_per_second, seconds, size_bytes, with_prefix
+from verify_rates.theory.letters.units import DTYPES, bits_per_second, number_bytes, seconds, size_bytes, with_prefix
 from verify_rates.values import number
 
 SHOWN = 1e-10  # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
@@ -69,7 +72,7 @@ def data_methods(
 
     The best step size of ``grid`` (in units of 1/L) has the smallest median gap after ``rounds`` communication rounds.
     If several fall below the shown range, the first to do so wins.  Bits: what a worker sends, indices included
-    (``theory.timeline.traffic``).  Seconds: the exact steady state of the time line for float32 vectors.
+    (``theory.timeline.traffic``).  Seconds: the exact steady state of the time line.
     The search goes on beyond the grid while its best step size lies at an end.  With ``size``, bits and seconds are those of a model of
     this size that sends the same share of its entries.  ``overshoot=False`` rejects step sizes whose median gap rises above its start.
 
@@ -90,7 +93,7 @@ def data_methods(
     spec |= {} if n is None else {"n": n}
     made = get_problem(**spec)
     shown = np.unique(np.geomspace(1, whole(rounds, "rounds"), records).round().astype(int))
-    costs = [_costs(made, entry, network) for entry in compared]  # it refuses wrong input before the runs
+    costs = [_costs(made, entry, network, size) for entry in compared]  # it refuses wrong input before the runs
     curves, searches = zip(
         *(_tuned(made, entry, rounds, shown, seeds, grid, engine, progress, overshoot) for entry in compared), strict=True
     )
@@ -107,14 +110,14 @@ def data_methods(
     parameters = {"problem": spec, "L": _unit(made), "d": made.d, "total_rounds": rounds, "seeds": seeds, "grid": list(grid)}
     parameters |= {**network, "methods": plain, "link": "fifo"} | ({} if overshoot else {"overshoot": False})
     notes = _setting(parameters, made) + ([] if overshoot else ["Step sizes at which the gap rises above its start are rejected."])
-    notes += [line for entry, search in zip(plain, searches, strict=True) for line in _choice(entry, made, search)]
+    notes += [line for entry, search, cost in zip(plain, searches, costs, strict=True) for line in _choice(entry, made, search, *cost)]
     return Frame("methods", parameters, columns, tuple(notes))
 
 
 def _setting(p: Mapping[str, Any], problem: Any) -> list[str]:
     """What all curves share, as lines of text."""
     size = with_prefix(p.get("size", p["d"] * FLOAT_BITS / 8), "B")
-    scaled = " Bits and seconds are scaled to this size; a message keeps its share of a vector." if "size" in p else ""
+    scaled = " Costs are those of a model of this size; top-k and rand-k keep the share k/d of the runs." if "size" in p else ""
     return [
         f"Problem (--problem): {problem.name}, {problem.n} workers, dimension d = {p['d']}.",
         *(f"  {name}: {text}" for name, text in problem_facts(problem).items()),
@@ -128,8 +131,8 @@ def _setting(p: Mapping[str, Any], problem: Any) -> list[str]:
     ]
 
 
-def _choice(entry: Mapping[str, Any], problem: Any, search: Search) -> list[str]:
-    """The step size of one method, and how it was chosen."""
+def _choice(entry: Mapping[str, Any], problem: Any, search: Search, bits: float, time: float) -> list[str]:
+    """The step size of one method, how it was chosen, and its costs."""
     method, hyper, made, _ = _parts(entry)
     label, L = entry["label"], _unit(problem)
     unit = "/L" if L == problem.constants.L else ""
@@ -140,6 +143,7 @@ def _choice(entry: Mapping[str, Any], problem: Any, search: Search) -> list[str]
         f"{label}: gamma = {search.best / L:.6g}{unit and f' = {search.best:g}{unit}'}, "
         f"{'at an edge of' if search.at_edge else 'inside'} the searched range {search.low:.3g}{unit} to {search.high:g}{unit}"
         + (f" ({', '.join(used)})." if used else ".")
+        + f" A round sends {with_prefix(bits, 'bit')} and takes {time:.4g} s."
     ]
     if search.at_edge:
         lines.append("  warning: the search ended without finding a best value.")
@@ -185,22 +189,35 @@ def _parts(entry: Mapping[str, Any]) -> tuple[Any, dict[str, Any], dict[str, Any
     return method, hyper, {k: entry[k] for k in ("compressor", "topology") if k in entry}, float(method.rounds(h))
 
 
-def _costs(problem: Any, entry: Mapping[str, Any], network: Mapping[str, Any]) -> tuple[float, float]:
+def _costs(problem: Any, entry: Mapping[str, Any], network: Mapping[str, Any], size: Any) -> tuple[float, float]:
     """Bits that a worker sends in a round, and the seconds of a round."""
     from verify_rates.theory.timeline import timeline
     from verify_rates.theory.timeline.coins import expected_time
     from verify_rates.theory.timeline.traffic import traffic
 
     method, hyper, made, per_round = _parts(entry)
-    sent = traffic(method, hyper, d=problem.d, n=problem.n, **made)
+    width = number_bytes(size)
+    d = entries = problem.d if size is None else math.ceil(network["size"] / width)
+    if "compressor" in made:
+        made["compressor"], d = _resized(get_compressor(made["compressor"], problem.d), problem.d, entries)
+    sent = traffic(method, hyper, d=d, n=problem.n, dtype_bits=8 * width, **made)
     if sent.up_per_step is None:
         raise UsageError(f"the bits of {entry['compressor']} depend on the data; compare methods with compressors of fixed length.")
-    size = problem.d * FLOAT_BITS // 8
-    scale = network.get("size", size) / size
-    link = {**network, "size": size, "bandwidth": network["bandwidth"] / scale}  # a larger model takes as long as a slower link
+    scale, dtype = entries / d, next(name for name in DTYPES if DTYPES[name] == width)
+    link = {**network, "size": f"{d}:{dtype}", "bandwidth": network["bandwidth"] / scale}  # many pieces take as long as a slower link
     link["collective"] = entry.get("collective")
     timed: Any = expected_time if "chance" in check_kinds(method, method.hypers(gamma=1.0, **hyper)) else timeline
     return scale * sent.up_per_step * per_round, timed(method, hyper, n=problem.n, **made, **link).seconds_per_step * per_round
+
+
+def _resized(compressor: Any, d: int, entries: int) -> tuple[Any, int]:
+    """The compressor for a model with so many entries, and the length of the pieces that it compresses.
+
+    Top-k and rand-k keep their share.  Block compressors and a user's own ones stay as they are, on pieces of the problem's length d.
+    """
+    if isinstance(compressor, (TopK, RandK)):
+        return replace(compressor, k=-(-compressor.k * entries // d)), entries
+    return compressor, d if is_own(compressor) or hasattr(compressor, "k") else entries
 
 
 def best_of(grid: Sequence[float], merit: Callable[[float], tuple[float, int]]) -> tuple[float, bool]:

@@ -249,7 +249,7 @@ def _duration(seconds: float) -> str:
 def fig_methods(frame: Frame, settings: Mapping[str, Any]) -> Figure:
     """Function gap against communication rounds, bits sent by a worker, and seconds."""
     c, p = frame.columns, frame.parameters
-    looks = ((BLACK, "-"), (GREY, "-."), (BLUE, ":"), (CYAN, "--"), (ORANGE, "-"), (MAGENTA, "--"), (TEAL, "-."), (RED, ":"))
+    looks = ((BLACK, "-"), (ORANGE, "-."), (BLUE, ":"), (TEAL, "--"), (CYAN, "-"), (MAGENTA, "--"), (RED, "-."), (GREY, ":"))
     axes_of = (("rounds", "communication rounds"), ("bits", "bits sent by a worker"), ("seconds", "time (s)"))
     with context(settings):
         figure = Figure(layout="constrained")
