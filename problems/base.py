@@ -73,16 +73,14 @@ def choice(name: str, value: Any, allowed: tuple[str, ...]) -> Any:
 class Problem(abc.ABC):
     """``f = mean_i f_i`` over n workers, with its noise and its constants.
 
-    Noise is part of the problem: ``noise="none"``; ``noise="batch"``, ``batch`` samples of the worker with replacement (data problems);
-    ``noise="gaussian"``, independent normal coordinates with ``E||noise||^2 = sigma2``; ``noise="two_point"``, coordinates that are
-    high with probability ``p`` and low otherwise, of mean zero, with the same total variance.  ``noise`` may be left out: ``batch=B``
-    and ``sigma2=s`` say it.  Heavy tails: ``noise="student"``, coordinates ``scale`` times Student's t with ``tail`` degrees of freedom;
-    ``noise="pareto"``, of either sign with ``P(|xi| > r) = (scale/r)^tail`` beyond ``scale``; moments below ``tail`` > 1 are finite.
-
     Parameters
     ----------
     n : number of workers.
-    noise, sigma2, p, tail, scale : see above; sigma2 in squared gradient units, summed over the coordinates.
+    noise : none, batch, gaussian, two_point, student or pareto.  It may be left out if batch or sigma2 (gaussian) is given.
+    sigma2 : ``E||noise||^2`` of gaussian or two_point noise.  The coordinates are independent and have mean zero.
+    p : for two_point noise, the probability that a coordinate takes its high value.
+    tail : degrees of freedom of student noise, or the exponent of pareto noise.  It exceeds 1, and all lower moments are finite.
+    scale : student noise is scale times Student's t.  Pareto noise has either sign, and ``P(|xi| > r) = (scale/r)^tail`` beyond scale.
     """
 
     name: ClassVar[str] = ""

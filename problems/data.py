@@ -22,7 +22,11 @@ from verify_rates.solvers.method import UsageError, nearest, whole
 DENSE_ABOVE = 0.4  # share of nonzeros above which rows are stored dense
 LARGEST = 1e100  # squares and sums of squares stay finite
 PACKED: dict[bytes, Any] = {b"\x1f\x8b": gzip.decompress, b"BZh": bz2.decompress, b"\xfd7zXZ": lzma.decompress}  # by their first bytes
-EMBEDDED = ("breast_cancer", "digits", "digits10")
+EMBEDDED = {  # the copies in scikit-learn; no column for an intercept is added
+    "breast_cancer": "UCI Wisconsin Diagnostic, 569 x 30; features standardised, rows divided by sqrt(30); benign against malignant",
+    "digits": "UCI handwritten digits, 1797 x 64; pixels divided by 16; odd against even digits",
+    "digits10": "UCI handwritten digits, 1797 x 64; pixels divided by 16; the label is the digit",
+}
 
 
 @dataclass(frozen=True, eq=False)
@@ -92,10 +96,8 @@ def get_data(data: Any, features: int | None = None, zero_based: bool | None = N
 
     Parameters
     ----------
-    data : "breast_cancer" (569 x 30, features standardised to mean 0 and variance 1 each, then every row divided by sqrt(30); label:
-        benign or not), "digits" (1797 x 64, pixels divided by 16; label: the digit is odd or not),
-        "digits10" (the same; label: the digit), a path to a LIBSVM file (plain or compressed), a :class:`Dataset`, a pair ``(A, y)``, or a
-        dict with ``rows`` and ``y``.
+    data : a name in EMBEDDED, a path to a LIBSVM file (plain or compressed), a :class:`Dataset`, a pair ``(A, y)``,
+        or a dict with ``rows`` and ``y``.
     features, zero_based : of a LIBSVM file; see :func:`read_libsvm`.
 
     >>> get_data("digits").A.shape
@@ -128,12 +130,12 @@ def _embedded(name: str) -> Dataset:
 
     if name == "digits10":
         A, y = datasets.load_digits(return_X_y=True)
-        return dataset(name, A / 16.0, y, "pixels divided by 16; label: the digit")
+        return dataset(name, A / 16.0, y, EMBEDDED[name])
     if name == "digits":
-        return dataset(name, _embedded("digits10").A, _embedded("digits10").y % 2, "pixels divided by 16; label: the digit is odd or not")
+        return dataset(name, _embedded("digits10").A, _embedded("digits10").y % 2, EMBEDDED[name])
     A, y = datasets.load_breast_cancer(return_X_y=True)
     A = (A - A.mean(axis=0)) / A.std(axis=0) / math.sqrt(A.shape[1])
-    return dataset(name, A, y, "features standardised, rows divided by sqrt(30); label: benign or not")
+    return dataset(name, A, y, EMBEDDED[name])
 
 
 # --- LIBSVM files ----------------------------------------------------------------------------------------------------

@@ -35,7 +35,6 @@ class Embedding(Family):
     lam : weight of the regulariser, at least 0; with 0, tokens that nobody has make a null space.
     batch : samples a gradient, drawn with replacement.
     seed : worker i's samples depend on (seed, i) alone.
-    noise, sigma2, p : see :class:`~verify_rates.problems.base.Problem`.
 
     Errors: UsageError where an option is out of range.
 

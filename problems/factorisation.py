@@ -37,7 +37,6 @@ class Factorisation(LocallySmooth):
     spread : ``sqrt(mean_i ||E_i||_F^2)``, never exceeded; more than 0 needs two workers.
     rotate : random singular vectors instead of the coordinates.
     seed : of everything random in the problem.
-    noise, sigma2, p, tail, scale : see :class:`~verify_rates.problems.base.Problem`.
 
     Errors: UsageError where an option is out of range.
 

@@ -336,7 +336,7 @@ class Ridge(DataProblem):
     """Ridge regression, ``mean (a'x - y)^2/2 + lam/2 ||x||^2``.
 
     mu is lam plus a proved lower bound on the smallest eigenvalue of the samples' second moments.  Suprema over x of noise and
-    heterogeneity are infinite.  Parameters: see :class:`DataProblem`; targets are used as given.
+    heterogeneity are infinite.  Targets are used as given.
 
     >>> f = Ridge(data=([[1.0], [3.0]], [1.0, 3.0]), n=2, lam=1.0)
     >>> bool(abs(f.constants.L - 6.0) < 1e-12), f.constants.zeta2_sup
@@ -352,7 +352,7 @@ class Logistic(DataProblem):
     """Logistic regression, ``mean log(1 + exp(-y a'x)) + lam/2 ||x||^2``.
 
     ``L <= lambda_max/4 + lam`` proved, ``mu = lam`` exactly.  With lam = 0 a minimiser need not exist: f* is then the interval
-    [0, best value found] and the constants at x* are unknown.  Parameters: see :class:`DataProblem`; labels become +-1.
+    [0, best value found] and the constants at x* are unknown.  The smaller of the two labels becomes -1, the other +1.
 
     >>> f = Logistic(data="breast_cancer", n=4, lam=0.01)
     >>> f.constants.mu
@@ -368,7 +368,6 @@ class NonconvexLogistic(DataProblem):
     """Logistic regression with the bounded regulariser ``lam sum_j x_j^2/(1 + x_j^2)``.
 
     ``L <= lambda_max/4 + 2 lam`` and ``mu = -lam/2`` proved; f* is the interval [0, best value found], x* is unknown.
-    Parameters: see :class:`DataProblem`.
 
     >>> NonconvexLogistic(data="breast_cancer", n=2, lam=0.1).constants.mu
     -0.05
@@ -384,7 +383,7 @@ class SupportVectorMachine(DataProblem):
     """The support vector machine with squared hinge loss, ``mean max(0, 1 - y a'x)^2/2 + lam/2 ||x||^2``.
 
     ``L <= lambda_max + lam`` proved (attained at 0, where every sample is inside the margin), ``mu = lam`` exactly.  The gradient is
-    Lipschitz but has kinks.  Parameters: see :class:`DataProblem`; labels become +-1.
+    Lipschitz but has kinks.  The smaller of the two labels becomes -1, the other +1.
 
     >>> SupportVectorMachine(data=([[1.0], [-3.0]], [0, 1]), n=2, lam=0.5).constants.mu
     0.5

@@ -40,7 +40,6 @@ class Mixture(LocallySmooth):
     shards : "homogeneous", or "label": worker i's samples come from component i mod K.
     batch : samples a gradient, drawn with replacement.
     seed : worker i's samples depend on (seed, i) alone.
-    noise, sigma2, p : see :class:`~verify_rates.problems.base.Problem`.
 
     Errors: UsageError where an option is out of range.
 

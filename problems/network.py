@@ -36,7 +36,7 @@ class Network(Sharded, LocallySmooth):
     ----------
     hidden : units.
     initial : deviation of ``w_0``, over the square root of a layer's inputs; at least 0 (0: a saddle at x = 0).
-    others : see :class:`~verify_rates.problems.sharded.Sharded`; labels may be any values, 2 to 100 of them, and are sorted.
+    data : as for logistic, but labels may be any values, 2 to 100 of them, and are sorted.
 
     Errors: UsageError where an option is out of range or the labels are too many.
 

@@ -38,7 +38,6 @@ class PhaseRetrieval(LocallySmooth):
     jitter : standard deviation of a normal error of every y, which is cut off at 0.
     batch : samples a gradient, drawn with replacement.
     seed : worker i's samples depend on (seed, i) alone.
-    noise, sigma2, p : see :class:`~verify_rates.problems.base.Problem`.
 
     Errors: UsageError where an option is out of range.
 

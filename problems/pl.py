@@ -44,7 +44,6 @@ class PolyakLojasiewicz(Family):
     rotate : random directions instead of the first coordinates.
     radius : ``||c||``.
     seed : of everything random in the problem.
-    noise, sigma2, p, tail, scale : see :class:`~verify_rates.problems.base.Problem`.
 
     Errors: UsageError where an option is out of range.
 

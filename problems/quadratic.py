@@ -38,7 +38,6 @@ class Quadratic(Family):
     rotate : random eigenvectors instead of the coordinates.
     radius : ``||x*||``, so that a start at 0 has this distance.
     seed : of everything random in the problem.
-    noise, sigma2, p : see :class:`~verify_rates.problems.base.Problem`.
 
     Errors: UsageError where an option is out of range, or ``mu < L`` in dimension 1.
 

@@ -33,7 +33,8 @@ class RidgeDual(Sharded):
     Parameters
     ----------
     lam : of the primal, more than 0.
-    others : see :class:`~verify_rates.problems.sharded.Sharded`, without batch; targets are used as given.
+    data : as for ridge; targets are used as given.
+    batch : not supported.
 
     Errors: UsageError where lam is 0 or an option is out of range.
 

@@ -23,10 +23,10 @@ class Shifted(Family):
     Parameters
     ----------
     n, d : workers and dimension.
+    L : smoothness constant.
     centre : where the functions sit, so that a start at 0 has this distance in every coordinate.
     shift : heterogeneity; 0: all workers share one function, f* = 0, and the constants are exact.
     seed : of the shifts.
-    noise, sigma2, p : see :class:`~verify_rates.problems.base.Problem`; "two_point" is the adversarial one.
     """
 
     n: int = 1
@@ -74,7 +74,10 @@ class Huber(Shifted):
 
     Guarantee: L and mu exact where shift = 0, valid bounds else; f* is an interval proved by convexity.
 
-    Parameters: see :class:`Shifted`; c, where the line begins; ``0 <= mu <= L``.
+    Parameters
+    ----------
+    c : the distance at which the line begins.
+    mu : strong convexity, from 0 to L.
 
     >>> Huber(L=2.0, mu=0.5).constants.f_star
     (0.0, 0.0)
@@ -159,7 +162,9 @@ class OneMinusCos(Shifted):
     The mean over the workers is ``L/omega^2 (1 - R_j cos(omega x_j - theta_j))`` with ``R_j e^{i theta_j} = mean_i e^{i omega s_ij}``, so
     everything is known in closed form: ``f* = L/omega^2 sum_j (1 - R_j)``, ``x*_j = theta_j/omega``.
 
-    Parameters: see :class:`Shifted`; omega, the frequency.
+    Parameters
+    ----------
+    omega : the frequency.
 
     >>> OneMinusCos(L=2.0).constants.mu
     -2.0

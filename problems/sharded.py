@@ -25,13 +25,15 @@ class Sharded(Family):
 
     Parameters
     ----------
-    data : see :func:`verify_rates.problems.data.get_data`.
+    data : a name from 'list data', a LIBSVM file, or in Python a pair (samples, targets).
     n : workers, at most the number of samples.
     lam : weight of the regulariser, at least 0.
-    batch : samples a gradient, drawn with replacement from the worker's own; None: all (or additive noise, see :class:`Problem`).
-    shards, alpha : how samples are dealt, see :func:`verify_rates.problems.shards.shard`.
+    batch : samples a gradient, drawn with replacement from the worker's own; None: all.
+    shards : how workers get samples: homogeneous (shuffled), label (sorted by label), dirichlet, or copies (everybody has all).
+    alpha : parameter of dirichlet shards.  A small value gives each worker mostly one label.
     samples : use only that many, drawn without replacement; None: all.
-    features, zero_based : of a LIBSVM file.
+    features : columns of a LIBSVM file; None: its largest index.
+    zero_based : whether its columns start at 0; None: only if it contains the index 0.
     seed : of the subset and the shards.
     sha256 : checksum that a file must have ("": any); filled in, so that a stored description identifies the file.
     """

@@ -171,14 +171,17 @@ MIXINGS: dict[str, Callable[[nx.Graph], np.ndarray]] = {f.__name__: f for f in (
 
 
 def complete(n: int) -> nx.Graph:
+    """Every worker is a neighbour of every other."""
     return nx.complete_graph(n)
 
 
 def ring(n: int) -> nx.Graph:
+    """Worker i has the neighbours i - 1 and i + 1 (mod n)."""
     return nx.Graph([(i, (i + 1) % n) for i in range(n)])
 
 
 def path(n: int) -> nx.Graph:
+    """A ring without the link between the last worker and the first."""
     return nx.path_graph(n)
 
 
@@ -188,10 +191,12 @@ def star(n: int) -> nx.Graph:
 
 
 def grid(n: int, rows: int = 0) -> nx.Graph:
+    """A rectangular lattice; with rows=0 it is as square as n allows."""
     return nx.convert_node_labels_to_integers(nx.grid_2d_graph(*_sides("grid", n, rows)), ordering="sorted")
 
 
 def torus(n: int, rows: int = 0) -> nx.Graph:
+    """A grid whose rows and columns close into rings."""
     return nx.convert_node_labels_to_integers(nx.grid_2d_graph(*_sides("torus", n, rows), periodic=True), ordering="sorted")
 
 

@@ -8,15 +8,19 @@ from typing import NamedTuple
 import pytest
 import sympy as sp
 from click.testing import CliRunner
+from test_engines import families
 
 import verify_rates as vr
+from verify_rates import listing
 from verify_rates.checks.attack import attack
 from verify_rates.cli import main
 from verify_rates.plots.comparison import compared, data_methods
 from verify_rates.problems import problems
 from verify_rates.runs import problem_facts
 from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.graphs import GRAPHS
 from verify_rates.solvers.method import Method
+from verify_rates.solvers.switching import SWITCHING
 
 NETWORK = "--compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB"
 PRINTED = 1e-5  # numbers have six digits
@@ -189,3 +193,13 @@ def test_an_attack_does_not_offer_rounds_that_never_end():
     )
     found = attack(claim, points=40)
     assert found.beaten and "H >=" not in found.border
+
+
+def test_every_entry_and_every_option_of_a_problem_is_explained():
+    ours = {"problems": families(), "topologies": [*GRAPHS, *SWITCHING], "data": listing.names()["data"]}
+    for kind, names in ours.items():
+        for name in names:
+            for entry in (e for e in listing.show(name) if kind.startswith(e.kind[:4])):
+                assert entry.text and ":class:" not in f"{entry.text}{entry.facts}", name
+                assert kind != "problems" or all("; " in text for text in entry.facts.values()), (name, entry.facts)
+    assert "odd against even" in listing.show("digits")[0].text and "dirichlet" in listing.show("logistic")[0].facts["alpha"]

@@ -6,6 +6,7 @@ import dataclasses
 import importlib
 import inspect
 import pkgutil
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -23,6 +24,7 @@ from verify_rates.solvers.sums import SMOOTH_CONVEX, as_text, usual_sum
 from verify_rates.theory.claims import Claim, Paper, claims, collect
 
 Row = dict[str, Any]
+PARAMETERS = re.compile(r"\n+Parameters\n-+\n(.+(?:\n.+)*)")  # this section of a docstring
 
 
 @dataclass(frozen=True)
@@ -213,6 +215,12 @@ def _term_rows(extra: Iterable[Any]) -> list[Row]:
     return [row(*item) for item in TERMS.items()]
 
 
+def _data_rows(extra: Iterable[Any]) -> list[Row]:
+    from verify_rates.problems.data import EMBEDDED
+
+    return [{"name": name, "what": f"{how}. The copy is scikit-learn's, without an intercept."} for name, how in EMBEDDED.items()]
+
+
 _ROWS: dict[str, Callable[[Iterable[Any]], list[Row]]] = {
     "methods": _method_rows,
     "words": _word_rows,
@@ -225,6 +233,7 @@ _ROWS: dict[str, Callable[[Iterable[Any]], list[Row]]] = {
     "letters": _letter_rows,
     "classes": _class_rows,
     "terms": _term_rows,
+    "data": _data_rows,
 }
 KINDS = tuple(_ROWS)
 
@@ -265,6 +274,9 @@ def _show_method(m: Method, extra: Iterable[Any]) -> Entry:
         "steps per round": f"{m.rounds(hyper)}{at and f' at {at}'}",
         "paper": m.paper or "-",
     }
+    if module := _papers().get(m.paper):
+        where = module.PAPER.where or "our collection; each claim names its source"
+        facts["paper"] += f": {module.PAPER.title} ({where})"
     return Entry("method", m.name, m.doc, facts, readings(m), _about(m.name, extra), _source(m.step))
 
 
@@ -301,10 +313,24 @@ def _show_paper(slug: str, module: Any) -> Entry:
 
 
 def _show_class(kind: str, name: str, thing: Any) -> Entry:
-    options = {}
+    options, text = {}, re.sub(r":(?:class|func|meth):`~?([\w.]+)`", r"\1", _doc(thing))
     if inspect.isclass(thing) and dataclasses.is_dataclass(thing):
-        options = {f.name: _default(f) for f in dataclasses.fields(thing) if f.init}
-    return Entry(kind, name, _doc(thing), options, source=_source(getattr(thing, "one", thing)))  # one: a user's compressor
+        meanings = _parameters(thing)
+        options = {f.name: "; ".join(filter(None, (_default(f), meanings.get(f.name)))) for f in dataclasses.fields(thing) if f.init}
+        text = PARAMETERS.sub("", text) if meanings else text
+    elif kind == "topology":
+        given = list(inspect.signature(thing).parameters.values())[1:]
+        options = {p.name: "required" if p.default is p.empty else f"default {p.default!r}" for p in given}
+        if thing.__module__.endswith(".graphs"):
+            options["mixing"] = "default 'metropolis', which gives a link the weight 1/(1 + the larger degree of its ends)"
+    return Entry(kind, name, text, options, source=_source(getattr(thing, "one", thing)))  # one: a user's compressor
+
+
+def _parameters(thing: type) -> dict[str, str]:
+    """The meaning of each option, from the docstrings of the class and its bases."""
+    sections = [section for base in reversed(thing.__mro__) for section in PARAMETERS.findall(inspect.cleandoc(base.__doc__ or ""))]
+    lines = re.findall(r"^([\w, ]+) : (.+)", re.sub(r"\n +", " ", "\n".join(sections)), re.MULTILINE)
+    return {name: text if name == names else f"{names}: {text}" for names, text in lines for name in names.split(", ")}
 
 
 def _show_word(name: str, word: Callable[..., Any]) -> Entry:
@@ -349,6 +375,7 @@ def _named(extra: tuple[Any, ...]) -> dict[str, dict[str, Callable[[], Entry]]]:
         "letter": {r["name"]: partial(Entry, "letter", r["name"], r["what"], {"values": r["values"]}) for r in _letter_rows(extra)},
         "class": {r["name"]: partial(Entry, "class", r["name"], r["what"], {"constants": r["constants"]}) for r in _class_rows(extra)},
         "term": {r["name"]: partial(Entry, "term", r["name"], r["what"], {"options": r["options"]}) for r in _term_rows(extra)},
+        "data": {r["name"]: partial(Entry, "data", r["name"], r["what"]) for r in _data_rows(extra)},
     }
 
 

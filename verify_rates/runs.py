@@ -52,12 +52,15 @@ SPLITS = {
 
 def problem_facts(problem: Any) -> dict[str, str]:
     """The data, constants and noise of a problem, as texts.  Constants can be slow to find, so none is computed only for this."""
+    from verify_rates.problems.data import EMBEDDED
     from verify_rates.problems.sharded import Sharded
 
     base, facts = getattr(problem, "base", None) or problem, {}
     if isinstance(base, Sharded):
         source = f" of {base.data}" if isinstance(base.data, str) else ""
         facts["data"] = f"{len(base.y)} samples{source}, given to the workers {SPLITS[base.shards]}"
+        if source and base.data in EMBEDDED:
+            facts[base.data] = EMBEDDED[base.data]
         facts["regulariser"] = f"weight lam = {base.lam:g}"
     if isinstance(getattr(type(problem), "constants", None), cached_property) and "constants" not in vars(problem):
         facts["constants"] = "not computed, because this run does not use them"

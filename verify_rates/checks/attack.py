@@ -322,4 +322,4 @@ class Inquiry:
         most = f", largest measured/bound {front.ratio:.4g}" if front.ratio else ""
         border = f"{name} {'>=' if sign > 0 else '<='} {domain.ranges[name].text(limit)}{where}"
         short = f" (N <= {self.steps:g})" if name != "N" and self.steps < math.inf else ""
-        return f"with {border} it holds at all {front.points} points that were decided{short}{most}"
+        return f"with {border} it holds at all {front.points} points of a second search{short}{most}"

@@ -273,7 +273,10 @@ def shown(r: Result) -> str:
 
 def cells(r: Result) -> list[str]:
     """The table's further columns for one result, as text."""
-    return [r.claim.id, r.claim.method or "-", tightness(r), checked_by(r), source(r), "cached" if r.cached else f"{r.seconds:.1f} s"]
+    by, took = checked_by(r), "cached" if r.cached else f"{r.seconds:.1f} s"
+    if r.attack:
+        by, took = f"{by}, attack x{r.attack.points}", f"{took} + {r.attack.spent:.1f} s"
+    return [r.claim.id, r.claim.method or "-", tightness(r), by, source(r), took]
 
 
 def tightness(r: Result) -> str:

@@ -19,7 +19,7 @@ from verify_rates.userfile import load_all
 def list_(kinds, kind, files, as_json):
     """List the methods, claims, letters and other things that the tool knows.
 
-    KIND is theorems, methods, words, claims, papers, compressors, problems, topologies, measures, letters, classes or terms.
+    KIND is theorems, methods, words, claims, papers, compressors, problems, topologies, measures, letters, classes, terms or data.
     Without KIND, only the names are listed.
     """
     from verify_rates.listing import KINDS, catalogue, names
@@ -60,7 +60,7 @@ def show(name, files, as_json):
         click.echo(f"{e.kind} {e.name}\n\n{e.text}\n")
         told = {f"analysis: {k}": "\n  ".join([f"{'yes' if r.applies else 'no'}; {r.says}", *r.notes]) for k, r in e.readings.items()}
         print_facts(e.facts | told | ({"claims": ", ".join(e.claims)} if e.claims else {}))
-        if e.source:
+        if e.source and not (e.kind == "problem" and e.source.startswith("@dataclass")):  # our families are long; --json has them
             click.echo(f"\n{e.source.rstrip()}")
     return None
 

@@ -188,6 +188,8 @@ def replay(file, files, as_json):
         print_json(found.to_json())
     else:
         click.echo(found.sentence)
+        if not by_id:
+            say(f"The counterexample and its parameters are in {file}.")
     return 0 if found.reproduced and found.factor == 1 else 1
 
 
