@@ -203,3 +203,24 @@ def test_every_entry_and_every_option_of_a_problem_is_explained():
                 assert entry.text and ":class:" not in f"{entry.text}{entry.facts}", name
                 assert kind != "problems" or all("; " in text for text in entry.facts.values()), (name, entry.facts)
     assert "odd against even" in listing.show("digits")[0].text and "dirichlet" in listing.show("logistic")[0].facts["alpha"]
+
+
+@pytest.mark.parametrize(
+    ("point", "setting", "says"),
+    [
+        ({}, {}, "give rho, the square"),
+        ({"mixing": 0.5}, {}, "give rho, the square"),
+        ({"rho": 0.25}, {"per_worker": True}, "one_matrix=True"),
+        ({"rho": 0.25}, {"one_matrix": True}, "per_worker=True"),
+        ({"topology": "ring", "n": 4}, {"per_worker": True, "one_matrix": True}, "graph only"),
+        ({"rho": 0.25}, {"per_worker": True, "one_matrix": True}, "1 certified"),
+    ],
+)
+def test_a_claim_about_gossip_is_told_what_it_lacks(point, setting, says):
+    setting, grid = vr.Setting(shared_minimiser=True, **setting), vr.product(L=1, mu=0.1, gamma=1, N=2, **point)
+    claim = vr.Claim("mixes.1", "No growth.", "gossip_sgd", measure="distance", bound="V0", setting=setting, grid=grid, source="derived")
+    try:
+        told = str(vr.check([claim]))
+    except vr.UsageError as error:
+        told = str(error)
+    assert says in told

@@ -125,7 +125,8 @@ def _quadratic(method: Method) -> Reading:
     if (stays := found.error_stays()) is not None:
         harmless = "is harmless here: it belongs to a conserved quantity that leaves no error in x, given the method's start"
         notes.append(f"The root z = 1 {'is harmful: a part of the starting error stays in x' if stays else harmless}.")
-    return Reading(True, f"characteristic polynomial {found.characteristic()}", tuple(notes))
+    polynomial = found.characteristic().replace(lambda v: v.is_Float and float(v).is_integer(), round)  # 1.0*z becomes z
+    return Reading(True, f"characteristic polynomial {polynomial}", tuple(notes))
 
 
 def _time_line(method: Method) -> Reading:

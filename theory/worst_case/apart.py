@@ -13,6 +13,7 @@ import numpy as np
 
 from verify_rates.solvers.method import UsageError, real
 from verify_rates.theory.worst_case.algebra import Form, Vec, exact
+from verify_rates.theory.worst_case.errors import NoMixing
 from verify_rates.theory.worst_case.points import Answer, Point
 from verify_rates.theory.worst_case.world import PepWorld
 
@@ -154,7 +155,7 @@ class ApartWorld(PepWorld):
     def gossip(self, v):
         W = self.setting.W
         if W is None:
-            raise UsageError("this method mixes with its neighbours; give mixing as a matrix or a topology.")
+            raise NoMixing("this method mixes with its neighbours; give mixing as a matrix or a topology.")
         return Apart([sum((c * u for c, u in zip(row, v.each, strict=True) if c), Vec()) for row in W])
 
     def gap(self, x):

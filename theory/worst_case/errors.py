@@ -9,3 +9,7 @@ class NoCompressor(UsageError):
     def __init__(self, reason: str, advice: str = "") -> None:
         super().__init__(f"{reason}; {advice}" if advice else reason)
         self.reason = reason
+
+
+class NoMixing(UsageError):
+    """The method gossips, and the question names no mixing matrix."""

@@ -198,7 +198,8 @@ class Lyapunov:
     def facts(self) -> Iterator[tuple[str, str]]:
         """The rows of the matrices and the weights of the gaps, each with its own label."""
         for kind, names, P in (("", self.mean_names, self.P_mean), ("deviation of ", self.dev_names, self.P_dev)):
-            yield from ((f"V: {kind}{name}", " ".join(f"{v:.4g}" for v in row)) for name, row in zip(names, P, strict=True))
+            for name, row in zip(names, P, strict=True):  # stored certificates keep the names with "- -"
+                yield f"V: {kind}{name.replace('- -', '+ ')}", " ".join(f"{v:.4g}" for v in row)
         yield from ((f"V: gap {name}", f"{weight:.4g}") for name, weight in self.gaps.items())
 
     def to_dict(self) -> dict[str, Any]:

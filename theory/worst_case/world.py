@@ -11,7 +11,7 @@ from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.worst_case.algebra import Form, Vec, combination, exact, sqnorm
 from verify_rates.theory.worst_case.conditions import in_hull, state_conditions
-from verify_rates.theory.worst_case.errors import NoCompressor
+from verify_rates.theory.worst_case.errors import NoCompressor, NoMixing
 from verify_rates.theory.worst_case.oracles import NECESSARY, Oracles
 from verify_rates.theory.worst_case.points import Answer, Part
 from verify_rates.theory.worst_case.setting import INFIMUM
@@ -140,7 +140,7 @@ class PepWorld(Oracles):
 
     def gossip(self, v):
         if self.setting.mixing is None:
-            raise UsageError("this method mixes with its neighbours; give mixing as a bound on |eigenvalues| (0.5), a range or a topology.")
+            raise NoMixing("this method mixes with its neighbours; give mixing as a bound on |eigenvalues| (0.5), a range or a topology.")
         low, high = self.setting.mixing
         if low == high or not v.dev:
             return Vec(v.mean, {k: low * c for k, c in v.dev.items() if low}, False)

@@ -65,7 +65,8 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
         found = replace(found, status="solved", rigorous=True, lower=found.growing[-1].value)
     if bound == 0 and abs(found.lower) < NOTHING and abs(found.upper) < NOTHING:
         found = replace(found, lower=min(found.lower, 0.0), upper=0.0)
-    whole_class, limit = _covers(claim, found, problem["n"]), uncovered(claim, values, problem, found.upper)
+    missing, limit = _missing(claim, found, problem["n"]), uncovered(claim, values, problem, found.upper)
+    whole_class = not missing
     kind = KIND if whole_class and not (claim.partial or limit) else PART
     status = "ok" if found.ok and found.rigorous else "not verified" if found.ok else f"{found.status}: {found.message}"
     ends = f"{found.title if found.exact else 'upper bound'} in [{found.lower:.9g}, {found.upper:.9g}]"
@@ -84,6 +85,7 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
         seconds=found.seconds,
         message=f"{ends}, the claim says {bound:.9g}" + (f"; {limit}" if limit else ""),
     )
+    check = _saying(check, missing)
     if claim.relation != "<=" and not (whole_class or {"topology", "groups"} & point.keys()):
         check = replace(check, upper=math.inf)  # the rest of the class may reach more
     if free := ignored(claim, values, problem["n"]):
@@ -106,6 +108,11 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
     return _replayed(claim, replace(check, witness={**witness, "relation": claim.relation}))
 
 
+def _saying(check: Check, missing: str) -> Check:
+    """Name the part that the check covers.  A refutation needs no such remark."""
+    return replace(check, message=f"{check.message}; {missing}") if missing and outcome(check) is not Verdict.REFUTED else check
+
+
 def _near_one(factor: float, known: float = 0.0) -> float:
     """The tolerance for a factor of contraction.  Near 1 the usual one would hide most of the claimed progress."""
     return min(RTOL_SDP, max(OF_THE_GAIN * abs(1 - factor), known, RTOL_RUN))
@@ -116,10 +123,10 @@ def _check_contraction(claim: Claim, point: Point) -> Check:
     from verify_rates.checks.contraction import with_contraction
 
     values, problem = _contraction_at(claim, point)
-    setting, hyper = claim.setting, hyper_of(claim, values)
+    hyper = hyper_of(claim, values)
     keep_defaults(claim, point, hyper)
-    part = claim.partial or setting.noise or "groups" in problem or ("mixing" in problem and not setting.one_matrix)
-    proves = not part and (setting.per_worker or problem["n"] == 1)
+    missing = _gaps(claim, listed="groups" in problem, noisy=False, mixes="mixing" in problem, alike=problem["n"] == 1)
+    proves = not (claim.partial or missing)
     told = {**point, "n": problem["n"], "method": claim.method, "hyper": hyper}
     bound = bound_at(claim, values)
     rtol = _near_one(bound)
@@ -128,7 +135,7 @@ def _check_contraction(claim: Claim, point: Point) -> Check:
     if claim.relation != "<=" and not proves and "groups" not in problem:
         check = replace(check, upper=math.inf)  # the rest of the class may reach more
     witness = {"kind": KIND, "point": dict(point), "instance": {}, "value": check.lower, "bound": check.bound, "relation": claim.relation}
-    return replace(check, witness=witness if math.isfinite(check.lower) else None)
+    return replace(_saying(check, missing), witness=witness if math.isfinite(check.lower) else None)
 
 
 def _contraction_at(claim: Claim, point: Point) -> tuple[dict[str, Any], dict[str, Any]]:
@@ -209,17 +216,27 @@ def _of_workers(claim: Claim, point: Point) -> dict[str, Any]:
     return letters
 
 
-def _covers(claim: Claim, found: Any, n: int | str) -> bool:
-    """Whether the worst case covers the claim's whole class.
+def _missing(claim: Claim, found: Any, n: int | str) -> str:
+    """Why the worst case covers only a part of the claim's class; empty if it covers all.
 
     A worst case bounds L and mu of every worker.  This covers a claim about the average if the workers' deviations play no part.
-    One topology or one set of groups is only a part.  So is one mixing matrix for several steps, because graphs may change.
     """
     alike = bool(found.size["inequalities"]) and not found.size["gram"][1]  # without a solve nothing says how workers would differ
-    statement = found.statement
-    part = "apart" in statement or "groups" in statement or (claim.setting.noise and "sigma2" not in statement)
-    part = part or (statement["mixing"] is not None and statement["steps"] > 1 and not claim.setting.one_matrix)
-    return not part and (claim.setting.per_worker or n == 1 or alike)
+    asked = found.statement
+    listed, mixes = "apart" in asked or "groups" in asked, asked["mixing"] is not None and asked["steps"] > 1
+    return _gaps(claim, listed=listed, noisy="sigma2" in asked, mixes=mixes, alike=alike or n == 1)
+
+
+def _gaps(claim: Claim, *, listed: bool, noisy: bool, mixes: bool, alike: bool) -> str:
+    """The assumptions that a solve makes and the claim does not."""
+    setting = claim.setting
+    gaps = {
+        "for the listed workers or graph only": listed,
+        "without noise only": setting.noise and not noisy,
+        "only for a mixing matrix that never changes (Setting(one_matrix=True) assumes this)": mixes and not setting.one_matrix,
+        "only where L and mu hold for every worker (Setting(per_worker=True) assumes this)": not (setting.per_worker or alike),
+    }
+    return "; ".join(why for why, applies in gaps.items() if applies)
 
 
 def _certified(check: Check, claim: Claim, values: Mapping[str, Any], bound: float, inequalities: int) -> Check:

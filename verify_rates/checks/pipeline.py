@@ -22,7 +22,7 @@ from verify_rates.solvers.method import UsageError, nearest, whole
 from verify_rates.solvers.own import blamed
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.claims import COVERS, Claim, claims, collect, papers
-from verify_rates.theory.worst_case.errors import NoCompressor
+from verify_rates.theory.worst_case.errors import NoCompressor, NoMixing
 
 Progress = Callable[[dict[str, Any]], None]
 
@@ -231,6 +231,10 @@ def _guarded(claim_id: str, examine: Callable[..., Any], *how: Any) -> Any:
     """Return the result, or a record of the failure.  The record of an internal error has a traceback."""
     try:
         return examine(*how)
+    except NoMixing:
+        from verify_rates.checks.points import MIXING
+
+        return {"claim": claim_id, "message": f"this method mixes with its neighbours; in its grid, {MIXING}."}
     except NoCompressor as mistake:
         advice = "write compressor='contractive' in its Setting, and give delta in its grid."
         return {"claim": claim_id, "message": f"{mistake.reason}; {advice}"}

@@ -14,6 +14,7 @@ from verify_rates.theory.letters.table import SYMBOLS
 
 RECIPE_KEYS = ("problem", "compressor", "topology", "seeds", "x0")  # of a run: what is run
 UNLIKE = ("topology", "groups")  # of a worst case: workers that are not all alike
+MIXING = "give rho, the square of the bound on |eigenvalues|, or a topology and n"
 
 
 def check_names(claim: Claim) -> None:
@@ -45,6 +46,8 @@ def check_points(claim: Claim) -> None:
 def _checked(claim: Claim, point: Point, where: str, further: Iterable[str]) -> None:
     known = {*SYMBOLS, *get_method(claim.method).hyper._fields, *further}
     for name, value in point.items():
+        if name == "mixing" and name not in known:
+            raise UsageError(f"claim {claim.id}: a {where} takes no mixing; {MIXING}.")
         if name not in known:
             raise nearest(str(name), known, f"name in a {where} of claim {claim.id}")
         if name in claim.lets:

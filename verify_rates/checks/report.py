@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from verify_rates.checks.result import Result
 from verify_rates.checks.store import versions, write_atomically
-from verify_rates.checks.verdicts import SCHEMA_VERSION, Verdict
+from verify_rates.checks.verdicts import PART, SCHEMA_VERSION, Verdict
 from verify_rates.plain import plain
 from verify_rates.solvers.method import UsageError
 from verify_rates.theory.claims import ORIGINS
@@ -157,6 +157,8 @@ class Report:
         if proved := [r for r in self.results if r.proof]:
             lines.append(f"Also {proved[0].proof}: {', '.join(r.claim.id for r in proved)}.")
         passed = [r for r in self.results if r.verdict in (Verdict.CERTIFIED, Verdict.HOLDS, Verdict.CONSISTENT)]
+        parts = {r.claim.id: c.message for r in passed if r.verdict is Verdict.CONSISTENT for c in r.checks if c.kind == PART}
+        lines += [f"{i} is covered in part: {why}." for i, why in parts.items() if len(parts) <= EXPLAINED]
         if whole := sum(bool(r.claim.covers) for r in passed):
             lines.append(f"{whole} claim{'s have' if whole > 1 else ' has'} no free argument, so an attack has nothing to vary.")
         if alone := sum(not (r.proof or r.claim.covers or (r.attack and r.attack.points)) for r in passed):
@@ -249,6 +251,7 @@ _COLUMNS: dict[str, dict[str, Any]] = {
     "source": {},
     "time": {"justify": "right", "no_wrap": True},
 }
+EXPLAINED = 5  # a longer list of partly covered claims is left to the JSON report
 HTML_COLOURS = {
     Verdict.CERTIFIED: "#00600f",
     Verdict.HOLDS: "#2e7d32",

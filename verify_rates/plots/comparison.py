@@ -137,7 +137,9 @@ def _choice(entry: Mapping[str, Any], problem: Any, search: Search, bits: float,
     label, L = entry["label"], _unit(problem)
     unit = "/L" if L == problem.constants.L else ""
     used = [f"{k}={v:g}" for k, v in method.hypers(gamma=1.0, **hyper)._asdict().items() if k != "gamma"]
-    used += [str(get_compressor(made["compressor"], problem.d))] if "compressor" in made else []
+    if "compressor" in made:
+        compressor = get_compressor(made["compressor"], problem.d)
+        used.append(f"{compressor} keeps {compressor.k / problem.d:.1%}" if isinstance(compressor, (TopK, RandK)) else str(compressor))
     used += [f"median and range of {search.runs} runs"] if search.runs > 1 else []
     lines = [
         f"{label}: gamma = {search.best / L:.6g}{unit and f' = {search.best:g}{unit}'}, "
@@ -263,7 +265,7 @@ def _tuned(
     def run(c: float, count: int) -> np.ndarray:
         nonlocal engine
         gamma = c / _unit(problem)
-        progress(f"running {entry['label']} with gamma = {gamma:.3g}")
+        progress(f"running {entry['label']} with gamma = {gamma:.3g}" + ("" if peaks or engine != "numba" else "; the first run compiles"))
         given = {**made, "seeds": count, "every": every, "steps": int(ends[-1])}
         try:
             return simulate(method, problem, {"gamma": gamma, **hyper}, engine=engine, **given).values["function_gap"][:, ends // every]
