@@ -681,9 +681,10 @@ except SystemExit:
 
 
 @pytest.mark.parametrize("kind", ["papers", "claims", "methods"])
-def test_nothing_is_cut_on_a_terminal_of_80_columns(kind):
+def test_nothing_is_cut_on_a_terminal_of_80_columns(kind, tmp_path, monkeypatch):
     from verify_rates.listing import catalogue
 
+    monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path))  # other tests store verdicts meanwhile, which the list shows
     done = subprocess.run([sys.executable, "-c", NARROW, kind], capture_output=True, text=True, check=True)
     lines = re.sub(r"\x1b\[[0-9;]*m", "", done.stdout)
     assert all(len(line.rstrip()) <= 80 for line in lines.splitlines())
