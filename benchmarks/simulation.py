@@ -1,6 +1,6 @@
 """Error feedback with top-k on a9a: our engines, a NumPy loop over the workers, JAX and the machine's limit, in one run.
 
-    python benchmarks/simulation.py [--docs] [--data FILE] [--steps 10000] [--seeds 16] [--threads 2] [--repeats 5]
+    python benchmarks/simulation.py [--docs] [--data FILE] [--steps 10000] [--seeds 16] [--threads 2] [--repeats 15]
 
 JAX is measured if it is installed.
 """
@@ -32,6 +32,7 @@ TEXT = """# Simulation against NumPy and JAX
 `python benchmarks/simulation.py --docs` wrote this section. The job is `ef_sgd` with top-12 on logistic regression ({data}),
 with 10 workers and batches of 32. Only the start and the end are recorded. The loop is written as in the scripts of papers.
 The contestants take turns, and the best of {repeats} calls counts. Compilation is left out.
+On a shared machine the ratios vary by 10 % or more between runs.
 Times are microseconds for one step of one worker.
 
 | | seeds x steps | CPU time | times faster | wall time | times faster | final gap |
@@ -171,7 +172,7 @@ def main() -> None:
     parser.add_argument("--steps", type=int, default=10_000)
     parser.add_argument("--seeds", type=int, default=16)
     parser.add_argument("--threads", type=int, default=2)
-    parser.add_argument("--repeats", type=int, default=5)
+    parser.add_argument("--repeats", type=int, default=15)
     parser.add_argument("--docs", action="store_true", help="write the section of docs/benchmarks.md")
     given = parser.parse_args()
     problem = get_problem("logistic", data=given.data, n=N, lam=LAM, batch=BATCH)

@@ -12,7 +12,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.sums import usual_sum
 from verify_rates.solvers.words import Unsupported, World
 
-TIMES = "T_comp is the time of a gradient, T_tx is bytes/bandwidth of a message, and lat is the latency."
+TIMES = "T_comp is the time of a gradient, T_tx is bytes/bandwidth of what a worker sends at once, and lat is the latency."
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,7 @@ def _contraction(method: Method) -> str:
     found = contraction(method, sample, **problem)
     where = f"at {_pairs(sample | {'L': 1, 'mu': 0.1})}" + (", delta = 0.5" if problem["compressor"] else "")
     where += ", gossip eigenvalues up to 0.5" if problem["mixing"] else ""
-    where += "" if problem.get("n") == 1 else ", if all workers share a minimiser"
+    where += "" if problem.get("n") == 1 else ", if all workers share a minimiser ('contraction --zeta2-star any' tests without it)"
     if not found.ok:
         return f"none found {where}"
     return f"{'factor' if found.upper < 1 else 'no decrease: factor'} {found.upper:.6g} a round {where}"

@@ -72,7 +72,7 @@ LETTERS: dict[str, Letter] = {
     "G0": Letter("nonnegative", "initial ||grad f(x0)||^2"),
     "E0": Letter("nonnegative", "initial mean_i ||e_i||^2"),
     "V0": Letter("nonnegative", "initial value of a Lyapunov function"),
-    "rho": Letter("nonnegative", "a rate; in gossip, the factor of the squared disagreement, so the square of --mixing"),
+    "rho": Letter("nonnegative", "a rate, or the square of a mixing matrix's second largest singular value"),
     # time
     "T_comp": Letter("nonnegative", "compute time of one step, s"),
     "T_tx": Letter("nonnegative", "transmission time of one message, s"),

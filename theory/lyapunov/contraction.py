@@ -199,7 +199,7 @@ def _ends(asked: Round, posed: Posed, found: Candidate | None, floor: float) -> 
         low, source = max((low, source), (from_instance(posed, found.P, check.upper), "no V of these vectors beats the lower end"))
     workers = "one worker" if setting.n == 1 else "each worker has its own function, every n >= 2"
     workers = f"groups of {', '.join(str(g.n) for g in setting.groups)} workers" if setting.groups else workers
-    workers += ", one mixing matrix for all rounds" if posed.features.mixing else ""
+    workers += ", one mixing matrix for all rounds, the worst in the range of eigenvalues" if posed.features.mixing else ""
     vectors = ", ".join(posed.names[0]) + (" and of the workers' deviations" if posed.names[1] else "")
     why = f"{workers}; Lyapunov function V of {vectors}; {source if math.isfinite(low) else 'no lower end is known'}"
     return replace(_nothing("solved", why, lyapunov=V, check=check), lower=low, upper=check.upper, rigorous=math.isfinite(low))

@@ -66,7 +66,10 @@ def _meanings(found: Any) -> dict[str, str]:
     if isinstance(asked.get("compressor"), dict):
         meanings["compressor"] = "; ".join(MEANINGS[k] for k in asked["compressor"])
     if asked.get("mixing") and not asked.get("apart"):
-        meanings["mixing"] = "range of the gossip matrix's eigenvalues, apart from the eigenvalue 1"
+        meanings["mixing"] = (
+            "range of the gossip matrix's eigenvalues, apart from the eigenvalue 1. "
+            "A topology only sets this range: the upper end holds for it, and the lower end may need another matrix"
+        )
     if isinstance(asked.get("initial"), str):
         meanings["initial"] = f"{of_measure(asked['initial'])} is at most {asked.get('initial_value', 1):g} at the start"
     if str(asked.get("measure")) in MEASURES:
@@ -86,7 +89,9 @@ def _legend(found: Any) -> dict[str, str]:
     if V.gaps:
         rows["V also adds"] = "each function gap, such as f(x) - f*, times its weight; single weights may be negative"
     if V.features.mixing:
-        rows["mixed"] = "a vector after one gossip"
+        rows["mixed"] = "W times the whole expression that follows, where W is the gossip matrix"
+    if V.features.limits:
+        rows["at rest"] = "each field enters minus its value at the fixed point; the number before grad(x*) is for these hyper-parameters"
     if V.features.star:
         rows["at x*"] = "V takes each gradient minus its value at x*, and each gap above the tangent there"
     means, deviations = ({re.split(r"[ \[]", name)[0] for name in names} for names in (V.mean_names, V.dev_names))

@@ -125,7 +125,7 @@ def _setting(p: Mapping[str, Any], problem: Any) -> list[str]:
         f"--size {size}.{scaled}",
         "Bits count what one worker sends, with indices. Seconds are those of 'timeline': by default, an average's download is free.",
         "  To charge it, write collective=ring in a --method, or collective=ring_all_gather if it compresses.",
-        f"Curves begin after round 1, and end early below {SHOWN:g} of the starting gap.",
+        f"Curves show f(x) - f* at the workers' mean model. They begin after round 1, and end early below {SHOWN:g} of the starting gap.",
         f"Only gamma is tuned, by factors of 2. The best one has the least gap after {p['total_rounds']} rounds (--rounds), or ends first.",
         "It fits this problem only, and may be far above a step size with a guarantee.",
     ]
