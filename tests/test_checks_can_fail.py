@@ -15,10 +15,10 @@ import pytest
 from verify_rates.checks.formula import check_formula, function_of
 from verify_rates.checks.verdicts import Verdict, outcome
 from verify_rates.theory.claims import Claim, claims, product
-from verify_rates.theory.papers import adaptive_dfl, zero_one_adam
+from verify_rates.theory.papers import adaptive_dfl, saef, zero_one_adam
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL, Found
 
-BY_HAND = ("copo.1", "loscar.5", "adaptive_dfl.1.repaired", "zero_one_adam.adam.repaired")  # below, and in their papers' tests
+BY_HAND = ("copo.1", "loscar.5", "saef.4", "adaptive_dfl.1.repaired", "zero_one_adam.adam.repaired")  # below, and in their papers' tests
 CHECKED = [i for i, c in claims().items() if c.check and c.expect == "holds" and i not in BY_HAND]
 QUICK = ["zen.10", "zen.5", "decoupled_diloco.3.repaired", "saef.5", "co2.8"]
 ENDLESS = 3  # CPU seconds after which a changed loop is given up
@@ -126,6 +126,11 @@ def test_statements_without_a_number_fail_on_another_model(monkeypatch):
     monkeypatch.setattr(zero_one_adam, "trace", lambda name, on, hyper, *a, **k: honest(name, on, {**hyper, "new": 1}, *a, **k))
     monkeypatch.setattr(adaptive_dfl, "SHARE", "a")
     assert refuted(claims()["zero_one_adam.adam.repaired"]) and refuted(claims()["adaptive_dfl.1.repaired"])
+
+
+def test_the_bound_on_residuals_needs_its_constant(monkeypatch):
+    monkeypatch.setattr(saef, "RESIDUAL", f"99/100*{saef.RESIDUAL}")
+    assert refuted(claims()["saef.4"])
 
 
 def twice(n):

@@ -136,7 +136,7 @@ def test_control_variates_that_move_no_iterate_give_no_lower_end():
 @pytest.mark.slow
 def test_a_long_round_that_is_slower_than_on_quadratics():
     found = contraction("outer_nesterov", {"gamma": 0.5, "H": 10, "beta": 0.3}, mu=MU)
-    assert 0 <= found.upper - found.lower <= AGREE * found.upper and "the best V" in found.why
+    assert 0 <= found.upper - found.lower <= AGREE * found.upper and "no V of these vectors beats" in found.why
 
 
 def test_delay_and_overlap():

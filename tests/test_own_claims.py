@@ -384,3 +384,12 @@ def test_only_a_narrow_interval_is_called_exact(width, exact, monkeypatch):
 def test_a_claim_without_its_compressor_is_told_what_to_write(given):
     with pytest.raises(vr.UsageError, match="; write compressor='contractive' in its Setting"):
         verdict(bound="V0", **GD | given)
+
+
+@pytest.mark.parametrize("N", [1, 3])
+def test_a_bound_that_is_negative_only_by_rounding_refutes_nothing(N):
+    run = {"problem": {"name": "quadratic", "n": 1, "d": 1, "L": 0.1, "mu": 0.1}, "N": N}
+    for where in ({"grid": vr.product(L=0.1, mu=0.1, N=N)}, {"runs": (run,)}):
+        given = {"method": "gd", "measure": "distance", "lets": {"gamma": "1/L"}, **where}
+        assert verdict(bound="(1 - gamma*mu)**N*V0", **given) in ("certified", "holds", "consistent")
+        assert verdict(bound="(0.99 - gamma*mu)**N*V0", **given) == "refuted"

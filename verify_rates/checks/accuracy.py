@@ -1,12 +1,18 @@
-"""How accurately a run measures a value."""
+"""How accurately a run measures a value, and what rounding does to a bound."""
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import math
 from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
+
+from verify_rates.checks.ignored import ROUNDED
+from verify_rates.solvers.method import UsageError
+from verify_rates.theory.letters.numbers import number
 
 OF_A_SUM = 1e-9  # relative error of the solution of a sum: its last move, 1e-13, at the slowest rate that gets there
 
@@ -35,6 +41,19 @@ def accuracy_on(problem: Any, measure: str, value: float, unit: float = 1.0) -> 
     known = {"function_gap": width, "grad_norm": squared(radius * c.L_max + cancelled)}
     own = ":" in measure and not measure.startswith("verify_rates.solvers.")  # a user's or a paper's
     return unit * (max(*known.values(), squared(of_minimiser)) if own else known.get(measure, squared(of_minimiser)))
+
+
+def negative_by_rounding(bound: Any, values: Mapping[str, Any]) -> bool:
+    """Whether a negative bound changes its sign within the rounding of one letter.
+
+    >>> [negative_by_rounding("(1 - gamma*mu)**3", {"gamma": gamma, "mu": 0.1}) for gamma in (10.0, 10.000001)]
+    [True, False]
+    """
+    for name, factor in itertools.product((k for k, v in values.items() if v % 1), (1 - ROUNDED, 1 + ROUNDED)):
+        with contextlib.suppress(UsageError):  # the bound may have no value there
+            if number(bound, {**values, name: values[name] * factor}) >= 0:
+                return True
+    return False
 
 
 def slope_of(problem: Any) -> float:

@@ -17,7 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.checks.accuracy import accuracy_on, slope_of, unit_of
+from verify_rates.checks.accuracy import accuracy_on, negative_by_rounding, slope_of, unit_of
 from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks.points import RECIPE_KEYS, steps_of
@@ -115,7 +115,8 @@ def bound_at(claim: Claim, values: Mapping[str, Any]) -> float:
     infinite = [s for s in needed if math.isinf(values[s])]
     if infinite:
         raise NotApplicable(f"{', '.join(infinite)} is infinite here, so the bound says nothing")
-    return number(expr, values)
+    bound = number(expr, values)
+    return 0.0 if bound < 0 and negative_by_rounding(expr, {s: values[s] for s in needed}) else bound
 
 
 def hyper_of(claim: Claim, values: Mapping[str, Any]) -> dict[str, Any]:
