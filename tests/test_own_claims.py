@@ -9,6 +9,7 @@ from test_wrong_verdicts import ONE_STEP, Each, Hyper, One, Two, forward, verdic
 
 import verify_rates as vr
 from verify_rates import userfile
+from verify_rates.checks.pipeline import mutated
 from verify_rates.checks.runs import check_run
 from verify_rates.checks.store import self_contained
 from verify_rates.checks.verdicts import Check, Verdict, outcome
@@ -393,3 +394,47 @@ def test_a_bound_that_is_negative_only_by_rounding_refutes_nothing(N):
         given = {"method": "gd", "measure": "distance", "lets": {"gamma": "1/L"}, **where}
         assert verdict(bound="(1 - gamma*mu)**N*V0", **given) in ("certified", "holds", "consistent")
         assert verdict(bound="(0.99 - gamma*mu)**N*V0", **given) == "refuted"
+
+
+def test_a_smaller_bound_does_not_overlook_rare_negative_values(method):
+    rare = method(Two, lambda s, w, h, t: Two(s.x, (1e6 if vr.chance(w, 1e-6) else 0) * vr.mean(w, vr.grad(w, s.x))))
+    found = [vr.check([claim(method=rare, measure=m, bound="10*V0", runs=(RUN,))]).results[0] for m in (lead, total)]
+    assert [mutated(result, 0.01).verdict.value for result in found] == ["inconclusive", "refuted"]
+
+
+FLAT = {"problem": {"name": "quadratic", "n": 1, "d": 3, "L": 1, "mu": 0.01}, "N": 3, "gamma": 1}
+
+
+@pytest.mark.parametrize("points", [{"grid": vr.product(L=1, gamma=1, N=3)}, {"runs": (FLAT,)}])
+@pytest.mark.parametrize(
+    ("letter", "number", "rate"), [("kappa", "2", "1 - 1/kappa"), ("mu_min", "1/2", "1 - mu_min/L"), ("d", "2", "1/d")]
+)
+def test_a_number_in_lets_limits_the_problem(points, letter, number, rate):
+    given = {"method": "gd", "measure": "distance", "setting": vr.Setting(n=1), **points}
+    assert verdict(bound=f"V0*({rate})**(2*N)", lets={letter: number}, **given) == "inconclusive"
+    assert verdict(bound="V0/c**(2*N)", lets={"c": "2"}, **given) == "refuted"
+
+
+@pytest.mark.parametrize(
+    ("lets", "point"),
+    [({"kappa": "mu/L"}, {"mu": 0.5}), ({"kappa": "1/2", "mu": "kappa*L"}, {}), ({"mu": "kappa*L"}, {"kappa": 0.5})],
+)
+def test_kappa_may_be_defined_the_other_way_round(lets, point):
+    given = GD | {"lets": lets, "grid": vr.product(L=1, gamma=1, N=1, **point)}
+    assert [verdict(bound=f"V0*(1 - kappa)**{power}", **given) for power in (2, 3)] == ["certified", "refuted"]
+
+
+@pytest.mark.parametrize(("rho", "expected"), [("0.01", "inconclusive"), ("0.99", "refuted")])
+@pytest.mark.parametrize("where", ["grid", "runs"])
+def test_a_graph_must_meet_the_rho_that_a_claim_defines(rho, expected, where):
+    point = {"topology": "ring", "N": 1, "gamma": 0.1} | ({"problem": APART} if where == "runs" else {"L": 1, "n": 4, "zeta2_star": 1})
+    assert verdict(method="gossip_sgd", measure="distance", bound="rho*V0/10", lets={"rho": rho}, **{where: (point,)}) == expected
+
+
+@pytest.mark.parametrize("sigma2", [0, 1e-6])
+@pytest.mark.parametrize(("share", "factor", "expected"), [(0.01, 1, "inconclusive"), (1, 1, "consistent"), (1, 0.001, "refuted")])
+def test_a_run_must_have_the_start_that_it_names(sigma2, share, factor, expected):
+    problem = RUN["problem"] | {"sigma2": sigma2}
+    run = RUN | {"problem": problem, "V0": share * float(sum(vr.get_problem(**problem).constants.x_star ** 2))}
+    given = {"method": "gd", "measure": "distance", "setting": vr.Setting(noise=True), "runs": (run,)}
+    assert verdict(bound=f"{factor}*c + sigma2", lets={"c": "V0/4"}, **given) == expected

@@ -10,6 +10,7 @@ from typing import Any
 
 # Old module -> where its names are now: "folder.a,b" stands for folder.a and folder.b.
 HOMES = {
+    "checks.runs": "checks.moments",
     "checks.verdicts": "checks.result",
     "cli.arguments": "values userfile cli.measured",
     "cli.options": "cli.measured",

@@ -32,8 +32,9 @@ from verify_rates.checks.attack_domain import (
 from verify_rates.checks.exact import check_worst_case
 from verify_rates.checks.formula import check_formula, function_of
 from verify_rates.checks.ignored import LIMITS, ignored
+from verify_rates.checks.moments import check_moments
 from verify_rates.checks.points import UNLIKE
-from verify_rates.checks.runs import COINS, TRACK, check_moments, check_run
+from verify_rates.checks.runs import COINS, TRACK, check_run
 from verify_rates.checks.verdicts import Check, Verdict, outcome
 from verify_rates.plain import plain
 from verify_rates.solvers.method import UsageError, get_method, nearest

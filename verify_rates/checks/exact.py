@@ -12,6 +12,7 @@ from typing import Any
 
 from verify_rates.checks.ignored import ignored, letters_in_texts, letters_of
 from verify_rates.checks.meanings import keep_defaults
+from verify_rates.checks.membership import worse_letter
 from verify_rates.checks.points import steps_of, whole
 from verify_rates.checks.runs import NotApplicable, bound_at, broken, define, hyper_of, measure_from, measure_path, words_of
 from verify_rates.checks.scope import START_LETTERS, falls_with_start, grows_with_start, uncovered
@@ -181,7 +182,10 @@ def initial_of(claim: Claim) -> Any:
 def _values(claim: Claim, point: Point) -> dict[str, Any]:
     """The letters at a grid point; those of the start are 1 where the initial condition says so, and unknown elsewhere."""
     at_one = {"V0", STARTS_AT_ONE.get(_initial_name(claim), "V0")}
-    values = define(claim, {**dict.fromkeys(at_one, 1.0), **_of_workers(claim, point), **point})
+    actual = _of_workers(claim, point)
+    values = define(claim, {**dict.fromkeys(at_one, 1.0), **actual, **point})
+    if actual and (why := worse_letter(claim, actual, values)):
+        raise NotApplicable(why)
     if missing := sorted(letters_of(claim) & {k for other in claim.grid for k in other} - values.keys() - START_LETTERS):
         raise UsageError(f"claim {claim.id}: give {missing[0]} at every point of the grid.")
     for letter in sorted(START_LETTERS & values.keys()):

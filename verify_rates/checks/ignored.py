@@ -34,6 +34,8 @@ LIMITS: dict[str, Callable[[Mapping[str, Any], int | str], bool]] = {
 }
 # These describe the functions wherever they stand; the others are free names where the claim defines them.
 ALWAYS = {"zeta2", "zeta2_sup", "zeta2_affine", "G2"}
+# These describe the problem if the claim defines them as numbers.  A formula such as rho = 1 - mu/L gives them another meaning.
+AS_NUMBERS = {"kappa", "L_max", "mu_min", "d", "rho"}
 
 
 def letters_of(claim: Claim) -> set[str]:
@@ -47,6 +49,14 @@ def letters_in_texts(claim: Claim) -> set[str]:
     return {symbol.name for text in texts for symbol in getattr(text, "free_symbols", ())}
 
 
+def free_names(claim: Claim) -> set[str]:
+    """The letters that get their meaning from the claim's definitions, and so assume nothing about the problem."""
+    reads = {name: {symbol.name for symbol in parse(text).free_symbols} for name, text in claim.lets.items()}
+    free = {name for name, letters in reads.items() if letters or name not in AS_NUMBERS} - ALWAYS
+    tied = any({"kappa", other} <= reads.get(name, set()) for name, other in (("mu", "L"), ("L", "mu")))
+    return free | {"kappa"} if tied else free
+
+
 def ignored(claim: Claim, values: Mapping[str, Any], n: int | str) -> list[str]:
     """The letters whose limits an instance with n workers may violate at these values, sorted.
 
@@ -55,5 +65,5 @@ def ignored(claim: Claim, values: Mapping[str, Any], n: int | str) -> list[str]:
     >>> ignored(made, {"G2": 1.0, "L": 1.0, "sigma2": 1.0}, 1)
     ['G2']
     """
-    own = (set(claim.lets) | claim.setting.letters) - ALWAYS
+    own = free_names(claim) | (claim.setting.letters - ALWAYS)
     return sorted(k for k in letters_of(claim) & LIMITS.keys() - own if k in values and not LIMITS[k](values, n))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from verify_rates.checks.ignored import ALWAYS, letters_of
+from verify_rates.checks.ignored import ALWAYS, ROUNDED, free_names, letters_of
 from verify_rates.checks.verdicts import RTOL_RUN
 from verify_rates.plain import plain
 from verify_rates.problems.sums import as_term
@@ -74,19 +74,31 @@ def other_constant(setting: Setting, problem: Any, values: Mapping[str, Any]) ->
     return ""
 
 
+def _of_terms(claim: Claim) -> set[str]:
+    """The letters that ``other_constant`` compares."""
+    return set() if claim.setting.functions.isidentifier() else set(claim.setting.letters)
+
+
+def worse_letter(claim: Claim, actual: Mapping[str, Any], values: Mapping[str, Any]) -> str:
+    """Which of the ``actual`` constants is worse than the claim's value; empty where none is."""
+    skipped = _of_terms(claim) | (free_names(claim) & {"d", "rho"})
+    for sign, names in ((1, (*AT_MOST, "d", "rho")), (-1, (*AT_LEAST, "d"))):
+        for k in names:
+            if k in skipped or actual.get(k) is None or isinstance(values[k], list):
+                continue
+            if sign * (actual[k] - values[k]) > RTOL_RUN * abs(values[k]) + (ROUNDED if k == "rho" else 0):
+                return f"the claim assumes {k} = {values[k]:.6g}, and the problem has {actual[k]:.6g}"
+    return ""
+
+
 def other_letter(claim: Claim, point: Mapping[str, Any], actual: Mapping[str, Any], values: Mapping[str, Any]) -> str:
     """Which letter of the claim may be false of a run; empty where none is.  ``actual`` has the run's own constants.
 
     Only the author can vouch for a constant that the problem does not know, and only on a problem that the claim lists.
     """
-    of_terms = set() if claim.setting.functions.isidentifier() else claim.setting.letters  # other_constant compares these
-    for sign, names in ((1, AT_MOST), (-1, AT_LEAST)):
-        for k in names:
-            if k in of_terms or actual.get(k) is None or isinstance(values[k], list):
-                continue
-            if sign * (actual[k] - values[k]) > RTOL_RUN * abs(values[k]):
-                return f"the claim assumes {k} = {values[k]:.6g}, and the run has {actual[k]:.6g}"
-    used = (letters_of(claim) & values.keys()) - ((claim.lets.keys() | of_terms) - ALWAYS)
+    if why := worse_letter(claim, actual, values):
+        return why
+    used = (letters_of(claim) & values.keys()) - free_names(claim) - (_of_terms(claim) - ALWAYS)
     if "kappa" in used and values["kappa"] * values["mu"] * (1 + RTOL_RUN) < values["L"]:
         return f"the claim assumes kappa = {values['kappa']:.6g}, and the run has a larger L/mu"
     described = UNMEASURED | ({"sigma"} if claim.setting.noise and "sigma2" not in claim.lets else set())

@@ -17,7 +17,7 @@ from verify_rates.checks.meanings import shared, unused
 from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
 from verify_rates.checks.report import Report
 from verify_rates.checks.result import Result
-from verify_rates.checks.verdicts import Check, Verdict, judge, undecided
+from verify_rates.checks.verdicts import Check, Verdict, judge, outcome, undecided
 from verify_rates.solvers.method import UsageError, nearest, whole
 from verify_rates.solvers.own import blamed
 from verify_rates.solvers.words import Unsupported
@@ -283,7 +283,8 @@ def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None 
     if claim.check:
         return [check_formula(claim, point) for point in claim.grid]
     from verify_rates.checks.exact import check_worst_case
-    from verify_rates.checks.runs import check_moments, check_run, with_data
+    from verify_rates.checks.moments import check_moments
+    from verify_rates.checks.runs import check_run, with_data
     from verify_rates.checks.search import check_family
 
     check_points(claim)
@@ -316,9 +317,20 @@ def _message(result: Result) -> str:
 
 def mutated(result: Result, factor: float) -> Result:
     """The same evidence judged with the bound multiplied by ``factor``; nothing is computed again."""
-    verdict = judge(result.claim, result.checks, factor)
-    checks = [c if c.bound is None else _scaled(c, c.bound * factor, factor) for c in result.checks]
+    checks = [_unless_signed(c, factor) for c in result.checks]
+    verdict = judge(result.claim, checks, factor)
+    checks = [c if c.bound is None else _scaled(c, c.bound * factor, factor) for c in checks]
     return replace(result, verdict=verdict, checks=checks, message=f"bound times {factor:g}: {verdict.sentence}")
+
+
+def _unless_signed(check: Check, factor: float) -> Check:
+    """The check, or no evidence if its sample would refute a bound on a measure that may be negative."""
+    from verify_rates.checks.runs import may_be_negative
+
+    refutes = check.samples and outcome(replace(check, evidence_against=None), factor) is Verdict.REFUTED
+    if refutes and "letters" in check.parameters and may_be_negative(check.parameters, check.parameters["letters"]):
+        return replace(check, status="the measure may be negative, so a sample cannot refute the claim")
+    return check
 
 
 def _scaled(check: Check, bound: float, factor: float) -> Check:

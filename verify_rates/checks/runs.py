@@ -18,6 +18,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates.checks.accuracy import accuracy_on, negative_by_rounding, slope_of, unit_of
+from verify_rates.checks.ignored import letters_in_texts
 from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks.points import RECIPE_KEYS, steps_of
@@ -117,6 +118,14 @@ def bound_at(claim: Claim, values: Mapping[str, Any]) -> float:
         raise NotApplicable(f"{', '.join(infinite)} is infinite here, so the bound says nothing")
     bound = number(expr, values)
     return 0.0 if bound < 0 and negative_by_rounding(expr, {s: values[s] for s in needed}) else bound
+
+
+def bound_of_run(claim: Claim, values: Mapping[str, Any], V0: float | None) -> float:
+    """The bound at the measured V0; NotApplicable if the claim's definitions or conditions have used another value."""
+    used = values.get("V0") is not None and "V0" in letters_in_texts(replace(claim, bound="0"))
+    if used and V0 is not None and not math.isclose(values["V0"], V0, rel_tol=RTOL_RUN):
+        raise NotApplicable(f"the claim assumes V0 = {values['V0']:.12g}, and the run has {V0:.12g}")
+    return bound_at(claim, {**values, "V0": V0})
 
 
 def hyper_of(claim: Claim, values: Mapping[str, Any]) -> dict[str, Any]:
@@ -221,7 +230,7 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[dict[str
         "x0": x0,
         "measure": measure_path(claim.measure),
         "take": claim.take,
-        "initial": measure_path(claim.initial) if any(s.name == "V0" for s in parse(claim.bound).free_symbols) else None,
+        "initial": measure_path(claim.initial) if "V0" in letters_in_texts(claim) else None,
         "seed": seed,
         "trials": int(point.get("seeds", _affordable(trials, steps, problem))) if stochastic else 1,
         "stochastic": stochastic,
@@ -398,21 +407,25 @@ def broken(kind: str, claim: Claim, point: Point, why: Broken) -> Check:
     return Check(kind, dict(point), None, math.nan, math.nan, claim.relation, status=f"{BROKEN}: {why}", message=str(why))
 
 
+def may_be_negative(made: Mapping[str, Any], letters: Mapping[str, Any]) -> bool:
+    """Whether the measure of a recipe may be negative.  Then a sample cannot refute a bound."""
+    method = get_method(made["method"])
+    hyper = method.hypers(**made["hyper"])
+    return not never_negative(measure_from(made["measure"]), method, hyper, made["steps"], letters.get("delta", 1.0))
+
+
 def measured(claim: Claim, kind: str, point: Point, made: dict[str, Any], values: dict[str, Any]) -> Check:
     """Run a recipe and compare the measured value with the claim's bound."""
     done = execute(made)
-    bound = bound_at(claim, {**values, "V0": done["V0"]})
+    bound = bound_of_run(claim, values, done["V0"])
     mean = float(np.mean(done["values"]))
     slack = _slack(made, values, mean, done["size"])
     safe, candidates = (np.where(v < 0, v - slack, np.maximum(v - slack, 0.0)) for v in (done["values"], done["candidates"]))
     stochastic = made["stochastic"]
     ratio = mean / bound if bound else math.inf
     against, note = min(e_value(row, bound) for row in candidates) if stochastic else None, ""
-    if against is not None and against >= 1:
-        method = get_method(claim.method)
-        hyper = method.hypers(**made["hyper"])
-        if not never_negative(measure_from(made["measure"]), method, hyper, made["steps"], values.get("delta", 1.0)):
-            against, note = 0.0, SIGNED
+    if against is not None and against >= 1 and may_be_negative(made, values):
+        against, note = 0.0, SIGNED
     return Check(
         kind,
         {**made, "letters": {k: v for k, v in values.items() if isinstance(v, (int, float)) and k in SYMBOLS}},
@@ -437,49 +450,6 @@ def measured(claim: Claim, kind: str, point: Point, made: dict[str, Any], values
             "relation": claim.relation,
         },
     )
-
-
-def check_moments(claim: Claim, point: Point, *, seed: int) -> Check | None:
-    """The exact expectation at a point of ``runs`` where the method is linear on a quadratic with noise; None elsewhere.
-
-    No sampling: the second moments of the linear recursion that the step function is (``theory.quadratic.transfer``).
-    """
-    from verify_rates.theory.quadratic.transfer import quadratic
-
-    if point["problem"].get("name") != "quadratic" or point.get("compressor") or claim.take not in ("last", "mean"):
-        return None
-    began = time.perf_counter()
-    try:
-        made, values = recipe(claim, point, seed, 1)
-        problem, topology = problem_of(point["problem"]), _made("topology", point.get("topology"), problem_of(point["problem"]))
-        if not made["stochastic"]:
-            return None
-        reading = quadratic(made["method"], made["hyper"], gossip=topology)
-        start = _start(made["x0"], problem)
-        spectrum, x0, x_star, offsets = problem.modes(start)
-        measures = [measure_from(m) for m in (made["measure"], made["initial"]) if m is not None]
-        given = {
-            "x_star": x_star,
-            "sigma2": problem.sigma2,
-            "n": problem.n,
-            "offsets": offsets,
-            "W": None if topology is None else topology.W,
-        }
-        along = reading.moments(made["steps"], spectrum, x0, measures=measures[:1], **given).values[measures[0].__name__]
-        V0 = reading.moments(0, spectrum, x0, measures=measures[-1:], **given).values[measures[-1].__name__][0]
-        bound = bound_at(claim, {**values, "V0": float(V0)})
-    except (NotApplicable, Unsupported, Broken):
-        return None
-    value = float(along[-1] if claim.take == "last" else along[:-1].mean())
-    if not (math.isfinite(value) or (along[np.isfinite(along)] > HUGE).any()):  # another field has overflowed
-        return None
-    message = f"exact expectation/bound = {value / bound if bound else math.inf:.3g}"
-    if 0 < value - bound <= _slack(made, values, value, abs(along[0])):  # they differ by rounding only
-        value = bound
-    letters = {k: v for k, v in values.items() if isinstance(v, (int, float)) and k in SYMBOLS}
-    witness = {"kind": "moments", "point": dict(point), "value": value, "bound": bound, "relation": claim.relation}
-    known = Check("moments", {**made, "letters": letters}, bound, value, value, claim.relation, message=message, witness=witness)
-    return None if _below(known) else replace(known, seconds=time.perf_counter() - began)
 
 
 def with_data(point: Point, data: str | Path | None) -> Point:

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates.checks.points import steps_of
-from verify_rates.checks.runs import NotApplicable, bound_at, broken, check_run, execute, recipe
+from verify_rates.checks.runs import NotApplicable, bound_of_run, broken, check_run, execute, recipe
 from verify_rates.checks.trust import Broken
 from verify_rates.checks.verdicts import Check
 from verify_rates.solvers.method import UsageError, nearest
@@ -101,7 +101,7 @@ def _ratio(claim: Claim, point: Point, seed: int) -> float:
     try:
         made, values = recipe(claim, point, seed, SCOUTS)
         done = execute(made)
-        bound = bound_at(claim, {**values, "V0": done["V0"]})
+        bound = bound_of_run(claim, values, done["V0"])
     except NotApplicable:
         return -math.inf
     mean = float(np.mean(done["values"]))

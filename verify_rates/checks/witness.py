@@ -121,6 +121,8 @@ def replay(witness: Mapping[str, Any] | str | Path, claim: Claim | None = None) 
 
 
 def _again(made: Mapping[str, Any], claim: Claim) -> Replay:
+    from verify_rates.checks.runs import NotApplicable
+
     if made["relation"] != claim.relation and not claim.check:
         raise UsageError(f"the witness has another relation than {claim.id}, which says {claim.relation}.")
     factor, seen = float(made.get("factor", 1.0)), float(made["bound"])
@@ -128,6 +130,8 @@ def _again(made: Mapping[str, Any], claim: Claim) -> Replay:
         check, value = {"run": _run, "moments": _moments, "worst case": _worst_case, "formula": _formula}[made["kind"]](claim, made)
     except UsageError:
         raise
+    except (NotApplicable, Broken) as why:
+        raise UsageError(f"the witness of {claim.id} lies outside of the claim: {why}.") from None
     except (KeyError, TypeError, ValueError, AttributeError, ImportError) as error:
         raise UsageError(f"the witness of {made['claim']} is damaged: {type(error).__name__} {error}.") from None
     assert check.bound is not None
@@ -155,22 +159,19 @@ def _claim_of(made: Mapping[str, Any]) -> Claim:
 
 
 def _run(claim: Claim, made: Mapping[str, Any]) -> tuple[Check, float]:
-    from verify_rates.checks.runs import NotApplicable, measured, recipe
+    from verify_rates.checks.runs import measured, recipe
 
     point, seed, trials = made["point"], made["seed"], made["trials"]
     if not all(isinstance(v, int) and v >= 0 for v in (seed, trials)) or not trials:
         raise UsageError(f"the witness of {claim.id} is damaged: seed and trials must be whole numbers.")
-    try:
-        again, values = recipe(claim, point, seed, trials)
-    except (NotApplicable, Broken) as why:
-        raise UsageError(f"the witness of {claim.id} lies outside of the claim: {why}.") from None
+    again, values = recipe(claim, point, seed, trials)
     check = measured(claim, "run", point, {**again, "trials": trials if again["stochastic"] else 1}, values)
     assert check.witness is not None
     return check, float(check.witness["value"])
 
 
 def _moments(claim: Claim, made: Mapping[str, Any]) -> tuple[Check, float]:
-    from verify_rates.checks.runs import check_moments
+    from verify_rates.checks.moments import check_moments
 
     check = check_moments(claim, made["point"], seed=0)
     if check is None:

@@ -99,7 +99,8 @@ def _solved(claim: Claim) -> Data | None:
 
 def _run(claim: Claim) -> Data | None:
     """Runs at the claim's point with the most steps, and their exact expectation where it is known."""
-    from verify_rates.checks.runs import check_moments, check_run
+    from verify_rates.checks.moments import check_moments
+    from verify_rates.checks.runs import check_run
 
     point = max(claim.runs, key=lambda p: min(p["N"], LONGEST))
     rounds = int(get_method(claim.method).rounds(get_method(claim.method).hypers(**_hyper(claim, point))))
