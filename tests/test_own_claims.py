@@ -438,3 +438,17 @@ def test_a_run_must_have_the_start_that_it_names(sigma2, share, factor, expected
     run = RUN | {"problem": problem, "V0": share * float(sum(vr.get_problem(**problem).constants.x_star ** 2))}
     given = {"method": "gd", "measure": "distance", "setting": vr.Setting(noise=True), "runs": (run,)}
     assert verdict(bound=f"{factor}*c + sigma2", lets={"c": "V0/4"}, **given) == expected
+
+
+def test_a_check_remembers_what_an_attack_refuted(tmp_path, monkeypatch):
+    monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path / "cache"))
+    text = """import verify_rates as vr
+CLAIMS = [vr.Claim("kept.1", "A claim.", method="gd", measure="distance", bound="V0", source="derived", when=("gamma*L <= {}",),
+                   grid=vr.product(L=1, gamma=1, N=1))]"""
+    (file := tmp_path / "remembered.py").write_text(text.format(3))
+    before, attacked, after = (vr.check(files=[file], attack=attack, jobs=1) for attack in (None, "30 points", None))
+    assert [report["kept.1"].verdict.value for report in (before, attacked, after)] == ["certified", "refuted", "certified"]
+    assert not before.warnings and not attacked.warnings
+    assert after.warnings == [f"kept.1: an earlier attack showed that this claim is {attacked['kept.1'].message}"]
+    file.write_text(text.format(1.5))
+    assert not vr.check(files=[file], jobs=1).warnings

@@ -221,7 +221,7 @@ def moved_from_rest(asked: Round) -> str:
     return (
         f"a round that begins at x* can end elsewhere ({', '.join(dict.fromkeys(left))} need not be 0), so no linear rate to x* is proved. "
         "The method may still converge to a point near x*; a worst case bounds its error after N steps."
-        + (" Give it a number for --zeta2-star, or ask for the rate with --zeta2-star 0." if apart else "")
+        + (" Run worst-case with a number for --zeta2-star, or ask for the rate with --zeta2-star 0." if apart else "")
     )
 
 

@@ -124,6 +124,7 @@ def _reason(setting: Setting, world: PepWorld) -> str:
     chance = setting.omega is not None or setting.sigma2
     fewest = 2 * max(1, len(setting.eigenvalues))
     count = f"n = {setting.n}, in expectation over independent draws" if chance else f"every n >= {fewest}"
+    count += ", as in the instance; the upper end also holds for fewer workers" if fewest > 2 and not chance else ""
     count += f", over the {setting.sampled} drawn" if setting.sampled else ""
     workers = "one worker" if setting.n == 1 else f"each worker has its own function, {count}"
     return f"{workers}; exact description of the class: {setting.functions.source}"

@@ -120,7 +120,7 @@ def potential(
     ----------
     method, hyper, functions, L, mu, n, compressor, d, mixing : as for :func:`worst_case`; schedules are allowed.
     steps : N, at least 2, at most 2000.
-    zeta2_star : 0 (a common minimiser) or None (arbitrary ones).
+    zeta2_star : 0 (a common minimiser) or 'any'.
     initial, initial_value : a measure of the first state, of a standard start, that is at most ``initial_value``.
     measure, take : what is bounded: its value after N steps ("last") or its mean over the states 0..N-1 ("mean").
 
@@ -180,7 +180,7 @@ def _refuse(setting: Setting, steps: Any, take: str) -> None:
     if setting.Delta2:
         raise Unsupported("potentials under a compressor with an absolute error: it adds a constant at every step")
     if setting.zeta2_star:
-        raise UsageError("zeta2_star is 0 (common minimiser) or None (arbitrary ones) for potentials: a constant adds at every step.")
+        raise UsageError("zeta2_star is 0 (common minimiser) or 'any' for potentials: a constant adds at every step.")
 
 
 @dataclass(frozen=True)

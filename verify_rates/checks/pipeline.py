@@ -77,6 +77,8 @@ def check(
     >>> [result.verdict.value for result in report.results]
     ['holds']
     """
+    from verify_rates.checks.store import remembered
+
     if suite not in SUITES:
         raise nearest(str(suite), SUITES, "suite")
     seed, jobs = whole(seed, "seed", 0), None if jobs is None else whole(jobs, "jobs")
@@ -119,6 +121,7 @@ def check(
         first = min(mistakes, key=lambda m: [*chosen, *own].index(m["claim"]))
         raise UsageError(f"{first['claim']} cannot be checked as it is written: {first['message']}")
     warnings = [f"{r.claim.id}: {text}" for r in found for text in (r.loose, unused(r.claim, r.checks)) if text]
+    warnings += [text for r in found if r.claim.id not in own and (text := remembered(r, tuple(names)))]
     return Report(found, settings, interrupted=interrupted, errors=errors, mistakes=mistakes, warnings=warnings)
 
 

@@ -232,6 +232,24 @@ class Store:
             warnings.warn(f"the result of {result.claim.id} is not kept: {e.strerror or e}", StoreWarning, stacklevel=2)
 
 
+def remembered(result: Result, files: tuple[str | Path, ...]) -> str:
+    """Store an attack's counterexample, or return a warning if the claim has a stored one and passes now.
+
+    The verdict itself never depends on earlier commands.  Each id has a folder, so that most claims need no key.
+    """
+    claim, beaten = result.claim, result.attack and result.attack.check
+    store = Store(cache_folder() / "counterexamples" / hashlib.sha256(claim.id.encode()).hexdigest())
+    passes = result.verdict is not Verdict.REFUTED
+    if not (beaten or (passes and os.path.isdir(store.folder))) or not reusable(claim, files):
+        return ""
+    entry = key(claim, suite="attack", seed=0, files=files)
+    if beaten:
+        store.put(entry, result)
+    elif kept := store.get(entry, claim):
+        return f"{claim.id}: an earlier attack showed that this claim is {kept.message}"
+    return ""
+
+
 def write_atomically(path: str | Path, text: str) -> None:
     """Write a file so that a reader, or a crash, sees the old content or the new one; folders are made."""
     path = Path(path)

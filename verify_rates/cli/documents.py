@@ -19,7 +19,11 @@ from verify_rates.userfile import load_all
 @click.option("--out", required=True, metavar="DIR", help="Folder for the figures (PDF, PNG) and their data (JSON).")
 @click.option("--only", multiple=True, metavar="NAME", help="error-feedback, time-per-step, time-to-accuracy or methods; may be repeated.")
 @click.option(
-    "--method", "methods", multiple=True, metavar="METHOD", help="Compare these, as 'ef_sgd(compressor=topk:3)'; may be repeated."
+    "--method",
+    "methods",
+    multiple=True,
+    metavar="METHOD",
+    help="Compare these, as 'ef_sgd(compressor=topk:3)' or 'gossip_sgd(topology=ring)'; may be repeated.",
 )
 @click.option("--label", "labels", multiple=True, help="Name in the legend; one for each --method, in the same order.")
 @click.option("--problem", help="The problem, as 'logistic(data=digits)' (default: logistic regression on breast_cancer).")

@@ -89,7 +89,7 @@ def _legend(found: Any) -> dict[str, str]:
     if V.gaps:
         rows["V also adds"] = "each function gap, such as f(x) - f*, times its weight; single weights may be negative"
     if V.features.mixing:
-        rows["mixed"] = "W times the whole expression that follows, where W is the gossip matrix"
+        rows["mixed"] = "the gossip matrix times the whole expression that follows; this is no further step, it lets V depend on the graph"
     if V.features.limits:
         rows["at rest"] = "each field enters minus its value at the fixed point; the number before grad(x*) is for these hyper-parameters"
     if V.features.star:
