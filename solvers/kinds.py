@@ -4,21 +4,40 @@ from __future__ import annotations
 
 import numbers
 import traceback
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
 from verify_rates.solvers.method import Method, UsageError, at, whole
-from verify_rates.solvers.words import Kind, World, of_each_worker
+from verify_rates.solvers.words import Kind, Unsupported, World, of_each_worker
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(eq=False)
 class Token:
     """A value of which only the kind is known; arithmetic as on vectors."""
 
     kind: Kind
     length: int | None = None  # of a queue, where it is known
+    stale: bool = False  # it was changed in place under another name, or it is computed from such a value
+    view: Token | None = None  # as an array it may share the memory of this value
+
+    @property
+    def doubtful(self) -> bool:
+        """Whether arrays and symbols disagree on this value.  Only arrays change in place."""
+        return self.stale or (self.view is not None and self.view.stale)
+
+    def _changed(self, result: Token) -> Token:
+        self.stale = True
+        return result
+
+    def __iadd__(self, other: Any) -> Token:
+        return self._changed(self._with(other))
+
+    def __imul__(self, factor: Any) -> Token:
+        return self._changed(self._scaled(factor))
+
+    __isub__, __itruediv__ = __iadd__, __imul__
 
     def _with(self, other: Any) -> Token:
         if isinstance(other, Measured):
@@ -27,7 +46,7 @@ class Token:
             raise UsageError(
                 f"a {self.kind.value} value meets a {other.kind.value} one; convert one of them with spread(w, v) or mean(w, v)."
             )
-        return self
+        return Token(self.kind, self.length, self.doubtful or (isinstance(other, Token) and other.doubtful))
 
     __add__ = __radd__ = __sub__ = __rsub__ = _with
 
@@ -36,12 +55,12 @@ class Token:
             factor.misused()
         if isinstance(factor, Token):
             raise UsageError("* and / take a vector and a number; for a product of two vectors write times(w, a, b) or divide(w, a, b).")
-        return self
+        return Token(self.kind, self.length, self.doubtful)
 
     __mul__ = __rmul__ = __truediv__ = _scaled
 
     def __neg__(self) -> Token:
-        return self
+        return self._scaled(-1)
 
     def _asked(self, *_: Any) -> Any:
         raise UsageError("a step branches on a vector of the state; only numbers (hyper-parameters, t, chance) may decide what it does.")
@@ -53,7 +72,7 @@ class Token:
             raise UsageError(f"the index of a queue must be a whole number, not {k!r}.")
         if self.length is not None and not -self.length <= int(k) < self.length:
             raise UsageError(f"a queue of tau = {self.length} items has no item {k}.")
-        return Token(self.kind.item)
+        return Token(self.kind.item, stale=self.doubtful)
 
     def __iter__(self) -> Any:
         raise UsageError("a step cannot loop over a vector or a queue; read the items of a queue as q[k], for k in range(h.tau).")
@@ -94,6 +113,7 @@ class KindWorld(World):
     words: list[str] = field(default_factory=list)
     coins: tuple[bool, ...] = ()  # how the first coins fall; the others show heads
     tossed: int = 0
+    doubtful: bool = False  # a value was read after it had been changed in place under another name
     reading = "the kind check"
 
     def _note(self, word: str, v: Token, takes: Kind | None, gives: Kind | None) -> Token:
@@ -102,6 +122,7 @@ class KindWorld(World):
             raise UsageError(f"{word}(w, ...) needs a vector of the state, not {type(v).__name__}.")
         if takes is not None and v.kind is not takes:
             raise UsageError(f"{word}(w, v) takes a {takes.value} value, not a {v.kind.value} one.")
+        self.doubtful |= v.doubtful
         return Token(gives or v.kind)
 
     def grad(self, x):
@@ -111,7 +132,7 @@ class KindWorld(World):
         return self._note("mean", v, Kind.PER_WORKER, Kind.SHARED)
 
     def spread(self, v):
-        return self._note("spread", v, Kind.SHARED, Kind.PER_WORKER)
+        return replace(self._note("spread", v, Kind.SHARED, Kind.PER_WORKER), view=v)
 
     def gossip(self, v):
         return self._note("gossip", v, Kind.PER_WORKER, None)
@@ -123,7 +144,8 @@ class KindWorld(World):
         if not (isinstance(q, Token) and q.kind.is_queue and q.kind.item is v.kind):
             raise UsageError("delay(w, q, v) takes a queue field of the state and a value of the queue's kind.")
         self.words.append("delay")
-        return q, v
+        self.doubtful |= v.doubtful
+        return q, Token(v.kind) if q.length else v
 
     def chance(self, p):
         self.words.append("chance")
@@ -287,16 +309,17 @@ def _tokens(method: Method, hyper: Any) -> Any:
 
 
 @lru_cache(maxsize=256)
-def _words_used(method: Method, steps: int, hyper: Any) -> tuple[str, ...]:
+def _words_used(method: Method, steps: int, hyper: Any) -> tuple[tuple[str, ...], bool]:
+    """The words, and whether the result depends on a change in place."""
     world = KindWorld()
-    s = _tokens(method, hyper)
     for t in range(steps) if steps <= SHORT else (*range(ENDS), *range(steps - ENDS, steps)):
         paths: list[tuple[bool, ...]] = [()]
         for coins in paths:
             world.coins, world.tossed = coins, 0
-            _check_result(method, _step(method, s, world, at(hyper, t), t))
+            _check_result(method, s := _step(method, _tokens(method, hyper), world, at(hyper, t), t))
+            world.doubtful |= any(getattr(s, name).doubtful for name in method.kinds)
             paths += [(*coins, *[True] * k, False) for k in range(min(world.tossed, MOST_COINS) - len(coins))]
-    return tuple(dict.fromkeys(world.words))
+    return tuple(dict.fromkeys(world.words)), world.doubtful
 
 
 def _check_result(method: Method, s: Any) -> None:
@@ -325,12 +348,18 @@ def _step(method: Method, *given: Any) -> Any:
         raise UsageError(f"line {lines[-1]} of {Path(code.co_filename).name}: {told}") from e
 
 
-def check_kinds(method: Method, hyper: Any, steps: int = 1) -> tuple[str, ...]:
-    """The words of one communication round, and of ``steps`` steps at least; UsageError where shared and per-worker values are mixed."""
+def check_kinds(method: Method, hyper: Any, steps: int = 1, *, symbols: bool = False) -> tuple[str, ...]:
+    """The words of one communication round, and of ``steps`` steps at least; UsageError where shared and per-worker values are mixed.
+
+    With ``symbols``, raise Unsupported for a step that does something else on symbols than on arrays.
+    """
     steps += int(getattr(at(hyper, 0), "warmup", 0))  # the words may change after a warm-up
     steps = min(max(steps, int(method.rounds(at(hyper, 0)))), *(len(v) for v in hyper if isinstance(v, list)), MOST)
     constant = all(isinstance(v, (int, float)) for v in hyper)
-    return _words_used(method, steps, hyper) if constant else _words_used.__wrapped__(method, steps, hyper)
+    words, doubtful = (_words_used if constant else _words_used.__wrapped__)(method, steps, hyper)
+    if symbols and doubtful:
+        raise Unsupported(f"{method.name} changes a vector in place and then reads it under another name; write y = y - v, not y -= v.")
+    return words
 
 
 def words_at(method: Method, hyper: Any, t: int) -> list[str]:

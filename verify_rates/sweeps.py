@@ -101,7 +101,7 @@ def axes_of(method: Method, measure: str, grid: Mapping[str, Any], fixed: Mappin
     if twice := set(grid) & set(fixed):
         raise UsageError(f"{min(twice)} is given twice; give every key once.")
     takes = OF_A_RUN if measure == "simulate" else (*list(inspect.signature(_analysis(measure)).parameters)[2:], *CLASSES)
-    if both := set(fixed) & set(takes) & set(method.hyper._fields):
+    if both := {*grid, *fixed} & set(takes) & set(method.hyper._fields):
         raise UsageError(f"{min(both)} is both an option of {measure} and a parameter of {method.name}; rename the parameter.")
     axes = {name: axis(name, values) for name, values in {**grid, **fixed}.items()}
     for name in axes:

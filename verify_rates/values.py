@@ -176,6 +176,8 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             given["n"] = given.pop("workers")
         known = letters(given)
         if isinstance(given.get("hyper"), Mapping):
+            own = get_method(given["method"]).hyper._fields if "method" in given else ()
+            known = {k: v for k, v in known.items() if not (k in ("N", "T") and k in own)}  # the method's own T is not the step count
             given["hyper"] = hyper(given["hyper"], _fixed(given, "over" in parameters) | known)
         try:
             return function(**given)

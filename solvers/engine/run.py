@@ -21,7 +21,7 @@ from verify_rates.solvers.engine.named import WORDS_OF_SUMS
 from verify_rates.solvers.engine.plan import Plan, Trial, generators
 from verify_rates.solvers.engine.streamed import LARGE, streamed_world, streams
 from verify_rates.solvers.kinds import check_kinds, words_at
-from verify_rates.solvers.measures import get_measure
+from verify_rates.solvers.measures import MEASURES, get_measure
 from verify_rates.solvers.method import Method, UsageError, get_method, nearest, whole
 from verify_rates.solvers.own import blamed, is_own, repeats
 from verify_rates.solvers.sums import require_names
@@ -258,6 +258,8 @@ def _try_measures(plan: Plan) -> None:
     """Evaluate every measure once, so that a missing field or minimiser gives a clear message."""
     s, w, h = state_of(plan, plan.start()), (streamed_world if streams(plan) else world_of)(plan, (0, 0)), plan.hyper(0)
     for name, function in plan.measures.items():
+        for v in s:  # a measure that writes into the state would change the run
+            v.setflags(write=function in MEASURES.values())
         try:
             values = measure(replace(plan, measures={name: function}), s, w, h)
         except (AttributeError, UsageError) as err:

@@ -230,7 +230,7 @@ def _expect(parts: tuple[_Moments, _Moments], terms: tuple[list[Any], list[Any]]
 
 def _chosen(measures: Any, read: Quadratic, setup: _Setup) -> dict[str, tuple[list[Any], list[Any]]]:
     """Every measure as weighted rows on the means and on the deviations."""
-    words = check_kinds(read.method, _with_numbers(read.hyper), 1 if read._repeats else setup.steps)
+    words = check_kinds(read.method, _with_numbers(read.hyper), 1 if read._repeats else setup.steps, symbols=True)
     if "gossip" in words and setup.mixing is None and setup.n > 1:
         raise UsageError(f"moments of {read.method.name} with n > 1 need the mixing matrix W.")
     given = measures

@@ -397,7 +397,7 @@ def quadratic(
     read = get_method(method)
     h = _hypers(read, {**(hyper or {}), **values})
     plain = _with_numbers(h)
-    check_kinds(read, plain)
+    check_kinds(read, plain, symbols=True)
     period = max(1, int(read.rounds(at(plain, 0))))
     made = Quadratic(read, h, _share(compressor), _eigenvalues(gossip), period)
     made._step(0, LAM, made.share, made.gossip[0], h)  # refuse nonlinear words at once

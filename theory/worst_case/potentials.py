@@ -138,7 +138,7 @@ def potential(
     method = get_method(method)
     values = exact_hypers(method, hyper)
     check_schedules(method, hyper, whole(steps, "steps", 1))
-    check_kinds(method, method.hypers(**hyper))
+    check_kinds(method, method.hypers(**hyper), symbols=True)
     setting = setting_of(functions, L, mu, n, compressor, d, mixing, zeta2_star)
     reach, goal, start = exact(initial_value), get_measure(measure), get_measure(initial)
     if reach <= 0:

@@ -71,7 +71,7 @@ def question_of(method: str | Method, hyper: dict[str, Any], *, steps: int, **gi
         raise UsageError(f"accuracy must be at least {FINEST:g} and below 1, not {made.accuracy}.")
     check_schedules(method, hyper, made.steps)
     get_measure(made.measure)
-    check_kinds(method, method.hypers(**hyper), made.steps if any(kind.is_queue for kind in method.kinds.values()) else 1)
+    check_kinds(method, method.hypers(**hyper), made.steps, symbols=True)
     return made
 
 

@@ -15,7 +15,7 @@ from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.membership import worse_letter
 from verify_rates.checks.points import steps_of, whole
 from verify_rates.checks.runs import NotApplicable, bound_at, broken, define, hyper_of, measure_from, measure_path, words_of
-from verify_rates.checks.scope import START_LETTERS, falls_with_start, grows_with_start, uncovered
+from verify_rates.checks.scope import START_LETTERS, falls_with_start, forced_alike, grows_with_start, mixes_twice, uncovered
 from verify_rates.checks.trust import Broken
 from verify_rates.checks.verdicts import PART, RTOL_RUN, RTOL_SDP, Check, Verdict, outcome
 from verify_rates.solvers.method import UsageError, get_method
@@ -32,6 +32,7 @@ STARTS_AT_ONE = {"distance": "R2", "function_gap": "F0", "grad_norm": "G0"}
 INFLATION = Fraction(1, 10**7)  # an exact bound leaves no room for rounding: so much more is certified, relatively
 MOST_CERTIFIED = 200  # inequalities; larger problems take long to certify and are left to the command for it
 KIND = "worst case"
+LISTED = "for the listed workers or graph only"
 NOTHING = 1e-30  # ends this close around 0 are 0: a bound of 0 has no relative tolerance
 OF_THE_GAIN = 1e-3  # a factor near 1 is compared to this share of its distance from 1
 
@@ -66,7 +67,7 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
         found = replace(found, status="solved", rigorous=True, lower=found.growing[-1].value)
     if bound == 0 and abs(found.lower) < NOTHING and abs(found.upper) < NOTHING:
         found = replace(found, lower=min(found.lower, 0.0), upper=0.0)
-    missing, limit = _missing(claim, found, problem["n"]), uncovered(claim, values, problem, found.upper)
+    missing, limit = _missing(claim, found, values, problem), uncovered(claim, values, problem, found.upper)
     whole_class = not missing
     kind = KIND if whole_class and not (claim.partial or limit) else PART
     status = "ok" if found.ok and found.rigorous else "not verified" if found.ok else f"{found.status}: {found.message}"
@@ -87,7 +88,7 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
         message=f"{ends}, the claim says {bound:.9g}" + (f"; {limit}" if limit else ""),
     )
     check = _saying(check, missing)
-    if claim.relation != "<=" and not (whole_class or {"topology", "groups"} & point.keys()):
+    if claim.relation != "<=" and (claim.partial or missing not in ("", LISTED)):
         check = replace(check, upper=math.inf)  # the rest of the class may reach more
     if free := ignored(claim, values, problem["n"]):
         if claim.relation == "<=" and outcome(replace(check, proves=True)) is Verdict.HOLDS:
@@ -220,24 +221,26 @@ def _of_workers(claim: Claim, point: Point) -> dict[str, Any]:
     return letters
 
 
-def _missing(claim: Claim, found: Any, n: int | str) -> str:
+def _missing(claim: Claim, found: Any, values: Mapping[str, Any], problem: Mapping[str, Any]) -> str:
     """Why the worst case covers only a part of the claim's class; empty if it covers all.
 
     A worst case bounds L and mu of every worker.  This covers a claim about the average if the workers' deviations play no part.
     """
     alike = bool(found.size["inequalities"]) and not found.size["gram"][1]  # without a solve nothing says how workers would differ
     asked = found.statement
-    listed, mixes = "apart" in asked or "groups" in asked, asked["mixing"] is not None and asked["steps"] > 1
-    return _gaps(claim, listed=listed, noisy="sigma2" in asked, mixes=mixes, alike=alike or n == 1)
+    alike = problem["n"] == 1 or "groups" in asked or (alike and (claim.setting.per_worker or not forced_alike(claim, values, problem)))
+    mixes = asked["mixing"] is not None and "apart" not in asked and not claim.setting.one_matrix
+    mixes = mixes and (asked["steps"] > 1 or mixes_twice(claim, values, problem))
+    return _gaps(claim, listed="apart" in asked or "groups" in asked, noisy="sigma2" in asked, mixes=mixes, alike=alike)
 
 
 def _gaps(claim: Claim, *, listed: bool, noisy: bool, mixes: bool, alike: bool) -> str:
     """The assumptions that a solve makes and the claim does not."""
     setting = claim.setting
     gaps = {
-        "for the listed workers or graph only": listed,
+        LISTED: listed,
         "without noise only": setting.noise and not noisy,
-        "only for a mixing matrix that never changes (Setting(one_matrix=True) assumes this)": mixes and not setting.one_matrix,
+        "only for a symmetric mixing matrix that never changes (Setting(one_matrix=True) assumes this)": mixes and not setting.one_matrix,
         "only where L and mu hold for every worker (Setting(per_worker=True) assumes this)": not (setting.per_worker or alike),
     }
     return "; ".join(why for why, applies in gaps.items() if applies)

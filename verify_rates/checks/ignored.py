@@ -34,8 +34,8 @@ LIMITS: dict[str, Callable[[Mapping[str, Any], int | str], bool]] = {
 }
 # These describe the functions wherever they stand; the others are free names where the claim defines them.
 ALWAYS = {"zeta2", "zeta2_sup", "zeta2_affine", "G2"}
-# These describe the problem if the claim defines them as numbers.  A formula such as rho = 1 - mu/L gives them another meaning.
-AS_NUMBERS = {"kappa", "L_max", "mu_min", "d", "rho"}
+# These describe the problem if the claim defines them as numbers.  A formula such as kappa = mu/L gives them another meaning.
+AS_NUMBERS = {"kappa", "L_max", "mu_min", "d"}
 
 
 def letters_of(claim: Claim) -> set[str]:

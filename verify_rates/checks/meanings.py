@@ -9,7 +9,7 @@ from typing import Any
 from verify_rates.checks.trust import Broken
 from verify_rates.checks.verdicts import Check
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.claims import COMPRESSORS, Claim, letters_in
+from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, letters_in
 
 ALWAYS_READ = {"N", "n", "zeta2_star", "problem", "compressor", "topology", "seeds", "x0", "groups"}
 OF_EVERY_RUN = {"L", "mu", "d", "L_max", "mu_min", "sigma2", "sigma2_star", "sigma2_sup", "zeta2_sup", "F0", "R2", "G0"}
@@ -51,6 +51,14 @@ def shared(claim: Claim, checks: Iterable[Check]) -> str:
     points = [] if claim.check else [c.parameters for c in checks if "hyper" in c.parameters]
     names = {name for p in points for name in _of_the_problem(claim, p, p["hyper"]) & p["hyper"].keys()}
     return f"the method and the problem share {' and '.join(sorted(names))}" if names else ""
+
+
+def without_start(claim: Claim) -> str:
+    """A note if nothing in a claim names the size of the start, which its worst cases limit; else empty."""
+    names = {name for text in (claim.bound, *claim.when, *claim.lets.values()) for name in _names(text)}
+    if claim.check or not claim.grid or claim.measure == CONTRACTION or claim.initial == "none" or names & {"V0", "R2", "F0", "G0"}:
+        return ""
+    return "the bound has no V0: worst cases assume V0 <= 1, and runs take it for every start"
 
 
 def unused(claim: Claim, checks: Iterable[Check]) -> str:

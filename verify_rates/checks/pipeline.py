@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.checks.formula import check_formula
-from verify_rates.checks.meanings import shared, unused
+from verify_rates.checks.meanings import shared, unused, without_start
 from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
 from verify_rates.checks.report import Report
 from verify_rates.checks.result import Result
@@ -275,7 +275,9 @@ def _examined(claim: Claim, settings: dict[str, Any]) -> Result:
     with blamed():
         checks = [] if claim.not_checkable else evidence(claim, SUITES[settings["suite"]], settings["seed"], settings["data"])
     found = Result(claim, judge(claim, checks), checks, "", time.perf_counter() - began)
-    return replace(found, message="; ".join(filter(None, (_message(found), shared(claim, checks), unused(claim, checks)))))
+    return replace(
+        found, message="; ".join(filter(None, (_message(found), shared(claim, checks), without_start(claim), unused(claim, checks))))
+    )
 
 
 def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None = None) -> list[Check]:

@@ -12,6 +12,7 @@ from importlib import resources
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from verify_rates.checks.meanings import without_start
 from verify_rates.checks.result import Result
 from verify_rates.checks.store import versions, write_atomically
 from verify_rates.checks.verdicts import PART, SCHEMA_VERSION, Verdict
@@ -157,6 +158,8 @@ class Report:
         if proved := [r for r in self.results if r.proof]:
             lines.append(f"Also {proved[0].proof}: {', '.join(r.claim.id for r in proved)}.")
         passed = [r for r in self.results if r.verdict in (Verdict.CERTIFIED, Verdict.HOLDS, Verdict.CONSISTENT)]
+        if limited := [r.claim.id for r in passed if without_start(r.claim)]:
+            lines.append(f"Without V0 in the bound, worst cases cover only starts with V0 <= 1: {', '.join(limited)}.")
         parts = {r.claim.id: c.message for r in passed if r.verdict is Verdict.CONSISTENT for c in r.checks if c.kind == PART}
         lines += [f"{i} is covered in part: {why}." for i, why in parts.items() if len(parts) <= EXPLAINED]
         if whole := sum(bool(r.claim.covers) for r in passed):

@@ -17,6 +17,7 @@ from verify_rates.solvers.method import UsageError
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.claims import COMPRESSORS, Claim, letters_in
 from verify_rates.theory.clock import repeats
+from verify_rates.theory.letters.numbers import number
 from verify_rates.theory.letters.symbols import parse
 from verify_rates.theory.worst_case.algebra import Form
 from verify_rates.theory.worst_case.classes import get_class
@@ -62,6 +63,26 @@ def _symbols(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]
 
     q = question_of(claim.method, hyper_of(claim, values), **problem)
     return symbols_of(replace(q, method=replace(q.method, step=lambda s, w, h, t: q.method.step(s, w, h, first + t))))
+
+
+def mixes_twice(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> bool:
+    """Whether two independent vectors are mixed.  Then the worst case uses that the matrix is symmetric."""
+    return len(_symbols(claim, values, problem).world.mixed) > 1
+
+
+def forced_alike(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> bool:
+    """Whether only mu = L keeps the workers alike.  Workers may have different curvatures although their average has just one."""
+    from verify_rates.theory.worst_case.assemble import deviations_idle
+
+    wider = dict(problem)
+    if isinstance(problem["functions"], Mapping):
+        wider["functions"] = {k: (kind, L, L / 2 if mu == L else mu) for k, (kind, L, mu) in problem["functions"].items()}
+    if problem["mu"] == problem["L"]:
+        wider["mu"] = problem["L"] / 2
+    if wider == problem:
+        return False
+    made = _symbols(claim, values, wider)
+    return not deviations_idle(made.world, made.aim)
 
 
 def _same_at_all_times(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any]) -> bool:
@@ -194,11 +215,35 @@ def _fails_below_zero(claim: Claim, values: Mapping[str, Any], problem: Mapping[
     return bool(conic.c @ raw.z + float(excess.const) / conic.unit > CLEARLY)
 
 
+def _allows_larger_starts(claim: Claim, values: Mapping[str, Any]) -> bool:
+    """Whether the conditions limit the start to a size above 1, as R2 <= D**2 may, and the bound does not grow in proportion."""
+    near, far = (_bound(claim, values, dict.fromkeys(START_LETTERS, size)) / size for size in (1 + 10 * RTOL_SDP, max(SIZES)))
+    return claim.relation == "<=" and math.isnan(far) and near < (bound := bound_at(claim, values)) and not _close(near, bound)
+
+
+def _smaller_class(claim: Claim, values: Mapping[str, Any]) -> str:
+    """Name a constant of the claim that allows more functions than its class has; empty if there is none."""
+    formulas = {name for name, text in claim.lets.items() if parse(text).free_symbols}
+    loose = (letters_of(claim) & values.keys()) - claim.setting.letters - formulas
+    for _, kind, options in claim.setting.terms:
+        letter = "D" if get_class(kind).bounded else "M" if get_class(kind).lipschitz else ""
+        if letter in loose and (own := number(str(options.get("L", 1)), values)) < values[letter]:
+            return f"for {letter} = {own:g} only; write {kind}(L={letter}) in the claim's Setting"
+    for letter, name, sign in (("L_max", "L", 1), ("mu_min", "mu", -1)) if claim.setting.per_worker else ():
+        if letter in loose and name in values and sign * (values[letter] - values[name]) > 0:
+            return f"for {letter} = {name} only, because per_worker=True gives {name} to every worker"
+    return ""
+
+
 def uncovered(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any], upper: float) -> str:
     """Why the worst case covers a part of the claim only; empty where size and time of the start do not matter."""
     from verify_rates.theory.worst_case.question import question_of
     from verify_rates.theory.worst_case.reach import _refuse_periods, period
 
+    if smaller := _smaller_class(claim, values):
+        return smaller
+    if _allows_larger_starts(claim, values):
+        return "for a start of size 1 only, but the conditions allow larger ones; write the bound with V0"
     if START_LETTERS & letters_of(claim) and (fixed := _unscaled(claim, values, problem)):
         return f"for a start of size 1 only, because {fixed} does not scale with it"
     if _fails_below_zero(claim, values, problem, upper):

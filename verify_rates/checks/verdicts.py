@@ -162,8 +162,8 @@ def judge(claim: Claim, checks: list[Check], factor: float = 1.0) -> Verdict:
         return Verdict.REFUTED
     if not counted or undecided(counted, factor):
         return Verdict.INCONCLUSIVE
-    if any(c.kind == PART and c.bound is not None and not {"topology", "groups"} & c.parameters.keys() for c in checks):
-        return Verdict.CONSISTENT  # a proof at one point does not cover another; a point that names its workers is covered by itself
+    if any(c.kind == PART and c.bound is not None for c in checks):
+        return Verdict.CONSISTENT  # a proof at one point does not cover another
     order = (Verdict.CONSISTENT, Verdict.HOLDS, Verdict.CERTIFIED)
     return min((outcome(c, factor) for c in _decisive(counted)), key=order.index)
 
