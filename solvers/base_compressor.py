@@ -73,7 +73,8 @@ class BaseCompressor(ABC):
         if v.ndim != 2:
             raise UsageError(f"a compressor takes rows (n, d), not an array of {v.ndim} dimensions.")
         self.check(v.shape[1])
-        return self.rows(v, gens, xp)
+        m = self.rows(v, gens, xp)
+        return 1 * m if m is v else m  # a step may change either one in place
 
     def message_bits(self, m: np.ndarray) -> float:
         """Exact bits of the one message m, (d,)."""

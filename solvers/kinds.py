@@ -31,13 +31,14 @@ class Token:
         self.stale = True
         return result
 
-    def __iadd__(self, other: Any) -> Token:
+    def _added_in_place(self, other: Any) -> Token:
         return self._changed(self._with(other))
 
-    def __imul__(self, factor: Any) -> Token:
+    def _scaled_in_place(self, factor: Any) -> Token:
         return self._changed(self._scaled(factor))
 
-    __isub__, __itruediv__ = __iadd__, __imul__
+    __iadd__ = __isub__ = _added_in_place
+    __imul__ = __itruediv__ = _scaled_in_place
 
     def _with(self, other: Any) -> Token:
         if isinstance(other, Measured):

@@ -133,3 +133,45 @@ def test_a_parameter_called_T_is_not_the_number_of_steps(hyper, method):
 def test_a_sweep_refuses_a_key_with_two_meanings(method):
     with pytest.raises(vr.UsageError, match="rename"):
         rows_of(method(One, lambda s, w, h, t: s, hyper=Clashing), {"L": "1,4"}, steps=1)
+
+
+def test_a_horizon_may_be_the_number_of_steps(method):
+    made = method(One, lambda s, w, h, t: One(forward(w, s.x)), hyper=Clashing)
+    assert vr.simulate(made, "quadratic", {"gamma": "1/T", "T": "N"}, steps=50).settings["hyper"]["gamma"] == 0.02
+
+
+@pytest.mark.parametrize(("hyper", "warned"), [({"gamma": "1/L", "L": 4}, True), ({"L": 4, "gamma": "1/L"}, False)])
+def test_a_formula_with_two_meanings_gives_a_warning(hyper, warned, method, caplog):
+    vr.simulate(method(One, lambda s, w, h, t: One(forward(w, s.x)), hyper=Clashing), "quadratic", hyper, steps=1)
+    assert ("give L before gamma" in caplog.text) is warned
+
+
+def test_a_point_for_smaller_starts_is_not_dropped():
+    """The second point allows R2 = 0.1, where the worst case is 2.38 times the bound."""
+    given = {"method": "gd", "measure": "function_gap", "bound": "eps", "when": ("N >= sqrt(L*R2/eps)",)}
+    grid = vr.product(L=1, gamma=1, eps=0.25, N=2) + vr.product(L=1, gamma=1, eps=0.001, N=10)
+    assert [verdict(grid=points, **given) for points in (grid[:1], grid)] == ["certified", "consistent"]
+
+
+@pytest.mark.parametrize(("measure", "bound"), [("distance", "V0"), ("contraction", "0.9")])
+def test_a_defined_curvature_must_reach_the_workers(measure, bound):
+    given = {"method": "gd", "setting": vr.Setting(per_worker=True), "grid": vr.product(L=1, mu=0.1, N=1)}
+    assert verdict(measure=measure, bound=bound, lets={"L_max": "4*L", "gamma": "3/L_max"}, **given) == "consistent"
+
+
+def test_a_small_start_does_not_refute_a_lower_bound():
+    given = {"method": "gd", "measure": "function_gap", "relation": ">=", "grid": vr.product(L=1, gamma=1, c=10, N=3)}
+    assert verdict(bound="3*L*c**2/(32*(N + 1)**2)", when=("R2 <= c**2",), **given) == "consistent"
+    assert verdict(bound="L*R2", **given) == "refuted"
+
+
+def test_rho_may_be_a_rate_beside_a_graph():
+    run = {"problem": {"name": "quadratic", "n": 8, "L": 1, "mu": 0.5}, "topology": "ring", "gamma": 1, "N": 2}
+    given = {"method": "gossip_sgd", "measure": "distance", "lets": {"rho": "(1 - gamma*mu)**2"}, "runs": (run,)}
+    assert [verdict(bound=bound, **given) for bound in ("rho**N*V0", "rho**(5*N)*V0")] == ["consistent", "refuted"]
+
+
+def test_a_dimension_may_only_define_the_compressor():
+    given = {"method": "cgd", "measure": "function_gap", "initial": "function_gap", "lets": {"d": "10", "delta": "5/d"}}
+    given |= {"setting": vr.Setting(n=1, compressor="contractive"), "grid": vr.product(L=1, mu=0.1, gamma=1, N=1)}
+    assert [verdict(bound=bound, **given) for bound in ("V0", "V0/2")] == ["certified", "refuted"]

@@ -424,7 +424,7 @@ def test_kappa_may_be_defined_the_other_way_round(lets, point):
     assert [verdict(bound=f"V0*(1 - kappa)**{power}", **given) for power in (2, 3)] == ["certified", "refuted"]
 
 
-@pytest.mark.parametrize(("rho", "expected"), [("0.01", "inconclusive"), ("gamma/10", "inconclusive"), ("0.99", "refuted")])
+@pytest.mark.parametrize(("rho", "expected"), [("0.01", "inconclusive"), ("N/100", "inconclusive"), ("0.99", "refuted")])
 @pytest.mark.parametrize("where", ["grid", "runs"])
 def test_a_graph_must_meet_the_rho_that_a_claim_defines(rho, expected, where):
     point = {"topology": "ring", "N": 1, "gamma": 0.1} | ({"problem": APART} if where == "runs" else {"L": 1, "n": 4, "zeta2_star": 1})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -176,9 +177,7 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             given["n"] = given.pop("workers")
         known = letters(given)
         if isinstance(given.get("hyper"), Mapping):
-            own = get_method(given["method"]).hyper._fields if "method" in given else ()
-            known = {k: v for k, v in known.items() if not (k in ("N", "T") and k in own)}  # the method's own T is not the step count
-            given["hyper"] = hyper(given["hyper"], _fixed(given, "over" in parameters) | known)
+            given["hyper"] = hyper(given["hyper"], _together(_fixed(given, "over" in parameters), known, given["hyper"]))
         try:
             return function(**given)
         except Nonlinear as error:
@@ -188,6 +187,18 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
 
     read.__module__ = "verify_rates"  # where it is found again, as by pickle
     return read
+
+
+def _together(own: dict[str, Any], known: dict[str, Any], texts: Mapping[str, Any]) -> dict[str, Any]:
+    """The letters of the method and of the problem.  The method's N and T replace the step count; other clashes give a warning."""
+    letters = own | known | {k: own[k] for k in ("N", "T") if _is_number(own.get(k))}
+    hidden = {k for k, v in own.items() if _is_number(v) and _is_number(letters[k]) and v != letters[k]}
+    for key, text in texts.items():
+        hidden.discard(key)  # later formulas see the method's value
+        for k in sorted(hidden.intersection(re.findall(r"\w+", text))) if isinstance(text, str) else ():
+            told = f"{k} in {key}={text} is the problem's {float(letters[k]):g}; for the method's {own[k]}, give {k} before {key}."
+            logging.getLogger("verify_rates").warning("warning: %s", told)
+    return letters
 
 
 def _fixed(given: Mapping[str, Any], tunes: bool) -> dict[str, Any]:

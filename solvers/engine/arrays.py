@@ -135,6 +135,9 @@ class ArrayWorld(OnArrays, World):
     def outside(self, m, v):
         return self.xp.where(m == 0, v, self.xp.zeros_like(v))
 
+    def gathered(self, v):
+        return 1 * v  # a new array, since a step may change either one in place
+
     def mean_sent(self, v):
         self._check("mean_sent", v, 2)
         sent = self.xp.sum(self.xp.where(v == 0, self.xp.zeros_like(v), self.xp.ones_like(v)), axis=0)
@@ -185,7 +188,7 @@ class ArrayWorld(OnArrays, World):
 
     def optimum(self):
         x = self.problem.constants.x_star
-        return self.refuse("optimum", f"no minimiser of {self.problem.name} is known") if x is None else self.xp.asarray(x)
+        return self.refuse("optimum", f"no minimiser of {self.problem.name} is known") if x is None else self.xp.asarray(np.array(x))
 
     def gap(self, x):
         self._check("gap", x, 1)

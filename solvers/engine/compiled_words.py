@@ -211,7 +211,7 @@ def _mean_sent(w, v):
 
 @meaning(words.gathered)
 def _gathered(w, v):
-    return lambda w, v: v
+    return lambda w, v: v.copy()
 
 
 @meaning(words.coordinate_mean)
@@ -317,7 +317,7 @@ def _each(w, p, a, b):
 
 @meaning(words.optimum)
 def _optimum(w):
-    return lambda w: w.x_star
+    return lambda w: w.x_star.copy()
 
 
 @meaning(words.gap)

@@ -68,7 +68,7 @@ class OnSums:
             return super().prox(v, gamma)
         x = self.problem.each(of, "resolvent", v, _positive(gamma))
         self._found.append((of, x, (v - x) / gamma))
-        return x
+        return x.copy()
 
     def implicit(self, v, a, weights):
         if self.problem.n > 1 and any(map(self.problem.per_worker, weights)):
@@ -77,7 +77,7 @@ class OnSums:
         points, of_rows = zip(*(self.problem.implicit(row, float(a), weights) for row in np.atleast_2d(v)), strict=True)
         x, gradients = np.reshape(points, v.shape), [np.reshape(g, v.shape) for g in zip(*of_rows, strict=True)]
         self._found.extend((name, x, g) for name, g in zip(weights, gradients, strict=True))
-        return x
+        return x.copy()
 
     def line_search(self, x, directions):
         return self.problem.line_search(x, np.vstack(directions))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -122,10 +123,11 @@ class Instance:
         hyper = method.hypers(**self.statement["hyper"])
         measure = self.measure or get_measure(self.statement["measure"])
         total, steps, take = np.zeros(1), self.statement["steps"], self.statement["take"]
-        chosen = world.choices()
+        chosen, step = world.choices(), method.step
+        on_copies = replace(method, step=lambda s, w, h, t: step(deepcopy(s), _Copies(w), h, t))
         for world.chosen in chosen:
             world.sent = world.drawn = 0
-            for weight, states in branches(method, hyper, world, start, steps):
+            for weight, states in branches(on_copies, hyper, world, start, steps):
                 total = total + float(weight) * np.array(taken(take, measure, states, world, hyper, list), float) / len(chosen)
         world.check_initial(self.initial or self.statement["initial"], states, hyper)
         world.check_maps()
@@ -185,6 +187,17 @@ class Instance:
             return Instance(**{k: data[k] for k in _RECORDED}, **{k: data[k] for k in _OPTIONAL if k in data})
         except (KeyError, TypeError):
             raise UsageError("this is not a worst-case instance written by verify-rates.") from None
+
+
+@dataclass(frozen=True)
+class _Copies:
+    """A world whose words return copies.  A step that changes a vector in place then leaves the record as it is."""
+
+    world: ReplayWorld
+
+    def __getattr__(self, name: str) -> Any:
+        word = getattr(self.world, name)
+        return (lambda *given: deepcopy(word(*given))) if callable(word) else word
 
 
 def _check_start(method: Method, start: Any) -> None:

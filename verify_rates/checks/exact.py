@@ -15,7 +15,16 @@ from verify_rates.checks.meanings import keep_defaults
 from verify_rates.checks.membership import worse_letter
 from verify_rates.checks.points import steps_of, whole
 from verify_rates.checks.runs import NotApplicable, bound_at, broken, define, hyper_of, measure_from, measure_path, words_of
-from verify_rates.checks.scope import START_LETTERS, falls_with_start, forced_alike, grows_with_start, mixes_twice, uncovered
+from verify_rates.checks.scope import (
+    START_LETTERS,
+    bound_at_other_start,
+    falls_with_start,
+    forced_alike,
+    grows_with_start,
+    mixes_twice,
+    smaller_class,
+    uncovered,
+)
 from verify_rates.checks.trust import Broken
 from verify_rates.checks.verdicts import PART, RTOL_RUN, RTOL_SDP, Check, Verdict, outcome
 from verify_rates.solvers.method import UsageError, get_method
@@ -58,6 +67,9 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
             finer = worst_case(claim.method, hyper_of(claim, values), accuracy=RTOL_SDP / 10, **problem)
             found = finer if finer.gap < found.gap else found
     except NotApplicable as why:
+        if (other := bound_at_other_start(claim, point)) is not None:
+            told = f"{why} for a start of size 1, and other starts were not checked; write the bound with V0"
+            return replace(nothing, kind=PART, bound=other, status="not applicable", message=told)
         return replace(nothing, status="not applicable", message=str(why))
     except Broken as why:
         return broken(kind, claim, point, why)
@@ -88,7 +100,7 @@ def check_worst_case(claim: Claim, point: Point) -> Check:
         message=f"{ends}, the claim says {bound:.9g}" + (f"; {limit}" if limit else ""),
     )
     check = _saying(check, missing)
-    if claim.relation != "<=" and (claim.partial or missing not in ("", LISTED)):
+    if claim.relation != "<=" and (claim.partial or limit or missing not in ("", LISTED)):
         check = replace(check, upper=math.inf)  # the rest of the class may reach more
     if free := ignored(claim, values, problem["n"]):
         if claim.relation == "<=" and outcome(replace(check, proves=True)) is Verdict.HOLDS:
@@ -128,6 +140,7 @@ def _check_contraction(claim: Claim, point: Point) -> Check:
     hyper = hyper_of(claim, values)
     keep_defaults(claim, point, hyper)
     missing = _gaps(claim, listed="groups" in problem, noisy=False, mixes="mixing" in problem, alike=problem["n"] == 1)
+    missing = missing or smaller_class(claim, values)
     proves = not (claim.partial or missing)
     told = {**point, "n": problem["n"], "method": claim.method, "hyper": hyper}
     bound = bound_at(claim, values)

@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from verify_rates.theory.claims import Claim, letters_in
+from verify_rates.theory.claims import COMPRESSORS, Claim, letters_in
 from verify_rates.theory.letters.symbols import parse, parse_condition
 
 ROUNDED = 1e-15  # mu = L/kappa in doubles
@@ -53,8 +53,13 @@ def free_names(claim: Claim) -> set[str]:
     """The letters that get their meaning from the claim's definitions, and so assume nothing about the problem."""
     reads = {name: {symbol.name for symbol in parse(text).free_symbols} for name, text in claim.lets.items()}
     free = {name for name, letters in reads.items() if letters or name not in AS_NUMBERS} - ALWAYS
-    tied = any({"kappa", other} <= reads.get(name, set()) for name, other in (("mu", "L"), ("L", "mu")))
-    return free | {"kappa"} if tied else free
+    if not reads.get("rho", set()) & {"gamma", "L", "mu", "kappa"}:  # without these it describes the graph, and is no rate
+        free.discard("rho")
+    if any({"kappa", other} <= reads.get(name, set()) for name, other in (("mu", "L"), ("L", "mu"))):
+        free.add("kappa")
+    if "d" in reads and any("d" in reads.get(name, ()) for name in COMPRESSORS.values()):  # as in delta = k/d
+        free.add("d")
+    return free
 
 
 def ignored(claim: Claim, values: Mapping[str, Any], n: int | str) -> list[str]:

@@ -81,7 +81,7 @@ def _of_terms(claim: Claim) -> set[str]:
 
 def worse_letter(claim: Claim, actual: Mapping[str, Any], values: Mapping[str, Any]) -> str:
     """Which of the ``actual`` constants is worse than the claim's value; empty where none is."""
-    skipped = _of_terms(claim) | (free_names(claim) & {"d"})
+    skipped = _of_terms(claim) | (free_names(claim) & {"d", "rho"})
     for sign, names in ((1, (*AT_MOST, "d", "rho")), (-1, (*AT_LEAST, "d"))):
         for k in names:
             if k in skipped or actual.get(k) is None or isinstance(values[k], list):

@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.checks.ignored import letters_of
+from verify_rates.checks.ignored import letters_in_texts, letters_of
 from verify_rates.checks.runs import NotApplicable, bound_at, define, hyper_of, words_of
 from verify_rates.checks.verdicts import RTOL_RUN, RTOL_SDP
 from verify_rates.solvers.method import UsageError
@@ -221,10 +221,17 @@ def _allows_larger_starts(claim: Claim, values: Mapping[str, Any]) -> bool:
     return claim.relation == "<=" and math.isnan(far) and near < (bound := bound_at(claim, values)) and not _close(near, bound)
 
 
-def _smaller_class(claim: Claim, values: Mapping[str, Any]) -> str:
+def bound_at_other_start(claim: Claim, point: Mapping[str, Any]) -> float | None:
+    """The bound at some size of the start that meets the conditions; None if size 1 does, or no tried size."""
+    if not (free := (START_LETTERS & letters_in_texts(replace(claim, bound="0"))) - point.keys()):
+        return None
+    at_one, *others = (_bound(claim, {"V0": size, **point, **dict.fromkeys(free, size)}, {}) for size in (1.0, *SIZES))
+    return next((bound for bound in others if not math.isnan(bound)), None) if math.isnan(at_one) else None
+
+
+def smaller_class(claim: Claim, values: Mapping[str, Any]) -> str:
     """Name a constant of the claim that allows more functions than its class has; empty if there is none."""
-    formulas = {name for name, text in claim.lets.items() if parse(text).free_symbols}
-    loose = (letters_of(claim) & values.keys()) - claim.setting.letters - formulas
+    loose = (letters_of(claim) & values.keys()) - claim.setting.letters
     for _, kind, options in claim.setting.terms:
         letter = "D" if get_class(kind).bounded else "M" if get_class(kind).lipschitz else ""
         if letter in loose and (own := number(str(options.get("L", 1)), values)) < values[letter]:
@@ -240,7 +247,7 @@ def uncovered(claim: Claim, values: Mapping[str, Any], problem: Mapping[str, Any
     from verify_rates.theory.worst_case.question import question_of
     from verify_rates.theory.worst_case.reach import _refuse_periods, period
 
-    if smaller := _smaller_class(claim, values):
+    if smaller := smaller_class(claim, values):
         return smaller
     if _allows_larger_starts(claim, values):
         return "for a start of size 1 only, but the conditions allow larger ones; write the bound with V0"
