@@ -175,3 +175,9 @@ def test_a_dimension_may_only_define_the_compressor():
     given = {"method": "cgd", "measure": "function_gap", "initial": "function_gap", "lets": {"d": "10", "delta": "5/d"}}
     given |= {"setting": vr.Setting(n=1, compressor="contractive"), "grid": vr.product(L=1, mu=0.1, gamma=1, N=1)}
     assert [verdict(bound=bound, **given) for bound in ("V0", "V0/2")] == ["certified", "refuted"]
+
+
+@pytest.mark.parametrize(("L", "expected"), [(1, "consistent"), (10, "refuted")])
+def test_a_bound_on_gradients_must_reach_its_class(L, expected):
+    given = {"method": "gd", "measure": "function_gap", "take": "best", "setting": vr.Setting("convex_lipschitz", n=1)}
+    assert verdict(bound="R2/(2*gamma*(N + 1)) + gamma*G2/20", grid=vr.product(L=L, G2=100, gamma=0.5, N=3), **given) == expected

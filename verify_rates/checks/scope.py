@@ -233,9 +233,10 @@ def smaller_class(claim: Claim, values: Mapping[str, Any]) -> str:
     """Name a constant of the claim that allows more functions than its class has; empty if there is none."""
     loose = (letters_of(claim) & values.keys()) - claim.setting.letters
     for _, kind, options in claim.setting.terms:
-        letter = "D" if get_class(kind).bounded else "M" if get_class(kind).lipschitz else ""
-        if letter in loose and (own := number(str(options.get("L", 1)), values)) < values[letter]:
-            return f"for {letter} = {own:g} only; write {kind}(L={letter}) in the claim's Setting"
+        lengths = {"D": "D"} if get_class(kind).bounded else {"M": "M", "G2": "sqrt(G2)"} if get_class(kind).lipschitz else {}
+        for text in (text for letter, text in lengths.items() if letter in loose):
+            if (own := number(str(options.get("L", 1)), values)) * (1 + RTOL_RUN) < number(text, values):
+                return f"for {text} = {own:g} only; write {kind}(L={text}) in the claim's Setting"
     for letter, name, sign in (("L_max", "L", 1), ("mu_min", "mu", -1)) if claim.setting.per_worker else ():
         if letter in loose and name in values and sign * (values[letter] - values[name]) > 0:
             return f"for {letter} = {name} only, because per_worker=True gives {name} to every worker"
