@@ -133,6 +133,10 @@ class DataProblem(Sharded):
         shared = {"y": self.y, "offsets": self.offsets, "params": np.array([self.loss.code, float(self.bounded), self.lam])}
         if isinstance(self.A, np.ndarray):
             return {"rows": self.A, **shared}
+        if self._as_bits:
+            from verify_rates.solvers.kernels.bit_rows import packed
+
+            return {"cols8": packed(self.A), **shared}
         if self._even:
             width = 4 * math.ceil(self._width / 4)
             cols = np.full((len(self.y), width), self.d, np.uint8)  # the column d is a dummy: it fills short rows up
@@ -151,11 +155,21 @@ class DataProblem(Sharded):
         """Binary rows of few columns and nearly equal numbers of ones."""
         return self.binary and self.d <= 255 and self._width * len(self.y) <= 1.25 * self.A.nnz
 
+    @cached_property
+    def _as_bits(self) -> bool:
+        """Binary rows of very few columns, if the processor can take many at once and the batch is large enough for that."""
+        from verify_rates.solvers.kernels.bit_rows import COLUMNS, ROWS
+        from verify_rates.solvers.kernels.lanes import available
+
+        return self.binary and self.d <= COLUMNS and (self.batch or ROWS) >= ROWS // 2 and available()
+
     def _kernels(self) -> tuple[Any, Any]:
         from verify_rates.problems import kernels
 
         if isinstance(self.A, np.ndarray):
             return kernels.glm_dense, kernels.glm_dense_value
+        if self._as_bits:
+            return kernels.glm_bits, kernels.glm_bits_value
         if self._even:
             return kernels.binary_kernels(self._width if self._width in UNROLLED else 0)
         return kernels.glm_sparse, kernels.glm_sparse_value

@@ -12,6 +12,7 @@ from functools import cache
 
 import numpy as np
 
+from verify_rates.solvers.kernels.bit_rows import COLUMNS, ROWS, add_rows, times_vector
 from verify_rates.solvers.kernels.bits import (
     BLOCK,
     columns,
@@ -21,11 +22,11 @@ from verify_rates.solvers.kernels.bits import (
     halves,
     indices,
     pade,
-    random_rows,
     reduced,
     soon,
     sum_log1p,
 )
+from verify_rates.solvers.kernels.draws import random_rows
 from verify_rates.solvers.kernels.kept import kept
 
 LOGISTIC, SQUARES, SQUARED_HINGE = 0.0, 1.0, 2.0  # params[5]
@@ -277,6 +278,39 @@ def binary_kernels(fixed):
 
 
 glm_binary8, glm_binary8_value = binary_kernels(0)
+
+
+@kept(_nrt=False, forceinline=True)
+def glm_bits(data, i, x, gen, exact, out):
+    """The gradient for binary rows that are stored as bits."""
+    rows, z, count = indices(), floats(), _count(data, i, exact)
+    for start in range(0, count, ROWS):
+        size = min(ROWS, count - start)
+        _draw(data, i, gen, exact, start, size, rows, data.cols8, COLUMNS // 8)
+        if start == 0:  # this work hides the wait for the rows
+            _regularise(data.params, x, out)
+        for k in range(size, ROWS):
+            rows[k] = rows[0]
+        for k in range(ROWS):
+            soon(data.y, rows[k])
+        times_vector(data.cols8, rows, 0, x, z)
+        _slopes(data, rows, ROWS, count, z)
+        for k in range(size, ROWS):
+            z[k] = 0.0
+        add_rows(data.cols8, rows, z, out)
+
+
+@kept(_nrt=False)
+def glm_bits_value(data, i, x):
+    """``f_i(x)`` of :func:`glm_bits`."""
+    rows, z, total, first, last = indices(), floats(), 0.0, data.offsets[i], data.offsets[i + 1]
+    for start in range(first, last, BLOCK):
+        for k in range(BLOCK):
+            rows[k] = np.uint64(min(start + k, last - 1))
+        for k in range(0, BLOCK, ROWS):
+            times_vector(data.cols8, rows, k, x, z)
+        total += _losses(data, start, min(BLOCK, last - start), z)
+    return total / (last - first) + _penalty(data.params, x)
 
 
 @kept(_nrt=False, forceinline=True)

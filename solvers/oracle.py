@@ -17,7 +17,7 @@ class Data(NamedTuple):
     rows: np.ndarray  # float64 (N, d), C order: dense samples
     indptr: np.ndarray  # int64 (N+1,): sparse samples
     cols: np.ndarray  # int32 (nnz,)
-    cols8: np.ndarray  # uint8: instead of cols for binary rows with d < 256, padded to one width that is a multiple of 4
+    cols8: np.ndarray  # uint8: instead of cols for binary rows with d < 256; lists padded to a multiple of 4, or 128 bits a row
     vals: np.ndarray  # float64 (nnz,), empty where every entry is 1
     y: np.ndarray  # float64 (N,): labels or targets
     offsets: np.ndarray  # int64 (n+1,): worker i owns samples offsets[i]:offsets[i+1]

@@ -24,7 +24,7 @@ from verify_rates.solvers.compressors import compressors, get_compressor
 from verify_rates.solvers.engine import arrays, compiled, plan
 from verify_rates.solvers.engine.choice import Float32
 from verify_rates.solvers.engine.run import simulate
-from verify_rates.solvers.kernels import cache
+from verify_rates.solvers.kernels import cache, lanes, world
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, UsageError, get_method
 from verify_rates.solvers.topologies import get_topology
@@ -248,6 +248,28 @@ def test_binary_rows_of_an_unrolled_width():
         problem = get_problem("logistic", data=(rows, np.arange(300) % 2), n=3, batch=batch)
         assert problem.slots.cols8.size == 300 * 16
         assert difference(*(simulate("gd", problem, {"gamma": 0.1}, steps=9, engine=e) for e in ("numpy", "numba"))) < AGREE
+
+
+@pytest.mark.parametrize("as_bits", [False, pytest.param(True, marks=pytest.mark.skipif(not lanes.available(), reason="needs AVX-512"))])
+@pytest.mark.parametrize("family", ["logistic", "ridge", "svm", "nonconvex_logistic"])
+def test_narrow_binary_rows_as_lists_and_as_bits(monkeypatch, family, as_bits):
+    monkeypatch.setattr(lanes, "available", lambda: as_bits)
+    rng = np.random.default_rng(2)
+    for d, batch in [(5, 16), (8, 31), (63, 32), (64, None), (65, 33), (123, 70), (128, None)]:
+        rows = (rng.random((301, d)).argsort(axis=1) < max(1, d // 6)).astype(float)
+        problem = get_problem(family, data=(rows, np.arange(301) % 2), n=3, batch=batch)
+        assert problem._as_bits == as_bits and problem.slots.cols8.size
+        assert difference(*(simulate("gd", problem, {"gamma": 0.1}, steps=9, engine=e) for e in ("numpy", "numba"))) < AGREE
+        out = np.full(d + 8, 7.0)
+        problem.compiled()[0](problem.slots, 0, np.ones(d), rng, True, out[:d])
+        assert out[d:].tolist() == [7.0] * 8
+
+
+def test_arrays_of_a_step_may_outgrow_the_room_of_the_world():
+    for n in (2, world.ROOM // 100, world.ROOM // 50 + 1):  # all fit, some fit, and none of the workers' arrays fits
+        problem = get_problem("quadratic", n=n, d=50)
+        runs = (simulate("ef21", problem, {"gamma": 0.1}, steps=9, compressor="topk:5", engine=e) for e in ("numpy", "numba"))
+        assert difference(*runs) < AGREE
 
 
 class Everything(NamedTuple):

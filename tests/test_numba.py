@@ -14,7 +14,7 @@ from numba.core.bytecode import FunctionIdentity
 from numba.core.registry import cpu_target
 from packaging.requirements import Requirement
 
-from verify_rates.solvers.kernels import bits, sorting
+from verify_rates.solvers.kernels import bits, draws, sorting
 from verify_rates.solvers.kernels.arithmetic import Lean
 from verify_rates.solvers.kernels.kept import kept
 
@@ -26,15 +26,15 @@ def twice(x):
 
 
 @njit
-def block(gen):
+def block(gen, size):
     out = bits.indices()
-    bits.random_rows(gen, out, bits.BLOCK, 7, ROWS, np.zeros(1), 0)
-    return [out[k] for k in range(bits.BLOCK)]
+    draws.random_rows(gen, out, size, 7, ROWS, np.zeros(1), 0)
+    return [out[k] for k in range(size)]
 
 
 @njit
-def from_rows(rows):
-    return block(bits.generator(rows, 0))
+def from_rows(rows, size):
+    return block(draws.generator(rows, 0), size)
 
 
 def test_only_the_tested_release_series_is_allowed():
@@ -48,16 +48,17 @@ def test_a_generator_has_the_layout_that_we_write():
     context = cpu_target.target_context
     context.refresh()
     ours, numpys = np.random.default_rng(1), np.random.default_rng(1)
-    rows = bits.generator_rows([ours])
+    rows = draws.generator_rows([ours])
     assert context.get_abi_sizeof(context.get_value_type(types.npy_rng)) == rows.nbytes
-    draw = njit(lambda rows: (bits.generator(rows, 0).random(), bits.generator(rows, 0).standard_normal()))
+    draw = njit(lambda rows: (draws.generator(rows, 0).random(), draws.generator(rows, 0).standard_normal()))
     assert draw(rows) == (numpys.random(), numpys.standard_normal())
 
 
 @pytest.mark.parametrize("kind", [np.random.PCG64, np.random.PCG64DXSM, np.random.MT19937])
 def test_a_block_of_draws_is_numpys(kind):
     ours, numpys = (np.random.Generator(kind(5)) for _ in range(2))
-    assert from_rows(bits.generator_rows([ours])) + block(ours) == [7 + int(ROWS * u) for u in numpys.random(2 * bits.BLOCK)]
+    for size in list(range(bits.BLOCK + 1)) * 10:
+        assert from_rows(draws.generator_rows([ours]), size) + block(ours, size) == [7 + int(ROWS * u) for u in numpys.random(2 * size)]
     assert ours.random() == numpys.random()
 
 

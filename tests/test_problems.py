@@ -567,7 +567,8 @@ def test_real_files_load_with_their_constants(name, shape, binary):
     c = f.constants
     assert f.A.shape == shape
     assert f.binary is binary
-    assert np.count_nonzero(f.slots.cols8 != f.d) == f.A.nnz  # the column d pads short rows
+    stored = np.unpackbits(f.slots.cols8) if f._as_bits else f.slots.cols8 != f.d  # the column d pads short rows
+    assert np.count_nonzero(stored) == f.A.nnz
     assert np.linalg.norm(f.grads(c.x_star).mean(axis=0)) < 1e-11
     assert c.f_star[1] - c.f_star[0] < 1e-11
 

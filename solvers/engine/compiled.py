@@ -22,10 +22,9 @@ from verify_rates.solvers.engine.integers import check_integers
 from verify_rates.solvers.engine.plan import Plan, Trial
 from verify_rates.solvers.engine.threads import in_threads
 from verify_rates.solvers.kernels import cache
-from verify_rates.solvers.kernels.bits import bits_of, generator, generator_rows
+from verify_rates.solvers.kernels.draws import generator, generator_rows
 from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.own_kernels import register
-from verify_rates.solvers.kernels.signatures import VECTOR
 from verify_rates.solvers.kernels.world import (
     COMPRESSES,
     GRADS,
@@ -38,6 +37,8 @@ from verify_rates.solvers.kernels.world import (
     apart,
     call_measure,
     call_step,
+    finite,
+    room,
     shaped,
     store,
     words_of,
@@ -51,14 +52,6 @@ AT_STEP, AT_MATRIX, AT_EXACT = PLACES["t"], PLACES["now"], PLACES["exact"]
 # --- the driver ------------------------------------------------------------------------------------------------------
 
 
-@kept(types.boolean(VECTOR), _nrt=False)
-def finite(v):
-    seen = np.int64(0)
-    for k in range(v.size):
-        seen |= bits_of(v[k] - v[k])  # 0 for a finite number, NaN otherwise
-    return seen == 0
-
-
 @kept(types.boolean(INTS))
 def drive(words):
     """One trial in its world; False where the state has left the finite numbers."""
@@ -66,16 +59,16 @@ def drive(words):
     records, table, M = w.records, w.table, w.measures.size
     T, last = records[-1], table.shape[0] - 1
     s, fields = w.final, w.total
-    values, good, r = np.zeros(M), True, 0
+    values, good, r = np.zeros(M), finite(s), 0
     while records[r] < w.t:
         r += 1
     for t in range(w.t, T + 1):
         words[AT_STEP], words[AT_MATRIX] = t, w.order[min(t, w.order.size - 1)]
+        w.used[0] = 0
         recorded = t == records[r]
         if recorded:
             for k in range(r, records.size):
                 w.bits[k] = w.sent[0] / w.n
-        good = finite(s)
         if not good or w.control[0] != 0:  # before a compressor sees what is not a number
             break
         if recorded or w.every[0] or w.every[1]:
@@ -99,7 +92,7 @@ def drive(words):
         if recorded or w.every[2]:
             for k in range(s.size):
                 fields[k] += s[k]
-        call_step(w.step, s, w, table[min(t, last)])
+        good = call_step(w.step, s, w, table[min(t, last)])
     for j in range(M):
         w.means[j] = w.means[j] / w.counts[0] if good else np.nan
     if good:
@@ -138,7 +131,7 @@ def _step_source(plan: Plan) -> str:
     fields = plan.method.state._fields
     body = [*_unpacking(plan), "r = inner(s, w, h, w.t)"]
     body += [f"new_{name} = apart(r.{name}, field_{name}, flat)" for name in fields]
-    body += [f"store(new_{name}, flat, end_{name} - field_{name}.size)" for name in fields]
+    body += ["return " + " & ".join(f"store(new_{name}, flat, end_{name} - field_{name}.size)" for name in fields)]
     return "\n    ".join(["def outer(flat, w, row):", *body])
 
 
@@ -230,6 +223,7 @@ def _job(plan: Plan, run: Run, step: Any, measures: list[Any]) -> Job:
         **dict(zip(("gens", "first", "second", "shared"), map(generator_rows, gens), strict=True)),
         **{"x_star": np.full(plan.d, math.nan) if x_star is None else x_star, "f_star": float(plan.problem.constants.f_star[0])},
         **{"delta": plan.delta, "sent": np.array([w.sent * plan.n]), "step": address(step, STEP), "table": plan.table},
+        **{"room": room(), "used": np.zeros(1, np.int64)},
         **{"total": run.total, "counts": np.array([plan.counted("mean"), plan.counted("average")], np.int64)},
         **{"measures": np.array([address(f, MEASURE) for f in measures], np.int64), "records": plan.records},
         **{"every": np.array([name in plan.track for name in ("mean", "best", "average")], np.int64), "control": np.zeros(1, np.int64)},

@@ -37,4 +37,4 @@ def _newton_schulz(w, v, rows):
 
 @meaning(words.low_rank_mean)
 def _low_rank_mean(w, v, q, rank, rows):
-    return lambda w, v, q, rank, rows: power_step(average(v), q, int(rank), int(rows))
+    return lambda w, v, q, rank, rows: power_step(average(w, v), q, int(rank), int(rows))

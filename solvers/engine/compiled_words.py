@@ -14,10 +14,10 @@ from verify_rates.solvers.base_compressor import FLOAT_BITS
 from verify_rates.solvers.chunks import largest_divisor
 from verify_rates.solvers.engine.arrays import TOO_MANY_FLIPS
 from verify_rates.solvers.engine.proximal import proximal
-from verify_rates.solvers.kernels.bits import generator
+from verify_rates.solvers.kernels.draws import generator
 from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.own_kernels import meaning
-from verify_rates.solvers.kernels.world import call_compress, call_grad, call_value, shaped, store
+from verify_rates.solvers.kernels.world import call_compress, call_grad, call_value, fresh, shaped, store
 from verify_rates.solvers.method import UsageError
 
 
@@ -33,7 +33,7 @@ def _ndim(v: Any) -> int:
 @word
 def gradients(w, x, gens, exact):
     """Of all workers, at a shared point or at their own ones."""
-    out = np.empty((w.n, w.d))
+    out = fresh(w, (w.n, w.d))
     call_grad(w.grad, w, 0, shaped(x, 0, (x.size // w.d, w.d)), gens, exact, out)
     return out
 
@@ -44,8 +44,8 @@ def _grad(w, x):
 
 
 @word
-def average(v):
-    out = np.empty(v.shape[1])
+def average(w, v):
+    out = fresh(w, (v.shape[1],))
     for j in range(v.shape[1]):
         out[j] = v[0, j]
     for i in range(1, v.shape[0]):
@@ -58,12 +58,12 @@ def average(v):
 
 @meaning(words.mean)
 def _mean(w, v):
-    return (lambda w, v: average(v)) if _ndim(v) == 2 else None
+    return (lambda w, v: average(w, v)) if _ndim(v) == 2 else None
 
 
 @word
 def copies(w, v):
-    out = np.empty((w.n, w.d))
+    out = fresh(w, (w.n, w.d))
     for i in range(w.n):
         for j in range(w.d):
             out[i, j] = v[j]
@@ -91,14 +91,14 @@ def _gossip(w, v):
 
 @word
 def by_server(w, v):
-    out = np.empty(w.d)
+    out = fresh(w, (w.d,))
     call_compress(w.compress, w, shaped(v, 0, (1, w.d)), w.shared, shaped(out, 0, (1, w.d)))
     return out
 
 
 @word
 def by_workers(w, v):
-    out = np.empty((w.n, w.d))
+    out = fresh(w, (w.n, w.d))
     w.sent[0] += call_compress(w.compress, w, v, w.gens, out)
     return out
 
@@ -217,12 +217,12 @@ def _gathered(w, v):
 @meaning(words.coordinate_mean)
 def _coordinate_mean(w, v):
     def shared(w, v):
-        out = np.empty(w.d)
+        out = fresh(w, (w.d,))
         out[:] = v.sum() / w.d
         return out
 
     def per_worker(w, v):
-        out = np.empty((w.n, w.d))
+        out = fresh(w, (w.n, w.d))
         for i in range(w.n):
             out[i, :] = v[i].sum() / w.d
         return out
@@ -307,7 +307,7 @@ def _grad_pair(w, x, y):
 @meaning(words.each)
 def _each(w, p, a, b):
     def each(w, p, a, b):
-        out = np.empty((w.n, w.d))
+        out = fresh(w, (w.n, w.d))
         for i in range(w.n):
             out[i] = a[i] if generator(w.gens, i).random() < p else b[i]
         return out
@@ -335,4 +335,4 @@ def _sqnorm(w, v):
 
 @meaning(words.consensus)
 def _consensus(w, x):
-    return {1: lambda w, x: x, 2: lambda w, x: average(x)}.get(_ndim(x))
+    return {1: lambda w, x: x, 2: lambda w, x: average(w, x)}.get(_ndim(x))

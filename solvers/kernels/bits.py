@@ -1,13 +1,9 @@
-"""Building blocks for fast loops: bits of numbers, scratch memory, prefetching, exponentials, logarithms and random draws."""
+"""Building blocks for fast loops: bits of numbers, scratch memory, prefetching, exponentials and logarithms."""
 
 from __future__ import annotations
 
-import ctypes
-import sys
-from functools import cache
 from typing import Any
 
-import numpy as np
 from llvmlite import ir
 from numba import njit, types
 from numba.core import cgutils
@@ -95,7 +91,8 @@ def dot(a, b):
     return total
 
 
-def _prefetch(builder: Any, place: Any) -> None:
+def prefetch(builder: Any, place: Any) -> None:
+    """Emit the instruction of :func:`soon`."""
     byte, word = ir.IntType(8).as_pointer(), ir.IntType(32)
     fetch = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ir.VoidType(), [byte, word, word, word]), "llvm.prefetch.p0")
     builder.call(fetch, [builder.bitcast(place, byte), word(0), word(3), word(1)])
@@ -107,7 +104,7 @@ def soon(context, array, index):
 
     def generate(c, builder, sig, args):
         data = c.make_array(sig.args[0])(c, builder, args[0]).data
-        _prefetch(builder, builder.gep(data, [args[1]]))
+        prefetch(builder, builder.gep(data, [args[1]]))
         return c.get_dummy_value()
 
     return types.void(array, index), generate
@@ -163,95 +160,3 @@ def sum_log1p(x):
     whole = bits_of(1.0 + x[0])
     n = (whole >> 52) - 1023
     return fma(float(n), _LN2 + _LN2_REST, log1p(float_of(whole - (n << 52)) - 1.0 if n else x[0]))
-
-
-# --- generators without reference counts -----------------------------------------------------------------------------
-
-_WORDS = 9  # of Numba's model of a generator: parent, state address, state, three functions, bit generator; owner, parent
-
-
-def generator_rows(gens):
-    """NumPy's generators as an (n, 9) array for :func:`generator`.  The caller must keep the generators alive."""
-    rows = np.zeros((len(gens), _WORDS), np.int64)
-    for row, gen in zip(rows, gens, strict=True):
-        state = gen.bit_generator.ctypes.state_address
-        native, calls = _interface(type(gen.bit_generator))
-        row[1:6] = state if native else 0, state, *calls
-    return rows
-
-
-@cache
-def _interface(kind):
-    """Whether this kind of generator is a PCG64 with a native 128-bit state, and the addresses of its three functions."""
-    bits, native = kind(0), False
-    made = bits.ctypes
-    if kind is np.random.PCG64:  # some C compilers have no such integers
-        stored = ctypes.string_at(ctypes.c_void_p.from_address(made.state_address).value or 0, 16)
-        native = int.from_bytes(stored, sys.byteorder) == bits.state["state"]["state"]
-    return native, [ctypes.cast(f, ctypes.c_void_p).value for f in (made.next_uint64, made.next_uint32, made.next_double)]
-
-
-@intrinsic
-def generator(context, rows, i):
-    """Row i of :func:`generator_rows` as a generator for compiled code."""
-    made = types.npy_rng
-
-    def generate(c, builder, sig, args):
-        data = c.make_array(sig.args[0])(c, builder, args[0]).data
-        place = builder.gep(data, [builder.mul(args[1], args[1].type(_WORDS))])
-        return builder.load(builder.bitcast(place, c.get_value_type(made).as_pointer()), align=8)
-
-    return made(rows, i), generate
-
-
-_PCG_MULTIPLIER = 0x2360ED051FC65DA44385DF649FCCF645
-
-
-def _pcg_step(builder: Any, state: Any, increment: Any) -> tuple[Any, Any]:
-    """Advance the 128-bit state, and return its halves.  The old upper half enters last, so that the next draw waits least."""
-    word, wide = ir.IntType(64), ir.IntType(128)
-
-    def split(v: Any) -> tuple[Any, Any]:
-        return builder.trunc(v, word), builder.trunc(builder.lshr(v, wide(64)), word)
-
-    (old_low, old_high), (upper, lower) = split(builder.load(state)), divmod(_PCG_MULTIPLIER, 2**64)
-    low, carry = split(builder.add(builder.mul(builder.zext(old_low, wide), wide(lower)), increment))
-    high = builder.add(builder.add(carry, builder.mul(old_low, word(upper))), builder.mul(old_high, word(lower)))
-    builder.store(builder.or_(builder.shl(builder.zext(high, wide), wide(64)), builder.zext(low, wide)), state)
-    return low, high
-
-
-@intrinsic
-def _pcg_rows(context, gen, out, size, first, m, table, width):
-    """Draw with PCG64's state in registers.  Returns False, and draws nothing, unless :func:`generator_rows` allowed it."""
-
-    def generate(c, builder, sig, args):
-        word, wide = ir.IntType(64), ir.IntType(128)
-        parent, address = (builder.extract_value(args[0], [0, k]) for k in (0, 1))
-        allowed = builder.and_(cgutils.is_null(builder, parent), cgutils.is_not_null(builder, address))
-        with builder.if_then(allowed):
-            place = builder.load(builder.inttoptr(address, wide.as_pointer().as_pointer()))
-            state = cgutils.alloca_once_value(builder, builder.load(place, align=8))
-            increment = builder.load(builder.gep(place, [word(1)]), align=8)
-            rotate = cgutils.get_or_insert_function(builder.module, ir.FunctionType(word, [word] * 3), "llvm.fshr.i64")
-            scale = builder.fmul(builder.sitofp(args[4], ir.DoubleType()), ir.DoubleType()(2.0**-53))
-            data = c.make_array(table)(c, builder, args[5]).data
-            with cgutils.for_range(builder, args[2]) as loop:
-                low, high = _pcg_step(builder, state, increment)
-                mixed = builder.xor(high, low)
-                drawn = builder.lshr(builder.call(rotate, [mixed, mixed, builder.lshr(high, word(58))]), word(11))
-                row = builder.add(args[3], builder.fptosi(builder.fmul(builder.sitofp(drawn, ir.DoubleType()), scale), word))
-                builder.store(row, builder.gep(args[1], [loop.index]))
-                _prefetch(builder, builder.gep(data, [builder.mul(row, args[6])]))
-            builder.store(builder.load(state), place, align=8)
-        return allowed
-
-    return types.boolean(gen, out, types.int64, types.int64, types.int64, table, types.int64), generate
-
-
-@njit(forceinline=True, _nrt=False)
-def random_rows(gen, out, size, first, m, table, width):
-    """Write ``first + int(m * gen.random())`` to scratch memory, ``size`` times.  These rows of a table of that width are read soon."""
-    if not _pcg_rows(gen, out, size, first, m, table, width):
-        for k in range(size):
-            out[k] = first + int(m * gen.random())

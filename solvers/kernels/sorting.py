@@ -11,15 +11,12 @@ from numba import types
 from numba.core import cgutils
 from numba.extending import intrinsic
 
-LANES, RANK_BITS = 8, 4
+from verify_rates.solvers.kernels.lanes import LANES, WORD, at, everywhere, taken
+
+RANK_BITS = 4
 RANKS = 2**RANK_BITS  # so many of the largest are found
 ENTRIES = LANES * RANKS  # of a vector, at most
-KEY, WORD = ir.IntType(32), ir.IntType(64)
-
-
-def _taken(builder: Any, a: Any, b: Any, places: Any) -> Any:
-    """The entries at these places of a followed by b."""
-    return builder.shuffle_vector(a, b, ir.VectorType(KEY, np.size(places))(np.ravel(places).tolist()))
+KEY = ir.IntType(32)
 
 
 def _keys(builder: Any, data: Any, size: Any) -> Any:
@@ -32,15 +29,15 @@ def _keys(builder: Any, data: Any, size: Any) -> Any:
     order = [0, 1, 4, 5, 2, 3, 6, 7]  # one instruction on AVX2
 
     def read(first: Any) -> Any:
-        halves = builder.load(builder.bitcast(builder.gep(data, [first]), floats.as_pointer()), align=8)
-        return builder.and_(_taken(builder, halves, halves, [2 * j + (sys.byteorder == "little") for j in order]), block(2**31 - 1))
+        halves = builder.load(at(builder, data, first, floats), align=8)
+        return builder.and_(taken(builder, halves, halves, [2 * j + (sys.byteorder == "little") for j in order]), block(2**31 - 1))
 
     full = builder.udiv(size, WORD(LANES))
     with cgutils.for_range(builder, full) as loop:
         builder.store(read(builder.mul(loop.index, WORD(LANES))), builder.gep(memory, [loop.index]))
     # The last LANES entries overlap the full blocks.  Those that were read already become 0.
-    rest = builder.insert_element(block(None), builder.trunc(builder.urem(size, WORD(LANES)), KEY), KEY(0))
-    new = builder.icmp_signed(">=", _taken(builder, rest, rest, [0] * LANES), block([LANES - j for j in order]))
+    rest = everywhere(builder, builder.trunc(builder.urem(size, WORD(LANES)), KEY))
+    new = builder.icmp_signed(">=", rest, block([LANES - j for j in order]))
     builder.store(builder.select(new, read(builder.sub(size, WORD(LANES))), block(None)), builder.gep(memory, [full]))
     return builder.load(whole, align=64)
 
@@ -59,14 +56,14 @@ def _network(builder: Any, keys: Any) -> Any:
             first, second = places().swapaxes(0, j)
             if bit == merged:  # the largest of one list meets the smallest of the other
                 second = np.flip(second, tuple(k for k, other in enumerate(axes[1:]) if other < bit))
-            a, b = _taken(builder, keys, keys, first), _taken(builder, keys, keys, second)
+            a, b = taken(builder, keys, keys, first), taken(builder, keys, keys, second)
             larger = builder.icmp_signed(">", a, b)
             keys = builder.select(larger, a, b)
             if bit < RANK_BITS:
-                keys = _taken(builder, keys, builder.select(larger, b, a), places())
+                keys = taken(builder, keys, builder.select(larger, b, a), places())
             else:
                 del axes[0]
-    return _taken(builder, keys, keys, places().transpose(np.argsort(axes)[::-1]))
+    return taken(builder, keys, keys, places().transpose(np.argsort(axes)[::-1]))
 
 
 @intrinsic

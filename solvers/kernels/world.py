@@ -18,12 +18,14 @@ from numba.core.typing.templates import AttributeTemplate
 from numba.extending import infer_getattr, intrinsic, lower_getattr_generic, models, overload, register_model
 from numba.np.arrayobj import populate_array
 
+from verify_rates.solvers.kernels.bits import bits_of
 from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.signatures import DATA, GENERATORS, MATRIX, VECTOR
 
 INTS = types.Array(types.int64, 1, "C")
 TENSOR = types.Array(types.float64, 3, "C")
 ADDRESS = types.int64  # of a compiled function
+LINE, ROOM = 8, 2**13  # numbers in a cache line, and in the memory for the arrays of one step
 
 MEMBERS: dict[str, Any] = {
     # what the words need; see the fields of verify_rates.solvers.engine.arrays.ArrayWorld
@@ -31,6 +33,7 @@ MEMBERS: dict[str, Any] = {
     **{"grad": ADDRESS, "value": ADDRESS, "compress": ADDRESS, "params": VECTOR, "W": TENSOR},
     **{"gens": GENERATORS, "first": GENERATORS, "second": GENERATORS, "shared": GENERATORS},
     **{"x_star": VECTOR, "f_star": types.float64, "delta": types.float64, "sent": VECTOR, "data": DATA},
+    **{"room": VECTOR, "used": INTS},  # for :func:`fresh`
     # what the driver needs besides
     **{"step": ADDRESS, "measures": INTS, "order": INTS, "total": VECTOR, "table": MATRIX, "records": INTS, "every": INTS, "control": INTS},
     "counts": INTS,
@@ -115,38 +118,67 @@ def shaped(context, flat, start, shape):
     return made(flat, start, shape), generate
 
 
-@intrinsic
-def _copy(context, source, target, start):
-    def generate(c: Any, builder: Any, sig: Any, args: Any) -> Any:
-        source, target = (c.make_array(kind)(c, builder, v) for kind, v in zip(sig.args[:2], args[:2], strict=True))
-        place = builder.gep(target.data, [args[2]])
-        with builder.if_then(builder.icmp_unsigned("!=", place, source.data)):
-            cgutils.raw_memcpy(builder, place, source.data, source.nitems, source.itemsize)
-        return c.get_dummy_value()
-
-    return types.void(source, target, start), generate
+def room() -> np.ndarray:
+    """Memory for :func:`fresh` that begins at a cache line."""
+    memory = np.empty(ROOM + LINE)
+    return memory[-memory.ctypes.data // memory.itemsize % LINE :][:ROOM]
 
 
-def store(v: Any, out: Any, start: Any) -> None:
-    """Copies all entries of v into the vector ``out``, from ``start`` on.  Only compiled code calls it."""
+@kept(forceinline=True)
+def fresh(w, shape):
+    """An empty array that lives until the driver begins the next step.
 
-
-@overload(store)
-def _store(v, out, start):
-    if v.layout == "C" and v.dtype == out.dtype:
-        return lambda v, out, start: _copy(v, out, start)
-
-    def entry_by_entry(v, out, start):
-        for k, x in enumerate(v.flat):
-            out[start + k] = x
-
-    return entry_by_entry
+    While the world has room, it needs no allocation and no reference count.  On small arrays these cost as much as the arithmetic.
+    """
+    start, size = w.used[0], 1
+    for length in shape:
+        size *= length
+    if start + size > w.room.size:
+        return np.empty(shape)
+    w.used[0] += (size + LINE - 1) & -LINE
+    return shaped(w.room, start, shape)
 
 
 @intrinsic
 def place_of(context, array):
     """The address of an array's first entry."""
     return ADDRESS(array), lambda c, builder, sig, args: builder.ptrtoint(c.make_array(array)(c, builder, args[0]).data, ir.IntType(64))
+
+
+@kept(types.boolean(VECTOR), _nrt=False)
+def finite(v):
+    seen = np.int64(0)
+    for k in range(v.size):
+        seen |= bits_of(v[k] - v[k])  # 0 for a finite number, NaN otherwise
+    return seen == 0
+
+
+@kept(types.boolean(VECTOR, VECTOR), _nrt=False)
+def _copy(v, out):
+    if place_of(v) == place_of(out):
+        return finite(v)
+    seen = np.int64(0)
+    for k in range(v.size):
+        x = out[k] = v[k]
+        seen |= bits_of(x - x)
+    return seen == 0
+
+
+def store(v: Any, out: Any, start: Any) -> Any:
+    """Copy all entries of v into the vector ``out``, from ``start`` on, and say whether they are finite.  Only compiled code calls it."""
+
+
+@overload(store)
+def _store(v, out, start):
+    if v.layout == "C" and v.dtype == out.dtype:
+        return lambda v, out, start: _copy(shaped(v, 0, (v.size,)), shaped(out, start, (v.size,)))
+
+    def entry_by_entry(v, out, start):
+        for k, x in enumerate(v.flat):
+            out[start + k] = x
+        return finite(shaped(out, start, (v.size,)))
+
+    return entry_by_entry
 
 
 @kept()
@@ -186,7 +218,7 @@ def calling(signature: Any) -> Any:
 GRADS = types.void(WORLD, types.int64, MATRIX, GENERATORS, types.int64, MATRIX)  # (world, first worker, x (n or 1, d), gens, exact, out)
 VALUES = types.float64(WORLD, VECTOR)  # (world, x) -> the mean of the workers' functions
 COMPRESSES = types.float64(WORLD, MATRIX, GENERATORS, MATRIX)  # (world, v, gens, out) -> bits of all
-STEP = types.void(VECTOR, WORLD, VECTOR)  # (state, world, hyper row); it overwrites the state
+STEP = types.boolean(VECTOR, WORLD, VECTOR)  # (state, world, hyper row) -> whether the state, which it overwrites, is still finite
 MEASURE = types.float64(VECTOR, WORLD, VECTOR)  # (state, world, hyper row)
 
 
