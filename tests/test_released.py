@@ -6,6 +6,9 @@ import gzip
 import importlib
 import inspect
 import json
+import runpy
+import subprocess
+import sys
 from pathlib import Path
 
 import jsonschema
@@ -21,37 +24,7 @@ from verify_rates.theory.worst_case.instance import Instance
 
 FOLDER = Path(__file__).parent / "data" / "released"
 REPLAYED = 1e-9
-# Internal helpers of replaced mechanisms, and functions that only tests called.  No document named them.
-GONE = {
-    "checks.witness": "formula",
-    "cli.arguments": "link_tables measured problem_from",
-    "cli.options": "Group Mixing",
-    "pages.text": "calculators",
-    "proofs_check.refinement": "refined",
-    "solvers.compressor_kernels": "kth_largest",
-    "solvers.engine.cache": "keyed package_folder package_key renamed",
-    "solvers.engine.compiled": "CompiledWorld Inputs Outputs Parts",
-    "theory.calculators.ab_training": "train",
-    "theory.calculators.acco": "memory",
-    "theory.calculators.adaptive_dfl": "link",
-    "theory.calculators.decoupled_diloco": "outer_step printed_saving token_weight",
-    "theory.calculators.deepcompile": "best_placement list_schedule offload reload",
-    "theory.calculators.dgc": "code_density local_clip paper_density",
-    "theory.calculators.het": "bytes_of fresh_at_zero",
-    "theory.calculators.copo": "copo distances embed",
-    "theory.calculators.lupa_schedule": "adaptive run schedule",
-    "theory.calculators.matcha_budget": "sampled_run",
-    "theory.calculators.topk_empirical": "saves_bytes",
-    "theory.calculators.zero_one_adam": "released_sync_steps",
-    "theory.calculators.poplar": "curve independent",
-    "theory.calculators.rar_scheduling": "baseline heard",
-    "theory.calculators.zen": "choice imbalance",
-    "theory.measured": "cell csv_rows",
-    "theory.worst_case.assemble": "rescaled turned",
-    "theory.worst_case.growth": "grows values_by_size",
-    "theory.worst_case.refine": "refined",
-    "theory.worst_case.solve": "at_rest",
-}
+SOLVED = 5e-6  # relative width of a solve
 
 
 def stored(name):
@@ -81,17 +54,33 @@ def test_functions_and_classes_under_their_old_paths():
             return names
         return [name for name in names if not hasattr(module, name)]
 
-    assert {path: " ".join(lost) for path, names in stored("modules.json").items() if (lost := missing(path, names))} == GONE
+    assert {path: " ".join(lost) for path, names in stored("modules.json").items() if (lost := missing(path, names))} == {}
 
 
 def test_functions_under_their_old_paths_take_their_old_arguments():
     for path, before in stored("arguments.json.gz").items():
         module, _, name = path.rpartition(".")
-        if name not in GONE.get(module, "").split():
-            signature = inspect.signature(getattr(importlib.import_module(f"verify_rates.{module}"), name))
-            assert list(signature.parameters)[: len(before["by place"])] == before["by place"], path
-            signature.bind_partial(**dict.fromkeys(before["by name"]))
-            assert before["more"] or signature.bind(**dict.fromkeys(before["needed"])), path
+        signature = inspect.signature(getattr(importlib.import_module(f"verify_rates.{module}"), name))
+        assert list(signature.parameters)[: len(before["by place"])] == before["by place"], path
+        signature.bind_partial(**dict.fromkeys(before["by name"]))
+        assert before["more"] or signature.bind(**dict.fromkeys(before["needed"])), path
+
+
+@pytest.mark.parametrize("part", stored("retired.json"))
+def test_retired_names_give_their_old_results(part):
+    rel = SOLVED if part in ("programs", "chains") else REPLAYED
+    before = json.loads((FOLDER / "retired.json").read_text(), parse_float=lambda text: pytest.approx(float(text), rel=rel))
+    assert runpy.run_path(str(FOLDER / "retired.py.txt"))["results"](part) == before[part]
+
+
+def test_retired_names_are_loaded_only_when_asked_for():
+    program = """
+import sys
+import verify_rates.cli, verify_rates.checks.witness, verify_rates.theory.calculators.dgc as dgc
+assert not hasattr(dgc, "memory") and "verify_rates.retired" not in sys.modules
+assert dgc.local_clip(10, 4) == 5 and "verify_rates.retired" in sys.modules
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 @pytest.mark.parametrize(("name", "sentence"), stored("sentences.json").items(), ids=stored("sentences.json"))
@@ -123,9 +112,6 @@ def test_a_report_meets_the_schema_and_has_the_verdicts_of_today():
 
 @pytest.mark.parametrize("name", ["method", "own_check"])
 def test_files_of_users_run_unchanged(name, tmp_path):
-    import subprocess
-    import sys
-
     (path := tmp_path / f"{name}.py").write_text((FOLDER / f"{name}.py.txt").read_text())
     done = subprocess.run(
         [sys.executable, "-m", "verify_rates.cli", "check", "--from", path, "--json", "-"], capture_output=True, text=True

@@ -1,4 +1,4 @@
-"""Import paths of released versions.  A name that has moved to another file is still found under its old path."""
+"""Import paths of released versions.  A name that has moved to another file, or is retired, is still found under its old path."""
 
 from __future__ import annotations
 
@@ -42,6 +42,37 @@ HOMES = {
     "theory.worst_case.solve": "theory.worst_case.initial,question",
     "theory.worst_case.world": "theory.worst_case.steps,setting,points",
 }
+# Old module -> a file of the folder retired, and the names that it keeps for that module: "a=b" is called b there.
+RETIRED = {
+    "checks.witness": "commands formula",
+    "cli.arguments": "commands link_tables measured problem_from",
+    "cli.options": "commands Group Mixing",
+    "pages.text": "commands calculators",
+    "proofs_check.refinement": "programs refined=refined_chain",
+    "solvers.compressor_kernels": "engine kth_largest",
+    "solvers.engine.cache": "engine keyed package_folder package_key renamed",
+    "solvers.engine.compiled": "engine CompiledWorld Inputs Outputs Parts",
+    "theory.calculators.ab_training": "papers train",
+    "theory.calculators.acco": "papers memory",
+    "theory.calculators.adaptive_dfl": "papers link",
+    "theory.calculators.copo": "papers copo distances embed",
+    "theory.calculators.decoupled_diloco": "papers outer_step printed_saving token_weight",
+    "theory.calculators.deepcompile": "papers best_placement list_schedule offload reload",
+    "theory.calculators.dgc": "papers code_density local_clip paper_density",
+    "theory.calculators.het": "papers bytes_of fresh_at_zero",
+    "theory.calculators.lupa_schedule": "papers adaptive run schedule",
+    "theory.calculators.matcha_budget": "papers sampled_run",
+    "theory.calculators.poplar": "papers curve independent",
+    "theory.calculators.rar_scheduling": "papers baseline heard",
+    "theory.calculators.topk_empirical": "papers saves_bytes",
+    "theory.calculators.zen": "papers choice imbalance",
+    "theory.calculators.zero_one_adam": "papers released_sync_steps",
+    "theory.measured": "commands cell csv_rows",
+    "theory.worst_case.assemble": "programs rescaled turned",
+    "theory.worst_case.growth": "programs grows values_by_size",
+    "theory.worst_case.refine": "programs refined",
+    "theory.worst_case.solve": "programs at_rest",
+}
 PACKAGE = "verify_rates."
 
 
@@ -70,7 +101,12 @@ class _Loader:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
+        file, *retired = RETIRED.get(module.__name__.removeprefix(PACKAGE), "").split(" ")
+        kept = {entry.partition("=")[0]: entry.rpartition("=")[2] for entry in retired}
+
         def find(name: str) -> Any:
+            if name in kept:
+                return getattr(importlib.import_module(f"{PACKAGE}retired.{file}"), kept[name])
             inside = f"{module.__name__}.{name}".removeprefix(PACKAGE) in self.places  # a file of this folder: Python imports it
             for place in () if inside or name.startswith("__") else self.places:
                 if name in (names := vars(importlib.import_module(PACKAGE + place))):
@@ -84,10 +120,11 @@ class _Loader:
 
 class _Finder:
     def find_spec(self, name: str, path: Any, target: Any = None) -> ModuleSpec | None:
-        if not name.startswith(PACKAGE) or (places := homes(name.removeprefix(PACKAGE))) is None:
+        old = name.removeprefix(PACKAGE)
+        if not name.startswith(PACKAGE) or ((places := homes(old)) is None and old not in RETIRED):
             return None
-        spec: Any = PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=not places)
-        spec.loader = _Loader(spec.loader, places)
+        spec: Any = PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=places == [])
+        spec.loader = _Loader(spec.loader, places or [])
         return spec
 
 
