@@ -31,9 +31,9 @@ def found(name: Any, known: Iterable[str], what: str) -> str:
     'ef_sgd'
     """
     known = list(known)
-    alike = [k for k in known if _plain(k) == _plain(str(name))]
-    if name in known or len(alike) == 1:
-        return name if name in known else alike[0]
+    alike = [name] if name in known else [k for k in known if _plain(k) == _plain(str(name))]
+    if len(alike) == 1:
+        return alike[0]
     raise nearest(str(name), known, what)
 
 

@@ -95,14 +95,17 @@ def _no_rows(columns: int) -> sp.csr_array:
     return sp.csr_array((0, columns))
 
 
+def nonzeros(M: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """The entries of a dense matrix, their columns, and where each row begins."""
+    places = np.flatnonzero(M != 0)
+    return M.take(places), places % max(M.shape[1], 1), places.searchsorted(M.shape[1] * np.arange(len(M) + 1))
+
+
 def compressed(M: Any) -> sp.csr_array:
     """The matrix in sparse rows.  SciPy's own conversion takes as long as a small solve."""
     if not isinstance(M, np.ndarray):
         return sp.csr_array(M)
-    if not len(M):
-        return _no_rows(M.shape[1])
-    places = np.flatnonzero(M != 0)
-    return sp.csr_array((M.take(places), places % max(M.shape[1], 1), places.searchsorted(M.shape[1] * np.arange(len(M) + 1))), M.shape)
+    return sp.csr_array(nonzeros(M), M.shape) if len(M) else _no_rows(M.shape[1])
 
 
 def sparse_products(U: np.ndarray, V: np.ndarray) -> sp.csr_array:
@@ -242,8 +245,10 @@ class Assembler:
         for i in range(len(x[0])):
             others = [j for j in range(len(x[0])) if j > i or (j < i and not functions.symmetric)]
             for rule, name in rules if i == 0 else rules[:1]:
-                for k, ((values, mean), (_, dev)) in enumerate(zip(*(rule(x[p], h[p], i, kappa) for p in (0, 1)), strict=True)):
-                    rows = values * (v - v[[i] * len(x[0])])
+                of_means = rule(x[0], h[0], i, kappa)
+                of_deviations = rule(x[1], h[1], i, kappa) if self.orders[1] else of_means  # without deviations, gram ignores them
+                for k, ((values, mean), (_, dev)) in enumerate(zip(of_means, of_deviations, strict=True)):
+                    rows = values * (v - v[[i] * len(x[0]) if sparse else i])
                     for (um, vm), (ud, vd) in zip(mean, dev, strict=True):
                         terms = self.gram((um, ud), (vm, vd), sparse)
                         if sparse:
@@ -348,12 +353,13 @@ def assemble(world: PepWorld, objective: Form) -> tuple[Conic, Assembler]:
     bounds_nothing = (scales == 0) & (b >= 0)
     own = np.concatenate([np.array(widths), np.ones(len(extra))])[~bounds_nothing]
     A, b, scales = compressed(A[~bounds_nothing]), b[~bounds_nothing], np.where(scales == 0, 1.0, scales)[~bounds_nothing]
+    A.data *= np.repeat(1 / scales, np.diff(A.indptr))
     E, P = builder.mixing()
     builder.rows, builder.row_scales = np.flatnonzero(~bounds_nothing), scales
     mixed = math.isqrt(2 * len(P))
     conic = Conic(
         c=builder.form(objective) / unit,
-        A=sp.csr_array((A.data * np.repeat(1 / scales, np.diff(A.indptr)), A.indices, A.indptr), A.shape),
+        A=A,
         b=b / scales,
         E=compressed(np.vstack([E, builder.equalities()])),
         P=compressed(P),

@@ -12,7 +12,7 @@ import numpy as np
 import scipy.sparse as sp
 
 from verify_rates.solvers.method import nearest
-from verify_rates.theory.worst_case.assemble import Conic, compressed
+from verify_rates.theory.worst_case.assemble import Conic, nonzeros
 from verify_rates.theory.worst_case.cones import SQRT2, Cones, off_diagonal, smat, triangle
 
 TOLERANCE = 1e-10  # asked of the solver, in normalised units; what it reached is measured afterwards
@@ -56,7 +56,7 @@ def _zero(k: int) -> sp.csc_matrix:
 
 
 def _columns(M: Any) -> Any:
-    return compressed(M.T).T if isinstance(M, np.ndarray) else M.tocsc()
+    return sp.csc_array(nonzeros(M.T), M.shape) if isinstance(M, np.ndarray) else M.tocsc()
 
 
 def conic_program(

@@ -35,7 +35,7 @@ def interior_point(world: PepWorld, conic: Conic, builder: Assembler) -> np.ndar
         return _roomiest(conic)
     runs = _runs(world, builder, np.sqrt(conic.radius2))
     bounded = conic.b > 0
-    reached = conic.A[bounded] @ runs.T / conic.b[bounded, None]
+    reached = (conic.A @ runs.T)[bounded] / conic.b[bounded, None]
     runs /= np.maximum(reached.max(axis=0, initial=0.0) / FILLED, 1.0)[:, None]
     room = (conic.b[:, None] - conic.A @ runs.T).min(axis=0, initial=np.inf)
     return MOST * runs[int(np.argmax(room))] + (1 - MOST) * runs.mean(axis=0)
