@@ -21,6 +21,7 @@ class Token:
     length: int | None = None  # of a queue, where it is known
     stale: bool = False  # it was changed in place under another name, or it is computed from such a value
     view: Token | None = None  # as an array it may share the memory of this value
+    labels: frozenset[str] = frozenset()  # a world may set them; a sum has those of its terms
 
     @property
     def doubtful(self) -> bool:
@@ -47,7 +48,8 @@ class Token:
             raise UsageError(
                 f"a {self.kind.value} value meets a {other.kind.value} one; convert one of them with spread(w, v) or mean(w, v)."
             )
-        return Token(self.kind, self.length, self.doubtful or (isinstance(other, Token) and other.doubtful))
+        other = other if isinstance(other, Token) else self
+        return Token(self.kind, self.length, self.doubtful or other.doubtful, labels=self.labels | other.labels)
 
     __add__ = __radd__ = __sub__ = __rsub__ = _with
 
@@ -56,7 +58,7 @@ class Token:
             factor.misused()
         if isinstance(factor, Token):
             raise UsageError("* and / take a vector and a number; for a product of two vectors write times(w, a, b) or divide(w, a, b).")
-        return Token(self.kind, self.length, self.doubtful)
+        return Token(self.kind, self.length, self.doubtful, labels=self.labels)
 
     __mul__ = __rmul__ = __truediv__ = _scaled
 
@@ -309,17 +311,24 @@ def _tokens(method: Method, hyper: Any) -> Any:
     return method.state(*(Token(kind, int(getattr(hyper, "tau", 0)) if kind.is_queue else None) for kind in method.kinds.values()))
 
 
+def every_way(method: Method, hyper: Any, t: int, world: KindWorld) -> list[Any]:
+    """Run step t on tokens, once for each way in which its coins may fall.  Return the next states."""
+    states, paths = [], list[tuple[bool, ...]]([()])
+    for coins in paths:
+        world.coins, world.tossed = coins, 0
+        states.append(_step(method, _tokens(method, hyper), world, at(hyper, t), t))
+        paths += [(*coins, *[True] * k, False) for k in range(min(world.tossed, MOST_COINS) - len(coins))]
+    return states
+
+
 @lru_cache(maxsize=256)
 def _words_used(method: Method, steps: int, hyper: Any) -> tuple[tuple[str, ...], bool]:
     """The words, and whether the result depends on a change in place."""
     world = KindWorld()
     for t in range(steps) if steps <= SHORT else (*range(ENDS), *range(steps - ENDS, steps)):
-        paths: list[tuple[bool, ...]] = [()]
-        for coins in paths:
-            world.coins, world.tossed = coins, 0
-            _check_result(method, s := _step(method, _tokens(method, hyper), world, at(hyper, t), t))
+        for s in every_way(method, hyper, t, world):
+            _check_result(method, s)
             world.doubtful |= any(getattr(s, name).doubtful for name in method.kinds)
-            paths += [(*coins, *[True] * k, False) for k in range(min(world.tossed, MOST_COINS) - len(coins))]
     return tuple(dict.fromkeys(world.words)), world.doubtful
 
 
@@ -365,6 +374,5 @@ def check_kinds(method: Method, hyper: Any, steps: int = 1, *, symbols: bool = F
 
 def words_at(method: Method, hyper: Any, t: int) -> list[str]:
     """The words of step t, in order.  They may differ from those of the first round, as after a warm-up."""
-    world = KindWorld()
-    _step(method, _tokens(method, hyper), world, at(hyper, t), t)
+    every_way(method, hyper, t, world := KindWorld())
     return world.words

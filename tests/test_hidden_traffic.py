@@ -1,5 +1,6 @@
 """Vectors that look as if they were known, but must be sent."""
 
+import math
 from typing import NamedTuple
 
 import numpy as np
@@ -8,6 +9,8 @@ import pytest
 import verify_rates as vr
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method
+from verify_rates.solvers.words import Unsupported
+from verify_rates.theory.timeline.coins import expected_time
 
 DENSE = 3200
 LINK = {"compute": 1, "latency": 0, "bandwidth": DENSE, "size": DENSE / 8}  # a dense vector takes one second
@@ -86,3 +89,67 @@ def test_the_traffic_of_a_large_model_needs_no_vector():
     assert vr.traffic(made(on_mask), compressor="randk:10%", **large).up_per_step == 32 * 7e8
     with pytest.raises(vr.UsageError, match="at most"):
         vr.traffic(made(on_mask), compressor="qsgd:4", **large)
+
+
+MESSAGE = 4 * 39  # topk:4 of 100 entries
+
+
+def sending(choose):
+    """The workers average what ``choose(w, t, g, y)`` makes of their gradient and of the last choice."""
+
+    def step(s, w, h, t):
+        y = choose(w, t, vr.grad(w, s.x), s.y)
+        return State(s.x - h.gamma * vr.spread(w, vr.mean(w, y)), y)
+
+    return made(step)
+
+
+def difference(w, g, y):
+    return y + vr.compress(w, g - y)
+
+
+@pytest.mark.parametrize(
+    ("choose", "bits"),
+    [
+        (lambda w, t, g, y: g if vr.chance(w, 0.25) else difference(w, g, y), DENSE / 4 + 3 * MESSAGE / 4),
+        (lambda w, t, g, y: g if t == 0 or vr.chance(w, 0.25) else difference(w, g, y), DENSE / 4 + 3 * MESSAGE / 4),
+        (lambda w, t, g, y: g if t == 0 else difference(w, g, y), MESSAGE),
+        (lambda w, t, g, y: g - (g - vr.compress(w, g)), MESSAGE),
+        (lambda w, t, g, y: math.sqrt(1 - t / 1000) * vr.compress(w, g), MESSAGE),
+    ],
+)
+def test_messages_in_every_branch_are_compressed(choose, bits):
+    assert vectors(sending(choose), compressor="topk:4") * DENSE == pytest.approx(bits)
+    seconds = expected_time(sending(choose), compressor="topk:4", **LINK).seconds_per_step
+    assert seconds == pytest.approx(1 + bits / DENSE)
+
+
+def test_an_average_on_tails_is_sent():
+    def step(s, w, h, t):
+        x = s.x - h.gamma * vr.grad(w, s.x)
+        return State(x if vr.chance(w, 0.75) else vr.spread(w, vr.mean(w, x)), s.y)
+
+    assert vectors(made(step)) == pytest.approx(0.25)
+
+
+@pytest.mark.parametrize(
+    ("choose", "bits"),
+    [
+        (lambda w, t, g, y: [vr.compress(w, g), g][t < 50], 50 * DENSE + 50 * MESSAGE),
+        (lambda w, t, g, y: [vr.compress(w, g), g][t // 10 % 2], 50 * DENSE + 50 * MESSAGE),
+        (lambda w, t, g, y: g if t < 50 else vr.masked(w, g), 50 * DENSE + 50 * 4 * 32),
+        (lambda w, t, g, y: vr.part(w, g, 0, 1 if t < 50 else 4), 62.5 * DENSE),
+        (lambda w, t, g, y: vr.each(w, 1 if t < 50 else 0.25, g, 0 * g), 62.5 * DENSE),
+        (lambda w, t, g, y: g if vr.chance(w, 1 / (t + 2)) else difference(w, g, y), None),
+    ],
+)
+def test_messages_that_change_later_have_no_steady_state(choose, bits):
+    with pytest.raises(Unsupported, match="do not repeat"):
+        vectors(sending(choose), compressor="randk:4")
+    run = vr.simulate(sending(choose), "quadratic(d=100)", {"gamma": 0.01}, steps=100, compressor="topk:4")
+    assert run.bits[0, -1] == bits if bits else run.settings["bits"].startswith("compressed messages only")
+
+
+def test_a_schedule_of_a_probability_has_no_steady_state():
+    with pytest.raises(Unsupported, match="schedule of p"):
+        vr.traffic("scaffnew", {"p": "1/(t + 2)"}, d=100, n=8)

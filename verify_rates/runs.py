@@ -14,12 +14,11 @@ from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.engine import run
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.inferred import LONGEST, period_of
-from verify_rates.solvers.kinds import words_at
 from verify_rates.solvers.method import Method, UsageError, at, get_method
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.timeline.events import EventWorld, Workers
 from verify_rates.theory.timeline.load import Load
-from verify_rates.theory.timeline.periods import Unsteady, constants, words_used
+from verify_rates.theory.timeline.periods import Unsteady, constants, costs_at, words_used
 from verify_rates.theory.timeline.rounds import periodic_tasks
 from verify_rates.theory.timeline.traffic import Sent, _message, _sent, traffic
 
@@ -121,7 +120,7 @@ def _repeats(method: Method, given: Any, steady: Any, period: int, steps: int) -
     if any(isinstance(v, list) for name, v in given._asdict().items() if name != "gamma"):
         return False
     ends = {*range(steps)[: 2 * period], *range(steps)[-2 * period :]}
-    return all(words_at(method, given, t) == words_at(method, steady, t % period) for t in ends)
+    return all(costs_at(method, given, t) == costs_at(method, steady, period + t % period) for t in ends)
 
 
 class _Messages(EventWorld):

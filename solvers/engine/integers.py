@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from verify_rates.solvers.engine.plan import Plan
-from verify_rates.solvers.kinds import ENDS, SHORT, KindWorld, Token
+from verify_rates.solvers.kinds import ENDS, SHORT, KindWorld, every_way
 from verify_rates.solvers.words import Unsupported
 
 BITS = 63
@@ -40,11 +40,10 @@ Whole.__neg__ = lambda a: Whole(-int(a))  # type: ignore[method-assign]
 def check_integers(plan: Plan) -> None:
     """Run the step function with these integers."""
     method, world = plan.method, KindWorld()
-    s = method.state(**{name: Token(kind, plan.tau if kind.is_queue else None) for name, kind in method.kinds.items()})
     for t in range(plan.steps) if plan.steps <= SHORT else (*range(ENDS), *range(plan.steps - ENDS, plan.steps)):
         h = plan.hyper(t)
         h = type(h)(*(Whole(v) if isinstance(v, int) else v for v in h))
         try:
-            method.step(s, world, h, Whole(t))
+            every_way(method, h, Whole(t), world)
         except Unsupported as reason:
             raise Unsupported(f"{method.name} does not compile at step {t}: {reason}; write 2.0**t, or engine='numpy' runs it.") from None

@@ -125,7 +125,7 @@ def begin(method: Method, hyper: Any, cost: CostOf | None = None, workers: Worke
     """The first state; without a cost nothing takes time."""
     world = CoinWorld(workers, cost=cost or (lambda *_: Cost(0, 0)), zero=Fraction(0), coins=())
     fields, period = world.start(method, hyper, Fraction(0)), period_steps(method, hyper)
-    require_steady(method, hyper, 0, period)
+    require_steady(method, hyper, period, period)
     state = State(fields, world, 0, period)
     used: set[Any] = set()
     for heads in (True, False):  # the streams that any coins lead to, found by all heads and all tails
@@ -142,7 +142,7 @@ def step(method: Method, hyper: Any, state: State, coins: Sequence[bool] = (), r
     old = state.world
     own: dict[str, Any] = {"free_at": dict(old.free_at), "sent": dict(old.sent), "gossiped": dict(old.gossiped)}
     world = replace(old, **own, coins=coins, tossed=[], loads=[], rng=rng)
-    fields = method.step(state.fields, world, hyper, state.phase)
+    fields = method.step(state.fields, world, hyper, state.period + state.phase)  # the first round is often special
     fields = method.state(*map(world.settle, fields))
     left = set(_atoms(fields))
     world.sent, world.gossiped = ({a: s for a, s in known.items() if a in left} for known in (world.sent, world.gossiped))

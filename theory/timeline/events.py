@@ -102,7 +102,8 @@ class Value:
 
 
 def _sum(a: Parts, b: Parts, sign: int = 1) -> Parts:
-    return a | {atom: a.get(atom, 0.0) + sign * weight for atom, weight in b.items()} if b else a
+    both = a | {atom: a.get(atom, 0.0) + sign * weight for atom, weight in b.items()} if b else a
+    return both if all(both.values()) else {atom: weight for atom, weight in both.items() if weight}
 
 
 class Sent(NamedTuple):

@@ -15,11 +15,11 @@ from verify_rates.runs import problem_facts
 from verify_rates.solvers.base_compressor import FLOAT_BITS
 from verify_rates.solvers.common_compressors import RandK, TopK
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import UsageError, get_method, whole
 from verify_rates.solvers.own import is_own
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.letters.units import DTYPES, bits_per_second, number_bytes, seconds, size_bytes, with_prefix
+from verify_rates.theory.timeline.periods import words_used
 from verify_rates.values import number
 
 SHOWN = 1e-10  # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
@@ -105,7 +105,7 @@ def data_methods(
     plain = [{"hyper": {}, **entry} | ({"at_edge": True} if s.at_edge else {}) for entry, s in zip(compared, searches, strict=True)]
     for entry in plain:
         method = get_method(entry["method"])
-        if {"chance", "each"} & set(check_kinds(method, method.hypers(gamma=1.0, **entry["hyper"]))):
+        if {"chance", "each"} & set(words_used(method, method.hypers(gamma=1.0, **entry["hyper"]))):
             entry["expected"] = True
     parameters = {"problem": spec, "L": _unit(made), "d": made.d, "total_rounds": rounds, "seeds": seeds, "grid": list(grid)}
     parameters |= {**network, "methods": plain, "link": "fifo"} | ({} if overshoot else {"overshoot": False})
@@ -186,7 +186,7 @@ def _parts(entry: Mapping[str, Any]) -> tuple[Any, dict[str, Any], dict[str, Any
     method, hyper = get_method(entry["method"]), dict(entry.get("hyper", {}))
     h = method.hypers(gamma=1.0, **hyper)
     for words, key, example in (({"compress", "masked"}, "compressor", "topk:3"), ({"gossip"}, "topology", "ring")):
-        if key not in entry and words & set(check_kinds(method, h)):
+        if key not in entry and words & set(words_used(method, h)):
             raise UsageError(f"{method.name} needs a {key}; write for example '{method.name}({key}={example})'.")
     return method, hyper, {k: entry[k] for k in ("compressor", "topology") if k in entry}, float(method.rounds(h))
 
@@ -208,7 +208,7 @@ def _costs(problem: Any, entry: Mapping[str, Any], network: Mapping[str, Any], s
     scale, dtype = entries / d, next(name for name in DTYPES if DTYPES[name] == width)
     link = {**network, "size": f"{d}:{dtype}", "bandwidth": network["bandwidth"] / scale}  # many pieces take as long as a slower link
     link["collective"] = entry.get("collective")
-    timed: Any = expected_time if "chance" in check_kinds(method, method.hypers(gamma=1.0, **hyper)) else timeline
+    timed: Any = expected_time if "chance" in words_used(method, method.hypers(gamma=1.0, **hyper)) else timeline
     return scale * sent.up_per_step * per_round, timed(method, hyper, n=problem.n, **made, **link).seconds_per_step * per_round
 
 
