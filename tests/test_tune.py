@@ -141,6 +141,11 @@ def test_a_place_is_proved_and_the_search_is_data():
     assert abs(contraction("gd", {"gamma": found.hyper["gamma"]}, mu=MU, n=1).upper - found.value) <= 1e-9
 
 
+def test_the_default_range_grows_for_a_proximal_method():
+    found = tune("fedsplit", L=100.0, mu=1.0)
+    assert found.hyper["gamma"] == pytest.approx(0.1, rel=1e-4) and found.value == pytest.approx((9 / 11) ** 2) and not found.edges
+
+
 def test_the_end_of_a_range_is_said():
     assert tune("gd", mu=MU, n=1, over={"gamma": (0.1, 0.5)}).edges == ("gamma",)
 
