@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numbers
 import traceback
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
@@ -303,6 +304,7 @@ def _probability(word: str, p: Any) -> None:
 
 # Steps of one round that are read: all of a short one; of a long one the first and the last, where communication happens.
 SHORT, ENDS = 4096, 64
+IN_PLACE = "changes a vector in place and then reads it under another name; write y = y - v, not y -= v."
 MOST_COINS = 6  # of one step; both sides of each are read
 MOST = 10**18  # no limit: a schedule that is a list ends with the run, which may be shorter than a round
 
@@ -368,8 +370,39 @@ def check_kinds(method: Method, hyper: Any, steps: int = 1, *, symbols: bool = F
     constant = all(isinstance(v, (int, float)) for v in hyper)
     words, doubtful = (_words_used if constant else _words_used.__wrapped__)(method, steps, hyper)
     if symbols and doubtful:
-        raise Unsupported(f"{method.name} changes a vector in place and then reads it under another name; write y = y - v, not y -= v.")
+        raise Unsupported(f"{method.name} {IN_PLACE}")
     return words
+
+
+class _Measuring(KindWorld):
+    """Reads a measure.  All its numbers are 1."""
+
+    delta = 0.5
+
+    def sqnorm(self, v):
+        super().sqnorm(v)
+        return 1.0
+
+    gap = sqnorm
+
+    def consensus(self, x):
+        return x if x.kind is Kind.SHARED else self.mean(x)
+
+
+def check_measures(method: Method, hyper: Any, measures: Any, states: int = 0) -> None:
+    """Raise Unsupported for a measure that does something else on symbols than on arrays.
+
+    ``measures`` may be nested and may hold other things.  With ``states``, a measure gets a list of so many states.
+    """
+    if isinstance(measures, (list, tuple)):
+        for measure in measures:
+            check_measures(method, hyper, measure, states)
+    elif callable(measures):
+        world, h = _Measuring(), at(hyper, 0)
+        with suppress(Exception):  # the analysis reports a faulty measure
+            measures([_tokens(method, h) for _ in range(states)] or _tokens(method, h), world, h)
+        if world.doubtful:
+            raise Unsupported(f"the measure {getattr(measures, '__name__', measures)} {IN_PLACE}")
 
 
 def words_at(method: Method, hyper: Any, t: int) -> list[str]:

@@ -66,6 +66,29 @@ def test_a_bound_without_its_start_is_reported(bound, told):
     assert ("V0 <= 1" in str(vr.check([claim(bound=bound, **GD)]))) is told
 
 
+@pytest.mark.parametrize(
+    ("bound", "initial", "x0", "expected"),
+    [("1/4", "distance", 10, "holds"), ("1/100", "distance", 0.5, "refuted"), ("1/4", "none", 10, "refuted")],
+)
+def test_runs_and_worst_cases_cover_the_same_starts(bound, initial, x0, expected):
+    point, problem = {"gamma": 0.5, "N": 1}, {"name": "huber", "n": 1, "d": 1, "L": 1.0, "c": 100.0, "centre": 0.0}
+    given = {"grid": (point | {"L": 1, "mu": 1},), "runs": (point | {"problem": problem, "x0": [x0]},), "setting": vr.Setting(n=1)}
+    assert verdict(method="gd", measure="distance", bound=bound, initial=initial, **given) == expected
+
+
+def halved_twice(s, w, h):
+    error = before = s.x - vr.optimum(w)
+    error /= 2
+    return vr.sqnorm(w, error) + vr.sqnorm(w, before)
+
+
+@pytest.mark.parametrize("analysis", ["worst_case", "potential"])
+@pytest.mark.parametrize("place", ["measure", "initial"])
+def test_symbols_do_not_miss_a_change_in_place_in_a_measure(analysis, place):
+    with pytest.raises(Unsupported, match=r"halved_twice .* in place"):
+        getattr(vr, analysis)("gd", {"gamma": 1}, steps=2, **{place: halved_twice})
+
+
 def two_names(s, w, h, t):
     y = anchor = forward(w, s.x)
     y -= vr.mean(w, vr.grad(w, y))

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import sympy as sp
 
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.solvers.kinds import check_kinds, check_measures
 from verify_rates.solvers.measures import MEASURES, get_measure
 from verify_rates.solvers.method import UsageError, whole
 from verify_rates.solvers.words import Unsupported
@@ -238,7 +238,7 @@ def _chosen(measures: Any, read: Quadratic, setup: _Setup) -> dict[str, tuple[li
     found: dict[str, tuple[list[Any], list[Any]]] = {}
     by_name: dict[str, Any] = {}
     for one in MEASURES if given is None else given:
-        measure = get_measure(one)
+        check_measures(read.method, _with_numbers(read.hyper), measure := get_measure(one))
         try:
             made = measure(read._state(), MeasureWorld(lam=setup.spectrum, noisy=False), constant)
         except (AttributeError, TypeError):

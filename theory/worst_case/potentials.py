@@ -17,7 +17,7 @@ from typing import Any
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.solvers.kinds import check_kinds, check_measures
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, UsageError, get_method, nearest
 from verify_rates.solvers.words import Unsupported
@@ -139,6 +139,7 @@ def potential(
     values = exact_hypers(method, hyper)
     check_schedules(method, hyper, whole(steps, "steps", 1))
     check_kinds(method, method.hypers(**hyper), symbols=True)
+    check_measures(method, method.hypers(**hyper), (measure, initial))
     setting = setting_of(functions, L, mu, n, compressor, d, mixing, zeta2_star)
     reach, goal, start = exact(initial_value), get_measure(measure), get_measure(initial)
     if reach <= 0:

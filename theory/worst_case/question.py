@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.solvers.kinds import check_kinds, check_measures
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, UsageError, get_method, nearest
 from verify_rates.theory.worst_case.grouped import told, with_groups
@@ -71,7 +71,9 @@ def question_of(method: str | Method, hyper: dict[str, Any], *, steps: int, **gi
         raise UsageError(f"accuracy must be at least {FINEST:g} and below 1, not {made.accuracy}.")
     check_schedules(method, hyper, made.steps)
     get_measure(made.measure)
-    check_kinds(method, method.hypers(**hyper), made.steps, symbols=True)
+    check_kinds(method, plain := method.hypers(**hyper), made.steps, symbols=True)
+    check_measures(method, plain, made.initial)
+    check_measures(method, plain, made.measure, made.steps + 1 if made.take == "run" else 0)
     return made
 
 

@@ -15,7 +15,6 @@ from typing import Any
 
 from verify_rates.checks.attack import Attack, attack
 from verify_rates.checks.attack_arenas import arenas
-from verify_rates.checks.meanings import without_start
 from verify_rates.checks.processes import KILLED, side_by_side
 from verify_rates.checks.result import Result
 from verify_rates.checks.store import Store, StoreWarning, key, reusable, write_atomically
@@ -93,7 +92,6 @@ def joined(result: Result, found: Attack | None) -> Result:
     message = f"{result.message}; {found.sentence}"
     if found.check:
         message = f"false at {shown(found.beaten)} ({found.check.message})".removesuffix(" ()") + (found.border and f"; {found.border}")
-        message = "; ".join(filter(None, (message, without_start(result.claim))))
     return replace(result, checks=checks, verdict=judge(result.claim, checks), message=message, attack=found)
 
 

@@ -54,11 +54,11 @@ def shared(claim: Claim, checks: Iterable[Check]) -> str:
 
 
 def without_start(claim: Claim) -> str:
-    """A note if nothing in a claim names the size of the start, which its worst cases limit; else empty."""
+    """A note if nothing in a claim names the size of the start, which its worst cases and its runs then limit; else empty."""
     names = {name for text in (claim.bound, *claim.when, *claim.lets.values()) for name in _names(text)}
     if claim.check or not claim.grid or claim.measure == CONTRACTION or claim.initial == "none" or names & {"V0", "R2", "F0", "G0"}:
         return ""
-    return "the bound has no V0: worst cases assume V0 <= 1, and runs take it for every start"
+    return "the bound has no V0, so the claim is about starts with V0 <= 1 (initial='none' covers every start)"
 
 
 def unused(claim: Claim, checks: Iterable[Check]) -> str:

@@ -159,7 +159,7 @@ class Report:
             lines.append(f"Also {proved[0].proof}: {', '.join(r.claim.id for r in proved)}.")
         passed = [r for r in self.results if r.verdict in (Verdict.CERTIFIED, Verdict.HOLDS, Verdict.CONSISTENT)]
         if limited := [r.claim.id for r in passed if without_start(r.claim)]:
-            lines.append(f"Without V0 in the bound, worst cases cover only starts with V0 <= 1: {', '.join(limited)}.")
+            lines.append(f"Without V0 in the bound, a claim covers only starts with V0 <= 1: {', '.join(limited)}.")
         parts = {r.claim.id: c.message for r in passed if r.verdict is Verdict.CONSISTENT for c in r.checks if c.kind == PART}
         lines += [f"{i} is covered in part: {why}." for i, why in parts.items() if len(parts) <= EXPLAINED]
         if whole := sum(bool(r.claim.covers) for r in passed):

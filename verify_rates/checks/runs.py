@@ -19,7 +19,7 @@ import numpy as np
 
 from verify_rates.checks.accuracy import accuracy_on, negative_by_rounding, slope_of, unit_of
 from verify_rates.checks.ignored import letters_in_texts
-from verify_rates.checks.meanings import keep_defaults
+from verify_rates.checks.meanings import keep_defaults, without_start
 from verify_rates.checks.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks.points import RECIPE_KEYS, steps_of
 from verify_rates.checks.signs import never_negative
@@ -122,6 +122,8 @@ def bound_at(claim: Claim, values: Mapping[str, Any]) -> float:
 
 def bound_of_run(claim: Claim, values: Mapping[str, Any], V0: float | None) -> float:
     """The bound at the measured V0; NotApplicable if the claim's definitions or conditions have used another value."""
+    if V0 is not None and V0 > 1 + RTOL_RUN and without_start(claim):
+        raise NotApplicable(f"the bound has no V0, so the claim assumes V0 <= 1, and the run has {V0:.12g}")
     used = values.get("V0") is not None and "V0" in letters_in_texts(replace(claim, bound="0"))
     if used and V0 is not None and not math.isclose(values["V0"], V0, rel_tol=RTOL_RUN):
         raise NotApplicable(f"the claim assumes V0 = {values['V0']:.12g}, and the run has {V0:.12g}")
@@ -216,6 +218,8 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[dict[str
     keep_defaults(claim, point, hyper_of(claim, values))
     if why := other_constant(claim.setting, problem, values) or other_letter(claim, point, actual, values):
         raise NotApplicable(why)
+    if without_start(claim) and claim.initial == "distance" and of_start["R2"] is None:
+        raise NotApplicable("the bound has no V0, so the claim assumes V0 <= 1, and no minimiser is known here")
     drawn = any(getattr(part, "random", False) for part in (compressor, topology))
     stochastic = problem.stochastic or drawn or not COINS.isdisjoint(words_of(claim, values))
     if stochastic and claim.initial == "gap_to_last":
@@ -230,7 +234,7 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[dict[str
         "x0": x0,
         "measure": measure_path(claim.measure),
         "take": claim.take,
-        "initial": measure_path(claim.initial) if "V0" in letters_in_texts(claim) else None,
+        "initial": measure_path(claim.initial) if "V0" in letters_in_texts(claim) or without_start(claim) else None,
         "seed": seed,
         "trials": int(point.get("seeds", _affordable(trials, steps, problem))) if stochastic else 1,
         "stochastic": stochastic,
