@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numbers
 import traceback
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
@@ -21,6 +22,7 @@ class Token:
     length: int | None = None  # of a queue, where it is known
     stale: bool = False  # it was changed in place under another name, or it is computed from such a value
     view: Token | None = None  # as an array it may share the memory of this value
+    labels: frozenset[str] = frozenset()  # a world may set them; a sum has those of its terms
 
     @property
     def doubtful(self) -> bool:
@@ -47,7 +49,8 @@ class Token:
             raise UsageError(
                 f"a {self.kind.value} value meets a {other.kind.value} one; convert one of them with spread(w, v) or mean(w, v)."
             )
-        return Token(self.kind, self.length, self.doubtful or (isinstance(other, Token) and other.doubtful))
+        other = other if isinstance(other, Token) else self
+        return Token(self.kind, self.length, self.doubtful or other.doubtful, labels=self.labels | other.labels)
 
     __add__ = __radd__ = __sub__ = __rsub__ = _with
 
@@ -56,7 +59,7 @@ class Token:
             factor.misused()
         if isinstance(factor, Token):
             raise UsageError("* and / take a vector and a number; for a product of two vectors write times(w, a, b) or divide(w, a, b).")
-        return Token(self.kind, self.length, self.doubtful)
+        return Token(self.kind, self.length, self.doubtful, labels=self.labels)
 
     __mul__ = __rmul__ = __truediv__ = _scaled
 
@@ -301,6 +304,7 @@ def _probability(word: str, p: Any) -> None:
 
 # Steps of one round that are read: all of a short one; of a long one the first and the last, where communication happens.
 SHORT, ENDS = 4096, 64
+IN_PLACE = "changes a vector in place and then reads it under another name; write y = y - v, not y -= v."
 MOST_COINS = 6  # of one step; both sides of each are read
 MOST = 10**18  # no limit: a schedule that is a list ends with the run, which may be shorter than a round
 
@@ -309,17 +313,24 @@ def _tokens(method: Method, hyper: Any) -> Any:
     return method.state(*(Token(kind, int(getattr(hyper, "tau", 0)) if kind.is_queue else None) for kind in method.kinds.values()))
 
 
+def every_way(method: Method, hyper: Any, t: int, world: KindWorld) -> list[Any]:
+    """Run step t on tokens, once for each way in which its coins may fall.  Return the next states."""
+    states, paths = [], list[tuple[bool, ...]]([()])
+    for coins in paths:
+        world.coins, world.tossed = coins, 0
+        states.append(_step(method, _tokens(method, hyper), world, at(hyper, t), t))
+        paths += [(*coins, *[True] * k, False) for k in range(min(world.tossed, MOST_COINS) - len(coins))]
+    return states
+
+
 @lru_cache(maxsize=256)
 def _words_used(method: Method, steps: int, hyper: Any) -> tuple[tuple[str, ...], bool]:
     """The words, and whether the result depends on a change in place."""
     world = KindWorld()
     for t in range(steps) if steps <= SHORT else (*range(ENDS), *range(steps - ENDS, steps)):
-        paths: list[tuple[bool, ...]] = [()]
-        for coins in paths:
-            world.coins, world.tossed = coins, 0
-            _check_result(method, s := _step(method, _tokens(method, hyper), world, at(hyper, t), t))
+        for s in every_way(method, hyper, t, world):
+            _check_result(method, s)
             world.doubtful |= any(getattr(s, name).doubtful for name in method.kinds)
-            paths += [(*coins, *[True] * k, False) for k in range(min(world.tossed, MOST_COINS) - len(coins))]
     return tuple(dict.fromkeys(world.words)), world.doubtful
 
 
@@ -359,12 +370,42 @@ def check_kinds(method: Method, hyper: Any, steps: int = 1, *, symbols: bool = F
     constant = all(isinstance(v, (int, float)) for v in hyper)
     words, doubtful = (_words_used if constant else _words_used.__wrapped__)(method, steps, hyper)
     if symbols and doubtful:
-        raise Unsupported(f"{method.name} changes a vector in place and then reads it under another name; write y = y - v, not y -= v.")
+        raise Unsupported(f"{method.name} {IN_PLACE}")
     return words
+
+
+class _Measuring(KindWorld):
+    """Reads a measure.  All its numbers are 1."""
+
+    delta = 0.5
+
+    def sqnorm(self, v):
+        super().sqnorm(v)
+        return 1.0
+
+    gap = sqnorm
+
+    def consensus(self, x):
+        return x if x.kind is Kind.SHARED else self.mean(x)
+
+
+def check_measures(method: Method, hyper: Any, measures: Any, states: int = 0) -> None:
+    """Raise Unsupported for a measure that does something else on symbols than on arrays.
+
+    ``measures`` may be nested and may hold other things.  With ``states``, a measure gets a list of so many states.
+    """
+    if isinstance(measures, (list, tuple)):
+        for measure in measures:
+            check_measures(method, hyper, measure, states)
+    elif callable(measures):
+        world, h = _Measuring(), at(hyper, 0)
+        with suppress(Exception):  # the analysis reports a faulty measure
+            measures([_tokens(method, h) for _ in range(states)] or _tokens(method, h), world, h)
+        if world.doubtful:
+            raise Unsupported(f"the measure {getattr(measures, '__name__', measures)} {IN_PLACE}")
 
 
 def words_at(method: Method, hyper: Any, t: int) -> list[str]:
     """The words of step t, in order.  They may differ from those of the first round, as after a warm-up."""
-    world = KindWorld()
-    _step(method, _tokens(method, hyper), world, at(hyper, t), t)
+    every_way(method, hyper, t, world := KindWorld())
     return world.words
