@@ -168,7 +168,8 @@ def _gradients(problem: Any, where: list[np.ndarray], rng: np.random.Generator, 
         if math.isinf(L):  # what the gradients do along this segment
             L = float(np.linalg.norm((problem.grads(x + h * v) - problem.grads(x - h * v)).mean(axis=0))) / (2 * h)
         size = float(np.linalg.norm(problem.grads(x).mean(axis=0))) + h * L
-        if not abs(slope - difference) <= DIFFERENCE_RTOL * size + rounding:
+        jump = min(abs(coarse - fine), h * L / 2)  # where the curvature jumps, as in a Huber function, an error of order h remains
+        if not abs(slope - difference) <= DIFFERENCE_RTOL * size + rounding + jump:
             told = f"the gradient along a direction is {slope:.8g}, but the value's slope is {difference:.8g}."
             yield Finding("grads", difference, slope, told, x)
 
