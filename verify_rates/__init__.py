@@ -52,6 +52,7 @@ _PUBLIC = {
     "run_along": "verify_rates.theory.timeline.networks",
     "contraction": "verify_rates.theory.lyapunov.contraction",
     "sublinear": "verify_rates.theory.lyapunov.sublinear",
+    "neighbourhood": "verify_rates.theory.lyapunov.neighbourhood",
     "potential": "verify_rates.theory.worst_case.potentials",
     "ef21_cubic": "verify_rates.theory.worst_case.groups",
     "ef21_groups": "verify_rates.theory.worst_case.groups",
@@ -87,7 +88,7 @@ _PUBLIC = {
 # These functions read texts as the command line does.  The value says which letters a text may use.
 _READ = {
     "simulate": "on_a_problem",
-    **dict.fromkeys(("worst_case", "contraction", "sublinear", "potential", "tune"), "over_a_class"),
+    **dict.fromkeys(("worst_case", "contraction", "sublinear", "neighbourhood", "potential", "tune"), "over_a_class"),
     **dict.fromkeys(("certify", "certify_chain", "certify_contraction", "prove"), "over_a_class"),
     **dict.fromkeys(("timeline", "expected_time", "stragglers", "run_along", "traffic"), "on_a_network"),
 }

@@ -194,7 +194,7 @@ def _ends(asked: Round, posed: Posed, found: Candidate | None, floor: float) -> 
     check = asked.worst_case(initial=V, measure=V)
     if not check.ok:
         return _nothing("not verified", f"the V that was found could not be verified: {check.message}", lyapunov=V, check=check)
-    low, source = floor, "a quadratic reaches the lower end"
+    low, source = floor, "a quadratic reaches the lower end" + (", so the method's state diverges on it" if floor > 1 else "")
     if check.upper - low > (AGREE / 2 if posed.long else MET) * check.upper and not posed.conic.mixed:
         low, source = max((low, source), (from_instance(posed, found.P, check.upper), "no V of these vectors beats the lower end"))
     workers = "one worker" if setting.n == 1 else "each worker has its own function, every n >= 2"
@@ -221,7 +221,7 @@ def moved_from_rest(asked: Round) -> str:
     return (
         f"a round that begins at x* can end elsewhere ({', '.join(dict.fromkeys(left))} need not be 0), so no linear rate to x* is proved. "
         "The method may still converge to a point near x*; a worst case bounds its error after N steps."
-        + (" Run worst-case with a number for --zeta2-star, or ask for the rate with --zeta2-star 0." if apart else "")
+        + (" With a number for --zeta2-star, contraction bounds that neighbourhood (in Python: vr.neighbourhood)." if apart else "")
     )
 
 

@@ -52,6 +52,8 @@ def explained(found: Any, with_V: bool = True) -> dict[str, str]:
     if getattr(found, "contracts", False):
         span = "a step, in expectation" if found.statement.get("coins") else "a round"
         rows["factor"] = f"V is multiplied by at most the upper end in {span}; V scales like a squared distance"
+    if getattr(found, "distance", None) is not None and found.ok:
+        rows["V_0"] = "V at the start; the second term of the bound is the neighbourhood, and it is proportional to zeta2_star"
     return rows | (_legend(found) | of_V if of_V and with_V else {})
 
 

@@ -232,7 +232,9 @@ def contraction(method, pairs, horizon, sublinear, certificate, files, as_json, 
 
     Example: contraction gd gamma=1/L --mu 0.1
 
-    Exits with 4 when no Lyapunov function (or no chain) was found.
+    With a positive number for --zeta2-star, it finds the rate to a neighbourhood of x*, and the size of that neighbourhood.
+
+    Exits with 0 if a factor is verified, even one above 1. Exits with 4 if no Lyapunov function, chain or neighbourhood was found.
     """
     load_all(files)
     problem = _posed(given)
@@ -246,9 +248,13 @@ def contraction(method, pairs, horizon, sublinear, certificate, files, as_json, 
         return _chained(method, split(pairs), horizon, problem, certificate, as_json)
     doing("searching for a Lyapunov function")
     search = partial(verify_rates.sublinear, measure=sublinear) if sublinear else verify_rates.contraction
+    if problem["zeta2_star"] and not sublinear:
+        if certificate:
+            raise UsageError("a neighbourhood is verified numerically and has no certificate; leave out --certificate.")
+        search = verify_rates.neighbourhood
     found = search(method, split(pairs), **problem)
     tell(found, as_json)
-    if not sublinear and found.ok and found.lower <= 1 <= found.upper:
+    if search is verify_rates.contraction and found.ok and found.lower <= 1 <= found.upper:
         say("note: a linear rate usually needs mu > 0. For a rate 1/N, give --sublinear function_gap or --sublinear residual.")
     proved = _certified(certificate, "certify_contraction", method, split(pairs), **problem)
     return 0 if found.ok and proved else 4
@@ -278,6 +284,9 @@ def tune(method, pairs, ranges, by, steps, schedule, certificate, files, as_json
     """Find the step size, or other parameters, with the best guarantee.
 
     For example: tune gd --mu 0.1, or tune gd --steps 5 for the worst case after 5 steps.
+
+    By default gamma ranges from 0.0001/L to 4/L, and beta and eta from 0 to 0.99. The ranges of gamma and eta grow while their top is
+    best. Other parameters need a range, as --over alpha=0.1:5.
 
     Exits with 4 if the best guarantee is not verified, or if no certificate is found.
     """

@@ -1,0 +1,82 @@
+"""Rates to a neighbourhood hold on runs, and they are not far from them."""
+
+import json
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates.cli import main
+from verify_rates.theory.lyapunov import neighbourhood as module
+
+MU = 0.1
+
+
+def two_workers(first, second):
+    """Gradients 1 and -1 at x* = 0.  Each worker has one curvature on the left of x* and one on the right."""
+
+    def curvature(i, x):
+        return np.where(x < 0, *(first, second)[i])
+
+    constants = {"L": 1.0, "mu": MU, "f_star": 0.0, "x_star": np.zeros(1)}
+    value = lambda x: float(np.sum((curvature(0, x) + curvature(1, x)) * x * x) / 4)  # noqa: E731
+    return vr.make_problem("kinked", 2, 1, value, grad=lambda i, x: curvature(i, x) * x + (1 - 2 * i), constants=constants)
+
+
+@pytest.mark.parametrize("gamma", [0.2, 0.02])
+def test_local_steps_stay_below_the_bound_and_come_near_it(gamma):
+    hyper = {"gamma": gamma, "H": 4}
+    found = vr.neighbourhood("local_sgd", hyper, mu=MU, zeta2_star=1)
+    limits, rounds = [], np.arange(1501)
+    for first, second in [((1, 1), (MU, MU)), ((1, MU), (1, MU)), ((1, MU), (MU, MU)), ((MU, 1), (MU, 1))]:
+        run = vr.simulate("local_sgd", two_workers(first, second), hyper, steps=6000, every=4, x0=np.ones(1), measures=["distance"])
+        slopes, V = np.array([first[1], second[1]]), found.lyapunov  # at the start, less those at x*
+        means = np.array([1, slopes.mean()])
+        start = means @ V.P_mean @ means + V.P_dev.item() * slopes.var() + V.gaps["x"] * slopes.mean() / 2
+        distance = run.values["distance"][0]
+        assert (distance <= found.factor**rounds * start + found.distance).all()
+        limits.append(distance[-1])
+    assert found.distance < 2 * max(limits)
+
+
+def test_the_size_follows_the_heterogeneity_and_the_units():
+    one = vr.neighbourhood("ef_sgd", {"gamma": "0.2/L"}, mu=MU, delta=0.5, zeta2_star=1)
+    other = vr.neighbourhood("ef_sgd", {"gamma": "0.2/L"}, L=100, mu=100 * MU, delta=0.5, zeta2_star=3)
+    assert other.distance == pytest.approx(3e-4 * one.distance, rel=1e-4) and other.factor == pytest.approx(one.factor, rel=1e-5)
+
+
+def test_a_method_that_converges_has_no_neighbourhood_and_one_that_diverges_no_rate():
+    found = vr.neighbourhood("scaffold", {"gamma": 0.1, "H": 2}, mu=MU, zeta2_star=5)
+    assert found.distance == 0 and found.factor == vr.contraction("scaffold", {"gamma": 0.1, "H": 2}, mu=MU, zeta2_star="any").upper
+    found = vr.neighbourhood("local_sgd", {"gamma": 3, "H": 2}, mu=MU, zeta2_star=1)
+    assert not found.ok and found.to_dict()["distance"] is None and "diverges" in str(found)
+
+
+def test_a_wrong_search_proves_nothing(monkeypatch):
+    real = module.contraction
+    monkeypatch.setattr(module, "contraction", lambda *args, **given: replace(real(*args, **given), upper=0.5))
+    monkeypatch.setattr(module, "SHARES", (0.9,))
+    solve = module.Search.solve
+    monkeypatch.setattr(module.Search, "solve", lambda self, **how: lied(solve(self, **how), self))
+
+    def lied(choice, search):
+        return replace(choice, message="Solved", value=0.0, u=np.eye(len(choice.u))[0]) if search.scale is None else choice
+
+    assert vr.neighbourhood("local_sgd", {"gamma": 0.2, "H": 4}, mu=MU, zeta2_star=1).status == "not verified"
+
+
+@pytest.mark.parametrize("size", [0, -1, "any", float("inf"), True])
+def test_bad_sizes(size):
+    with pytest.raises(vr.UsageError, match="zeta2_star"):
+        vr.neighbourhood("local_sgd", {"gamma": 0.2, "H": 2}, mu=MU, zeta2_star=size)
+
+
+def test_the_command_gives_the_numbers_of_the_manual():
+    asked = ["contraction", "local_sgd", "gamma=0.2/L", "H=4", "--mu", "0.1", "--zeta2-star", "1"]
+    done = CliRunner().invoke(main, [*asked, "--json"])
+    found = json.loads(done.stdout)
+    assert done.exit_code == 0 and (round(found["factor"], 3), round(found["distance"], 3)) == (0.866, 0.229)
+    assert "V at the start" in CliRunner().invoke(main, asked).stdout
+    assert CliRunner().invoke(main, [*asked, "--certificate", "never.json"]).exit_code == 2
