@@ -95,3 +95,32 @@ def test_a_chain_prints_its_sum():
     assert dict(vr.potential("proximal_gradient", {"gamma": 1}, steps=2, functions=functions).facts())["functions"].startswith(
         "f: smooth_strongly_convex(L=1"
     )
+
+
+@pytest.mark.parametrize(
+    ("command", "hint"),
+    [
+        ("contraction gd gamma=1 --mu 0.1 --sigma2 1", "contraction has no option --sigma2; it belongs to prove, tune, worst-case"),
+        ("worst-case gd gamma=1 --steps 4 --sigma2 1", "for one step only"),
+        ("contraction gd gamma=3 --mu 0.1", "diverges"),
+        ("timeline ef_sgd --size 1B:bf16 --compute 1s --latency 1ms --bandwidth 1Gbit/s --compressor topk:1%", "sends 32-bit values"),
+    ],
+)
+def test_answers_name_their_limits(command, hint):
+    assert hint in " ".join(CliRunner().invoke(main, command.split()).output.split())
+
+
+def test_an_outer_step_size_may_exceed_its_default_range():
+    def outer(s, w, h, t):
+        return State(s.x - h.eta * h.gamma * vr.spread(w, vr.mean(w, vr.grad(w, s.x))))
+
+    two = NamedTuple("Two", [("gamma", float), ("eta", float)])  # noqa: UP014
+    found = vr.tune(vr.method(state=State, hyper=two)(outer), {"gamma": 0.1}, over=["eta"], mu=0.1, n=1)
+    assert found.hyper["eta"] == pytest.approx(20 / 1.1, rel=1e-3) and not found.edges
+
+
+def test_a_low_rank_message_has_the_same_shape_in_every_number_type():
+    link = {"compute": 0, "latency": 0, "bandwidth": 1e6}
+    hyper = {"rank": 2, "rows": 1000}
+    narrow, wide = (vr.timeline("powersgd", hyper, size=f"1M:{kind}", **link).seconds_per_step for kind in ("bf16", "fp32"))
+    assert (narrow, wide) == pytest.approx((2 * 2000 * 16 / 1e6, 2 * 2000 * 32 / 1e6))

@@ -22,7 +22,8 @@ from verify_rates.theory.worst_case.solve import worst_case
 BY = ("contraction", "worst_case", "quadratic")
 # The default ranges.  That of gamma is in units of 1/L; a schedule of N steps may go N times as high.
 RANGES = {"gamma": (1e-4, 4.0), "beta": (0.0, 0.99), "eta": (0.0, 0.99)}
-WIDER, WIDENINGS = 16, 3  # while the best gamma is the top of its default range, the top grows by this factor, at most so often
+GROWING = ("gamma", "eta")  # step sizes; while the top of their default range is best, it grows
+WIDER, WIDENINGS = 16, 3  # by this factor, at most so often
 COARSE = 13  # points of the first look along one parameter
 XTOL = 1e-6  # accuracy of a parameter, relative to its value (gamma) or to its range
 COARSE_XTOL = 1e-2  # the same for the start of a schedule
@@ -102,7 +103,7 @@ def tune(
     ----------
     hyper : parameters that stay as they are.
     over : the parameters to choose, by name or with their ranges ``{"gamma": (low, high)}``; ``gamma`` on a logarithmic scale.
-        The default range of ``gamma`` grows while its upper end is best.
+        The default ranges of ``gamma`` and ``eta`` grow while their upper end is best.
     by : "contraction" (:func:`contraction`), "worst_case" (:func:`worst_case`), or "quadratic": the largest squared spectral radius on
         quadratics with curvatures from mu to L, nothing lost in compression.  Default: "worst_case" with ``steps``, else "contraction".
     progress : called with a short text after every evaluation.
@@ -142,12 +143,11 @@ def tune(
         raise UsageError("the worst case depends on the number of steps; give steps.")
     space = Space(ranges, fixed, _evaluator(method, by, problem, fixed, len(ranges) > 1 or schedule), progress)
     place, found = _search(space, by, COARSE_XTOL if schedule else XTOL)
-    for _ in range(WIDENINGS if "gamma" in over and over["gamma"] is None and not schedule else 0):
-        low, high = space.ranges["gamma"]
-        if space.point(place)["gamma"] < (1 - EDGE) * high:
-            break
-        wider = replace(space, ranges=space.ranges | {"gamma": (low, WIDER * high)})
-        if not (further := _search(wider, by, XTOL))[1] < found:
+    for _ in range(0 if schedule else WIDENINGS):
+        ends = {name: space.ranges[name] for name in GROWING if name in over and over[name] is None}
+        grown = {name: (low, WIDER * high) for name, (low, high) in ends.items() if space.point(place)[name] >= (1 - EDGE) * high}
+        wider = replace(space, ranges=space.ranges | grown)
+        if not (grown and (further := _search(wider, by, XTOL))[1] < found):
             break
         space, (place, found) = wider, further
     if not math.isfinite(found):

@@ -62,9 +62,10 @@ class Costs:
     exchange: Exchange | None = None  # the collective, if an average is one task
     local: Link | None = None  # within a node
     links: tuple[tuple[Link, ...], ...] | None = None  # from row to column; ``latency`` and ``bandwidth`` are then the worst
+    width: int = 8 * FLOAT_BYTES  # bits of one number of the model
 
     def bits(self, load: Load) -> Any:
-        return load.bits(self.message_bits, self.dense_bits, self.values_bits)
+        return load.bits(self.message_bits, self.dense_bits, self.values_bits, self.width)
 
     def link(self, load: Load) -> Link:
         """The link that carries the load."""
@@ -122,6 +123,8 @@ class Question:
         if "masked" in words:
             sizes["a message on a shared mask has {}"] = c.values_bits or c.message_bits
         lines = ["size: " + "; ".join(text.format(with_prefix(bits / 8, "B")) for text, bits in sizes.items())]
+        if c.values_bits and c.width != 8 * FLOAT_BYTES and words & {"compress", "masked"}:
+            lines.append(f"  A compressor sends 32-bit values, although the model has {c.width}-bit ones. --bytes-share sets another size.")
         if "gossip" in words:
             lines.append("charged: a gossip costs one upload for each neighbour; the downloads run at the same time.")
         if self.carried:
@@ -388,7 +391,7 @@ def _costs(compute, latency, bandwidth, links, size, compressor, bytes_share, en
         lat, bw = seconds(latency, "latency", exact), bits_per_second(bandwidth, "bandwidth", exact)
         told = {"latency": lat, "bandwidth": bw}
     inputs = {"compute": list(compute), "encode": enc, **told, "size": dense / 8, "bytes_sent": message / 8}
-    return Costs(compute, enc, lat, bw, message, dense, link == "blocking", values, links=links), inputs
+    return Costs(compute, enc, lat, bw, message, dense, link == "blocking", values, links=links, width=8 * number_bytes(size)), inputs
 
 
 def _message_bits(compressor: Any, bytes_share: Any, dense: Any, width: int) -> tuple[Any, int | None]:
