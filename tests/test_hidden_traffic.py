@@ -7,8 +7,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.plots.comparison import compared, data_methods
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.method import Method
+from verify_rates.solvers.method import _REGISTRY, Method
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.timeline.coins import expected_time
 
@@ -153,3 +154,11 @@ def test_messages_that_change_later_have_no_steady_state(choose, bits):
 def test_a_schedule_of_a_probability_has_no_steady_state():
     with pytest.raises(Unsupported, match="schedule of p"):
         vr.traffic("scaffnew", {"p": "1/(t + 2)"}, d=100, n=8)
+
+
+@pytest.mark.parametrize("dense_steps", [0, 1])
+def test_a_figure_warns_of_a_first_round_that_it_does_not_count(dense_steps, monkeypatch):
+    monkeypatch.setitem(_REGISTRY, "mine", sending(lambda w, t, g, y: g if t < dense_steps else difference(w, g, y)))
+    given = {"problem": "quadratic", "rounds": 4, "seeds": 1, "grid": (0.5, 1.0), "engine": "numpy"}
+    notes = data_methods(compared=[compared("mine(compressor=topk:1)")], **given).notes
+    assert sum("first round differs" in note for note in notes) == dense_steps

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.plots.data import Frame
-from verify_rates.runs import problem_facts
+from verify_rates.runs import _repeats, problem_facts
 from verify_rates.solvers.base_compressor import FLOAT_BITS
 from verify_rates.solvers.common_compressors import RandK, TopK
 from verify_rates.solvers.compressors import get_compressor
@@ -19,7 +19,7 @@ from verify_rates.solvers.method import UsageError, get_method, whole
 from verify_rates.solvers.own import is_own
 from verify_rates.solvers.words import Unsupported
 from verify_rates.theory.letters.units import DTYPES, bits_per_second, number_bytes, seconds, size_bytes, with_prefix
-from verify_rates.theory.timeline.periods import words_used
+from verify_rates.theory.timeline.periods import constants, period_steps, words_used
 from verify_rates.values import number
 
 SHOWN = 1e-10  # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
@@ -136,7 +136,8 @@ def _choice(entry: Mapping[str, Any], problem: Any, search: Search, bits: float,
     method, hyper, made, _ = _parts(entry)
     label, L = entry["label"], _unit(problem)
     unit = "/L" if L == problem.constants.L else ""
-    used = [f"{k}={v:g}" for k, v in method.hypers(gamma=1.0, **hyper)._asdict().items() if k != "gamma"]
+    given = method.hypers(gamma=1.0, **hyper)
+    used = [f"{k}={v:g}" for k, v in given._asdict().items() if k != "gamma"]
     if "compressor" in made:
         compressor = get_compressor(made["compressor"], problem.d)
         used.append(f"{compressor} keeps {compressor.k / problem.d:.1%}" if isinstance(compressor, (TopK, RandK)) else str(compressor))
@@ -151,6 +152,8 @@ def _choice(entry: Mapping[str, Any], problem: Any, search: Search, bits: float,
         lines.append("  warning: the search ended without finding a best value.")
     if search.peak > OVERSHOOT:
         lines.append(f"  warning: the gap rises to {search.peak:.3g} times its start. --no-overshoot rejects such step sizes.")
+    if not _repeats(method, given, steady := constants(method, given), period := period_steps(method, steady), period):
+        lines.append("  warning: its first round differs from later ones, as in a warm-up. Bits and seconds count all rounds as late ones.")
     if entry.get("expected"):
         lines.append(f"  {label} tosses coins, so its costs are expectations. An average is timed as if all workers send.")
     return lines
