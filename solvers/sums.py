@@ -174,6 +174,10 @@ def require_names(method: Method, names: Any, argument: str) -> None:
 
 def names_in_problem(spec: Mapping[str, Any]) -> list[str]:
     """The problems, terms and data files that the record of a problem names."""
-    terms = terms_of(spec["name"]) if is_sum(spec.get("name")) else []
-    names = [spec.get("name"), spec.get("data"), *(name for term in terms for name in (term.kind, term.options.get("data")))]
+    given, terms = spec.get("name"), []
+    with suppress(UsageError):  # making the problem reports it
+        terms = terms_of(given) if is_sum(given) else []
+    with suppress(UsageError):  # one problem with its options
+        terms += [_term("f", given)] if isinstance(given, str) else []
+    names = [given, spec.get("data"), *(name for term in terms for name in (term.kind, term.options.get("data")))]
     return [str(name) for name in names if name is not None]

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates import sweeps, userfile
-from verify_rates.checks import pipeline
+from verify_rates.checks import pipeline, store
 from verify_rates.cli import main
 from verify_rates.cli.new import TEMPLATE
 from verify_rates.solvers.method import get_method
@@ -96,6 +96,32 @@ def test_edits_of_the_method_and_of_the_data_are_seen(mine, tmp_path):
     assert len(seen) == 3
 
 
+def test_an_edit_of_data_is_seen_whatever_its_name(tmp_path):
+    problem, seen = "logistic(data=data (1).txt, n=1)", set()
+    claim = vr.Claim(
+        "a.1",
+        "A bound.",
+        "gd",
+        measure="function_gap",
+        bound="1",
+        source="derived",
+        runs=({"problem": {"name": problem}, "gamma": 1, "N": 2},),
+    )
+    for entry in (2, 3):
+        (tmp_path / "data (1).txt").write_text(f"1 1:{entry}\n-1 1:1\n")
+        seen.add(sweeps.rows_of("gd", {"gamma": 0.1, "problem": problem}, **RUNS)[0]["value"])
+        seen |= {store.key(claim, suite="quick", seed=0), vr.check([claim]).results[0].checks[0].upper}
+    assert len(seen) == 6
+
+
+def test_a_value_that_a_measure_reads_is_seen(mine):
+    mine.write_text(mine.read_text() + "\nWEIGHT = 1\ndef weighted(s, w, h):\n    return WEIGHT * vr.gap(w, s.x)\n")
+    module, values = userfile.load(mine), []
+    for module.WEIGHT in (1, 2):
+        values.append(sweeps.rows_of("gd", {"gamma": 0.1, "measure": "weighted"}, **RUNS)[0]["value"])
+    assert values[1] == 2 * values[0]
+
+
 def test_a_method_without_a_file_runs_here_and_is_not_kept(tmp_path):
     still = replace(get_method("gd"), step=lambda s, w, h, t: s)
     a, b = sweeps.rows_of(still, {"gamma": [0.1, 0.2]}, **RUNS | {"jobs": 2})
@@ -159,6 +185,7 @@ def test_a_killed_worker_changes_no_bit(mine, tmp_path, monkeypatch, cluster):
         ("gd gamma=1", "give --steps"),
         ("gd gama=1 steps=1", "'gamma'"),
         ("gd gamma=0:1 steps=1", "LOW:HIGH:COUNT"),
+        ("gd gamma=1+1/L:2+1/L:2 steps=1", "multiples of 1/L"),
         ("gd gamma=0:1:3:log steps=1", "positive ends"),
         ("gd gamma=0:1:1000 steps=1:1000:1000", "at most"),
         ("gd gamma=1 steps=1 --steps 2", "twice"),

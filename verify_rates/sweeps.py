@@ -25,6 +25,7 @@ from verify_rates.checks.store import package_digest, self_contained, versions
 from verify_rates.solvers.kernels import cache
 from verify_rates.solvers.method import Method, UsageError, found, get_method, methods, nearest, whole
 from verify_rates.solvers.specs import comma_parts, option
+from verify_rates.solvers.sums import names_in_problem
 from verify_rates.solvers.words import Unsupported
 from verify_rates.values import CLASSES, OF_THE_PROBLEM, number
 
@@ -90,6 +91,8 @@ def _spaced(name: str, text: str) -> list[Any]:
         raise UsageError(f"cannot read the range {text!r} of {name}; write LOW:HIGH:COUNT or LOW:HIGH:COUNT:log.")
     unit = "/L" if all(end.endswith("/L") for end in parts[:2]) else ""
     low, high, count = (number(part.removesuffix(unit), what=f"the range of {name}") for part in parts)
+    if unit and not np.allclose([2 * number(end, {"L": 2}) for end in parts[:2]], [low, high], atol=0):
+        raise UsageError(f"the ends of the range of {name} must be numbers or multiples of 1/L, not {text!r}.")
     if count % 1 or not 2 <= count <= MOST_POINTS or (log and min(low, high) <= 0):
         raise UsageError(f"the range of {name} needs a whole count from 2 to {MOST_POINTS}, and positive ends for log.")
     spaced = np.geomspace(low, high, int(count)) if log else np.linspace(low, high, int(count))
@@ -187,7 +190,8 @@ def _row(value: Any, lower: Any, upper: Any, status: str) -> Row:
 
 def _names(*values: Any) -> frozenset[str]:
     """All parts of the texts that may name a file or a user's function."""
-    return frozenset(part.strip() for v in values if isinstance(v, str) for part in [v, *re.split(r"[(),=:]", v), *re.findall(r"\w+", v)])
+    texts = [v for v in values if isinstance(v, str)]
+    return frozenset(part for v in texts for part in [*names_in_problem({"name": v}), *re.findall(r"\w+", v)])
 
 
 def _own_functions(method: Method, names: frozenset[str]) -> list[Any]:
@@ -197,7 +201,7 @@ def _own_functions(method: Method, names: frozenset[str]) -> list[Any]:
     from verify_rates.solvers.graphs import _OWN
 
     named = {name.casefold() for name in names}
-    functions: list[Any] = [method.step]
+    functions: list[Any] = [method.step, *(userfile.measure(name, userfile.loaded_modules()) for name in sorted(names))]
     for name, thing in (*FAMILIES.items(), *_REGISTRY.items(), *_OWN.items(), *TERMS.items()):
         if name.casefold() in named:
             functions += [thing, *(getattr(thing, part, None) for part in ("one", "__call__", "value_function", "gradient_function"))]
