@@ -102,6 +102,8 @@ def test_a_chain_prints_its_sum():
     [
         ("contraction gd gamma=1 --mu 0.1 --sigma2 1", "contraction has no option --sigma2; it belongs to prove, tune, worst-case"),
         ("worst-case gd gamma=1 --steps 4 --sigma2 1", "for one step only"),
+        ("tune local_sgd H=2 --mu 0.1 --zeta2-star 1", "give --steps"),
+        ("tune local_sgd H=2 --mu 0.1 --zeta2-star any", "does not rest at x* in this setting, so it has no rate; give --steps"),
         ("contraction gd gamma=3 --mu 0.1", "diverges"),
         ("timeline ef_sgd --size 1B:bf16 --compute 1s --latency 1ms --bandwidth 1Gbit/s --compressor topk:1%", "sends 32-bit values"),
     ],
@@ -124,3 +126,12 @@ def test_a_low_rank_message_has_the_same_shape_in_every_number_type():
     hyper = {"rank": 2, "rows": 1000}
     narrow, wide = (vr.timeline("powersgd", hyper, size=f"1M:{kind}", **link).seconds_per_step for kind in ("bf16", "fp32"))
     assert (narrow, wide) == pytest.approx((2 * 2000 * 16 / 1e6, 2 * 2000 * 32 / 1e6))
+
+
+def test_a_wide_interval_names_the_next_step():
+    from dataclasses import replace
+
+    from verify_rates.cli.meanings import explained
+
+    found = vr.contraction("gd", {"gamma": 1}, mu=0.1)
+    assert "wide interval" not in explained(found) and "--ahead" in explained(replace(found, lower=0.7))["wide interval"]

@@ -35,6 +35,7 @@ def test_local_steps_stay_below_the_bound_and_come_near_it(gamma):
         slopes, V = np.array([first[1], second[1]]), found.lyapunov  # at the start, less those at x*
         means = np.array([1, slopes.mean()])
         start = means @ V.P_mean @ means + V.P_dev.item() * slopes.var() + V.gaps["x"] * slopes.mean() / 2
+        assert start <= found.start * (1 + 1)
         distance = run.values["distance"][0]
         assert (distance <= found.factor**rounds * start + found.distance).all()
         limits.append(distance[-1])
@@ -50,6 +51,8 @@ def test_the_size_follows_the_heterogeneity_and_the_units():
 def test_a_method_that_converges_has_no_neighbourhood_and_one_that_diverges_no_rate():
     found = vr.neighbourhood("scaffold", {"gamma": 0.1, "H": 2}, mu=MU, zeta2_star=5)
     assert found.distance == 0 and found.factor == vr.contraction("scaffold", {"gamma": 0.1, "H": 2}, mu=MU, zeta2_star="any").upper
+    reached = vr.worst_case("scaffold", {"gamma": 0.1, "H": 2}, steps=2, mu=MU, zeta2_star=1e6, measure="distance").lower
+    assert 1 < reached <= found.factor * found.start * (1 + 1e6)  # its control variates start at 0, so V_0 grows with zeta2_star
     found = vr.neighbourhood("local_sgd", {"gamma": 3, "H": 2}, mu=MU, zeta2_star=1)
     assert not found.ok and found.to_dict()["distance"] is None and "diverges" in str(found)
 

@@ -15,6 +15,7 @@ from verify_rates.solvers.method import Method, UsageError, get_method, nearest,
 from verify_rates.theory.choose.local import Space, Trial, best_schedule, descend, of_contraction, of_worst_case
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction
+from verify_rates.theory.lyapunov.programs import round_of
 from verify_rates.theory.worst_case.inputs import setting_of, whole
 from verify_rates.theory.worst_case.result import WorstCase
 from verify_rates.theory.worst_case.solve import worst_case
@@ -139,6 +140,8 @@ def tune(
     method.hypers(**fixed, **{name: high for name, (_, high) in ranges.items()})
     if by == "contraction" and not problem.get("mu") and not problem.get("groups") and isinstance(problem.get("functions", ""), str):
         raise UsageError(f"no step size of {method.name} contracts if mu is 0; give mu, or give steps to tune by the worst case.")
+    if by == "contraction" and problem.get("zeta2_star"):
+        raise UsageError("a neighbourhood cannot be tuned; give steps to tune by the worst case with this zeta2_star.")
     if by == "worst_case" and "steps" not in problem:
         raise UsageError("the worst case depends on the number of steps; give steps.")
     space = Space(ranges, fixed, _evaluator(method, by, problem, fixed, len(ranges) > 1 or schedule), progress)
@@ -151,6 +154,8 @@ def tune(
             break
         space, (place, found) = wider, further
     if not math.isfinite(found):
+        if by == "contraction" and not round_of(method, fixed | space.point(place), **problem).reached.rests:
+            raise UsageError(f"{method.name} does not rest at x* in this setting, so it has no rate; give steps to tune by the worst case.")
         raise UsageError(f"no place of the range has a finite {by.replace('_', ' ')}; give another range or setting.")
     best = space.point(place)
     if schedule:

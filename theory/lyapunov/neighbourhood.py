@@ -37,6 +37,7 @@ class Neighbourhood(Told):
     Attributes
     ----------
     status : "solved", "not verified", "no contraction" (even with a shared minimiser), or a status of :class:`Contraction`.
+    start : ``V_0 <= start * (||x_0 - x*||^2 + zeta2_star / L^2)``; inf if no such constant was verified.
     statement : the question.  The count k begins after ``statement["reached after rounds"]`` rounds.
     """
 
@@ -45,6 +46,7 @@ class Neighbourhood(Told):
     factor: float = math.inf
     distance: float = math.inf
     lyapunov: Lyapunov | None = None
+    start: float = math.inf
     seconds: float = 0.0
     statement: dict[str, Any] = field(default_factory=dict)
 
@@ -59,7 +61,9 @@ class Neighbourhood(Told):
         span = "steps, in expectation," if self.statement.get("coins") else "rounds"
         span = f"more {span} (the first {skipped} do not count)" if (skipped := self.statement["reached after rounds"]) else span
         bound = f"{self.factor:.10g}^k V_0 + {self.distance:.7g}"
-        return f"after k {span} ||x - x*||^2 <= {bound} if zeta2_star <= {self.statement['zeta2_star']:g} (verified; {self.why})"
+        bound += f" if zeta2_star <= {self.statement['zeta2_star']:g}"
+        bound += f", with V_0 <= {self.start:.7g} (||x_0 - x*||^2 + zeta2_star/L^2)" if math.isfinite(self.start) else ""
+        return f"after k {span} ||x - x*||^2 <= {bound} (verified; {self.why})"
 
     def facts(self) -> Iterator[tuple[str, str]]:
         """The statement, and V row by row."""
@@ -69,7 +73,7 @@ class Neighbourhood(Told):
     def to_dict(self) -> dict[str, Any]:
         """Plain data; infinities are None."""
         plain = {name: getattr(self, name) for name in ("status", "why", "seconds", "statement")}
-        plain |= {name: getattr(self, name) if self.ok else None for name in ("factor", "distance")}
+        plain |= {name: v if math.isfinite(v := getattr(self, name)) else None for name in ("factor", "distance", "start")}
         return plain | {"lyapunov": self.lyapunov.to_dict() if self.lyapunov else None}
 
 
@@ -157,4 +161,17 @@ def _bounding(asked: Round, V: Lyapunov, factor: float, level: float, why: str) 
         return Neighbourhood("not verified", "V falls, but it does not bound the distance of x to x*.")
     K = ratio.upper
     scaled = replace(V, P_mean=K * V.P_mean, P_dev=K * V.P_dev, gaps={name: K * weight for name, weight in V.gaps.items()})
-    return Neighbourhood("solved", why, factor, K * level, scaled)
+    return Neighbourhood("solved", why, factor, K * level, scaled, _at_start(asked, scaled))
+
+
+def _at_start(asked: Round, V: Lyapunov) -> float:
+    """The largest V where the count begins, for ``||x_0 - x*||^2 <= 1`` and ``zeta2_star <= L^2``.  All three scale alike."""
+    skipped = asked.reached.rounds * asked.question.steps
+    found = asked.worst_case(
+        setting=replace(asked.setting, zeta2_star=asked.setting.L**2),
+        start="standard",
+        measure=lambda states, w, h: V(states[skipped], w, h),
+        take="run",
+        steps=skipped or 1,
+    )
+    return found.upper if found.ok and found.rigorous else math.inf

@@ -33,7 +33,7 @@ from verify_rates.userfile import load_all
 @click.option("--latency", type=Measured("latency"), help="Latency of the network (default: 1ms).")
 @click.option("--bandwidth", type=Measured("bandwidth"), help="Bandwidth of the network (default: 100kbit/s).")
 @click.option("--size", type=Measured("size"), help="Count bits and seconds for a model of this size, as 400MB (default: the problem's).")
-@click.option("--overshoot/--no-overshoot", default=None, help="Allow step sizes at which the gap rises above its start (default: allow).")
+@click.option("--overshoot/--no-overshoot", default=None, help="Allow step sizes whose median gap rises above its start (default: allow).")
 @click.option("--engine", help="numba (default) or numpy.")
 @click.option("--venue", default="neurips", show_default=True, help="Sets the width and the fonts: neurips, icml, iclr, jmlr, ...")
 @click.option("--check", is_flag=True, help="Write nothing; compute the data and compare them with those in DIR.")

@@ -8,6 +8,7 @@ from typing import Any
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import get_method
 
+WIDE = 0.01  # share of the proved progress by which the ends of a factor may differ without a remark
 MEANINGS = {
     "gap": "upper end minus lower end",
     "steps": "calls of the step function; each local step counts",
@@ -52,6 +53,11 @@ def explained(found: Any, with_V: bool = True) -> dict[str, str]:
     if getattr(found, "contracts", False):
         span = "a step, in expectation" if found.statement.get("coins") else "a round"
         rows["factor"] = f"V is multiplied by at most the upper end in {span}; V scales like a squared distance"
+        if found.upper - found.lower > WIDE * (1 - found.upper):
+            rows["wide interval"] = (
+                "the upper end is the best V that was found, and the method may be faster; "
+                "a larger --ahead (at most 4) gives V more gradients, and often lowers it"
+            )
     if getattr(found, "distance", None) is not None and found.ok:
         rows["V_0"] = "V at the start; the second term of the bound is the neighbourhood, and it is proportional to zeta2_star"
     return rows | (_legend(found) | of_V if of_V and with_V else {})
