@@ -1,5 +1,7 @@
 """A word returns a vector of its own, so a step may change that vector or the argument in place."""
 
+from typing import NamedTuple
+
 import numpy as np
 import pytest
 from test_wrong_verdicts import Each, Hyper
@@ -75,3 +77,35 @@ def moves(s, w, h):
 def test_a_measure_cannot_move_the_minimiser(engine):
     own, usual = (vr.simulate("gd", "quadratic", {"gamma": 0.5}, steps=3, engine=engine, measures=[m]) for m in (moves, "distance"))
     np.testing.assert_array_equal(own.values["moves"], usual.values["distance"])
+
+
+class Twice(NamedTuple):
+    x: vr.Shared
+    y: vr.Shared
+    q: vr.SharedQueue
+
+
+class Late(NamedTuple):
+    gamma: float
+    tau: int = 0
+
+
+def test_an_empty_delay_and_equal_fields_share_no_memory():
+    def plain(s, w, h, t):
+        g = vr.mean(w, vr.grad(w, s.x))
+        x = s.x - 2 * h.gamma * g
+        return Twice(x, x, s.q) if t % 2 == 0 else Twice(x + (x - s.y) / 2, s.y, s.q)
+
+    def in_place(s, w, h, t):
+        g = vr.mean(w, vr.grad(w, s.x))
+        q, old = vr.delay(w, s.q, g)
+        old *= h.gamma
+        if t % 2 == 0:
+            x = s.x - (old + h.gamma * g)
+            return Twice(x, x, q)
+        x = s.x
+        x -= old + h.gamma * g
+        return Twice(x + (x - s.y) / 2, s.y, q)
+
+    made = [Method(step.__name__, step, Twice, Late, ("x", "y")) for step in (plain, in_place)]
+    np.testing.assert_allclose(*(vr.simulate(m, "quadratic", {"gamma": 0.1}, steps=9, engine="numpy").final["x"] for m in made), rtol=1e-12)

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 import pytest
@@ -9,6 +10,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
+from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.lyapunov import neighbourhood as module
 
 MU = 0.1
@@ -81,5 +83,25 @@ def test_the_command_gives_the_numbers_of_the_manual():
     done = CliRunner().invoke(main, [*asked, "--json"])
     found = json.loads(done.stdout)
     assert done.exit_code == 0 and (round(found["factor"], 3), round(found["distance"], 3)) == (0.866, 0.229)
-    assert "V at the start" in CliRunner().invoke(main, asked).stdout
+    assert "x is the mean model" in CliRunner().invoke(main, asked).stdout
     assert CliRunner().invoke(main, [*asked, "--certificate", "never.json"]).exit_code == 2
+
+
+def test_gossip_names_its_assumption():
+    assert "one mixing matrix for all rounds" in str(vr.neighbourhood("nids", {"gamma": 0.05}, mu=MU, mixing=0.9, zeta2_star=1))
+
+
+class Unnamed(NamedTuple):
+    z: vr.Shared
+
+
+def test_what_has_no_neighbourhood_is_refused():
+    def step(s, w, h, t):
+        return Unnamed(s.z - h.gamma * vr.mean(w, vr.grad(w, s.z)))
+
+    with pytest.raises(vr.UsageError, match="must be called x"):
+        vr.neighbourhood(Method("mine", step, Unnamed, get_method("gd").hyper, ("z",)), {"gamma": 1}, mu=MU, zeta2_star=1)
+    with pytest.raises(vr.Unsupported, match="minimiser that all workers share"):
+        vr.neighbourhood("local_sgd", {"gamma": 0.05, "H": 2}, functions="secant_error_bound", mu=0.3, zeta2_star=1)
+    with pytest.raises(vr.Unsupported, match="a sum"):
+        vr.neighbourhood("gd", {"gamma": 1}, functions="f: smooth_strongly_convex(mu=0.1) + h: convex", zeta2_star=1)

@@ -51,8 +51,9 @@ class ArrayWorld(OnArrays, World):
     reading = "a run"
 
     def step(self, method: Method, s: Any, h: Any) -> Any:
-        """The next state."""
-        return method.step(s, self, h, self.t)
+        """The next state.  No two fields are the same array, as in compiled code, because the next step may change one in place."""
+        s = method.step(s, self, h, self.t)
+        return s if len(set(map(id, s))) == len(s) else method.state(*(1 * v for v in s))
 
     def value(self, measure: Callable[..., Any], s: Any, h: Any) -> float:
         """One measure of a state."""
@@ -99,7 +100,7 @@ class ArrayWorld(OnArrays, World):
 
     def delay(self, q, v):
         if q.shape[0] == 0:
-            return q, v
+            return q, 1 * v
         return self.xp.concat([q[1:, ...], v[None, ...]], axis=0), q[0, ...]
 
     def chance(self, p):

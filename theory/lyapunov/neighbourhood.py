@@ -17,11 +17,11 @@ import numpy as np
 
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import Method, UsageError, real
-from verify_rates.solvers.words import grad, mean, optimum, spread, sqnorm
+from verify_rates.solvers.words import Unsupported, grad, mean, optimum, spread, sqnorm
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.lyapunov.contraction import contraction
 from verify_rates.theory.lyapunov.inequalities import Inequality, Search
-from verify_rates.theory.lyapunov.programs import Posed, Round, pose, round_of
+from verify_rates.theory.lyapunov.programs import Posed, Round, features_of, pose, round_of
 from verify_rates.theory.worst_case.assemble import assemble
 from verify_rates.theory.worst_case.features import Lyapunov, _collect
 from verify_rates.theory.worst_case.steps import at_exact
@@ -92,7 +92,7 @@ def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: An
 
     Errors
     ------
-    UsageError and Unsupported as for :func:`contraction`.
+    As for :func:`contraction`.  Unsupported also for a class that is defined by its minimiser, and for a sum unless the method rests at x*.
 
     Example
     -------
@@ -108,6 +108,7 @@ def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: An
     if not 0 < size < math.inf:
         raise UsageError(f"a neighbourhood needs a positive number for zeta2_star, not {zeta2_star!r}; a contraction takes 0 or 'any'.")
     asked = round_of(method, hyper, zeta2_star=None, **problem)
+    _refuse(asked)
     alike = contraction(method, hyper, zeta2_star=None if asked.reached.rests else 0, **problem)
     if not (alike.contracts and alike.lyapunov):
         found = Neighbourhood("no contraction", f"a neighbourhood needs a rate for a shared minimiser, but {alike}")
@@ -115,8 +116,20 @@ def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: An
         found = _bounding(asked, alike.lyapunov, alike.upper, 0.0, "the method converges to x* itself")
     else:
         found = _proved(asked, alike.upper)
+    if found.ok and features_of(asked).mixing:
+        found = replace(found, why=f"one mixing matrix for all rounds; {found.why}")
     statement = asked.statement | {"zeta2_star": size}
     return replace(found, distance=size * found.distance, seconds=time.perf_counter() - began, statement=statement)
+
+
+def _refuse(asked: Round) -> None:
+    method, setting = asked.question.method, asked.setting
+    if "x" not in method.kinds:
+        raise method.lacks("x")
+    if setting.functions.at_minimiser:
+        raise Unsupported(f"a neighbourhood for the class {setting.functions.name!r}: it is defined by a minimiser that all workers share")
+    if setting.others and not asked.reached.rests:
+        raise Unsupported("a neighbourhood for a sum of functions; a worst case bounds the error after N steps")
 
 
 def _heterogeneity(states: list[Any], w: Any, h: Any) -> Any:

@@ -113,7 +113,7 @@ def round_of(method: str | Method, hyper: dict[str, Any], ahead: int | None = No
     if setting.omega is not None:
         raise Unsupported(UNBIASED)
     if setting.zeta2_star:
-        raise UsageError("a rate to x* needs zeta2_star 0 (common minimiser) or 'any'; a worst case and a neighbourhood take a number.")
+        raise UsageError("a rate does not depend on scale, so zeta2_star is 0 or 'any'; a worst case and a neighbourhood take a number.")
     for name, value in q.hyper._asdict().items():
         if callable(value) or isinstance(value, list):
             raise UsageError(f"{name} of {q.method.name} must be constant; a schedule has no rate per round.")

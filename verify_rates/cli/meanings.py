@@ -59,7 +59,7 @@ def explained(found: Any, with_V: bool = True) -> dict[str, str]:
                 "a larger --ahead (at most 4) gives V more gradients, and often lowers it"
             )
     if getattr(found, "distance", None) is not None and found.ok:
-        rows["V_0"] = "V at the start; the second term of the bound is the neighbourhood, and it is proportional to zeta2_star"
+        rows["bound"] = "x is the mean model; V_0 is V where the count begins; the second term is proportional to zeta2_star"
     return rows | (_legend(found) | of_V if of_V and with_V else {})
 
 
