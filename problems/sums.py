@@ -221,7 +221,9 @@ class Sum:
             raise Unsupported("a run of 'line_search': it needs one smooth function, not a sum")
         B = orth(np.array([row / (np.linalg.norm(row) or 1.0) for row in directions]).T)
         rest = x - B @ (B.T @ x)
-        return rest + B @ root(lambda c: self.grads(rest + B @ c).mean(axis=0) @ B, x @ B, "a line search") if B.size else x
+        if not B.size:
+            return x
+        return rest + B @ root(lambda c: self.grads(rest + B @ c).mean(axis=0) @ B, x @ B, "a line search", float(np.linalg.norm(x)))
 
     def describe(self) -> dict[str, Any]:
         return {"name": self.name, **self.options}

@@ -78,14 +78,17 @@ class Term:
         return root(lambda x: x + gamma * self.grad(x) - v, v, f"a proximal step of {self.name}")
 
 
-def root(residual: Map, start: np.ndarray, what: str) -> np.ndarray:
-    """A zero of a smooth map; UsageError where none is found."""
+def root(residual: Map, start: np.ndarray, what: str, length: float = 0.0) -> np.ndarray:
+    """A zero of a smooth map; UsageError where none is found.  ``length`` is that of a point whose rounding enters the map."""
     from scipy import optimize
 
-    size = np.linalg.norm(residual(start)) + np.linalg.norm(start)
+    length = max(length, float(np.linalg.norm(start)))
+    size, unit = np.linalg.norm(residual(start)) + length, max(length, 1.0)
     if not math.isfinite(size):  # the run has diverged
         return start * math.nan
-    found = optimize.root(residual, start, tol=1e-15).x
+    # The unknown is the move.  SciPy's differences are relative to each entry, so they would vanish at an entry that is nearly 0.
+    move = optimize.root(lambda move: residual(start + unit * move), 0 * start, tol=1e-15, options={"diag": np.ones(start.size)}).x
+    found = start + unit * move
     if not np.linalg.norm(residual(found)) <= SOLVED * size:
         raise UsageError(f"{what} was not solved; without a formula it needs smooth functions.")
     return found

@@ -182,6 +182,15 @@ def test_searches_and_implicit_steps_run(step, problem):
     assert vr.simulate(moving(step), problem, steps=25, measures=["distance"]).values["distance"][0, -1] < CONVERGED
 
 
+@pytest.mark.parametrize("start", [1e-17, 1e-3, 1e9])
+def test_a_line_search_works_from_any_start_and_at_the_minimiser(start):
+    method = moving(lambda w, x, c: vr.line_search(w, x, vr.grad(w, x, "f")))
+    for seed in range(5):
+        problem = vr.get_problem("quadratic", mu=0.5, seed=seed)
+        run = vr.simulate(method, problem, steps=80, x0=np.full(problem.d, start), measures=["distance"])
+        assert run.values["distance"][0, -1] < CONVERGED
+
+
 def test_a_users_operator_solves_a_game():
     A, b = np.array([[0.0, 1.0], [-1.0, 0.0]]), np.array([-0.25, 0.5])
     vr.make_term("game", "lipschitz_monotone", gradient=lambda x: A @ x + b, d=2)

@@ -25,7 +25,7 @@ GAIN = 1e-8  # the search stops when it gains less than this, relatively
 ROUGH_GAIN, ROUGH_ERROR = 1e-7, 2e-6  # the same over banded matrices, and the relative error of a factor there
 MOST_TURNS = 40
 WORTH, KEPT = 1e-7, 0.1  # a failed V with this relative margin is tried again with this share of the previous V
-STALLED = 1e-4  # a relative margin above this promises a better V; if none comes, the solver has stalled
+STALLED = 5e-6  # a relative margin above this would keep the ends apart; if no better V comes, the solver has stalled
 VANISHING = 1e-12  # an entry this small after a change of basis is the rounding of 0
 ROOM = 1e-11  # least eigenvalue of the proof of a factor
 
