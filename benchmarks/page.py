@@ -8,6 +8,13 @@ from pathlib import Path
 PAGE = Path(__file__).parents[1] / "docs" / "benchmarks.md"
 
 
+def processor() -> str:
+    """LLVM's name of this processor.  Ratios differ between processors too."""
+    from llvmlite import binding
+
+    return f"`{binding.get_host_cpu_name()}`"
+
+
 def write_section(text: str) -> None:
     """Replace the section that has the same first line, or add it at the end."""
     old = re.split(r"^(?=# )", PAGE.read_text(), flags=re.MULTILINE)

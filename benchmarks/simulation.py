@@ -19,7 +19,7 @@ os.environ.setdefault("OMP_NUM_THREADS", "1")  # the loop's products are too sma
 
 import numpy as np
 from numba import njit
-from page import write_section
+from page import processor, write_section
 
 from verify_rates.problems import get_problem
 from verify_rates.solvers.engine.run import simulate
@@ -29,17 +29,21 @@ SHORTER = 5  # the slow contestants take this many times fewer steps
 ACCESSES = 3  # reads and writes that a core starts in one cycle (AMD Zen 3)
 TEXT = """# Simulation against NumPy and JAX
 
-`python benchmarks/simulation.py --docs` wrote this section. The job is `ef_sgd` with top-12 on logistic regression ({data}),
-with 10 workers and batches of 32. Only the start and the end are recorded. The loop is written as in the scripts of papers.
+`python benchmarks/simulation.py --docs` wrote this section on the processor {processor}.
+The job is `ef_sgd` with top-12 on logistic regression ({data}), with 10 workers and batches of 32.
+Only the start and the end are recorded. The loop is written as in the scripts of papers.
 The contestants take turns, and the best of {repeats} calls counts. Compilation is left out.
-On a shared machine the ratios vary by 10 % or more between runs.
+On a shared machine the ratios vary by 20 % between runs. Load from others slows the loop more, and so raises them.
 Times are microseconds for one step of one worker.
 
 | | seeds x steps | CPU time | times faster | wall time | times faster | final gap |
 | --- | --- | --- | --- | --- | --- | --- |
 {rows}
 
-**The machine's limit** is about {limit:.2f} microseconds.
+**Binary data** with at most 128 columns, such as a9a, have their own kernel on processors with AVX-512. It serves batches of 16 or more.
+Other processors read a list of columns for each row, which is slower and rounds differently.
+
+**The machine's limit** for such lists is about {limit:.2f} microseconds.
 A worker's step needs at least {accesses:.0f} memory accesses, and the measured clock is {clock:.1f} GHz.
 We assume three accesses in a cycle, and that arithmetic, random numbers and the search for the top 12 cost nothing.
 
@@ -47,7 +51,7 @@ We assume three accesses in a cycle, and that arithmetic, random numbers and the
 Full gradients could share them: SciPy's two products for {seeds} seeds at once are {shared:.1f} times faster than one by one.
 The engine does not use this.
 
-**float32** is a choice of the array engines only. The compiled gradient is limited by the number of accesses, not by their size.
+**float32** is a choice of the array engines only. The compiled gradient is limited by its instructions, not by the size of a number.
 
 **GPU.** No GPU was measured. `python benchmarks/gpu.py` compares CuPy with NumPy if you have one.
 The tests run the same code on `array-api-strict`, with every method, problem family and compressor."""
@@ -177,7 +181,8 @@ def main() -> None:
     given = parser.parse_args()
     problem = get_problem("logistic", data=given.data, n=N, lam=LAM, batch=BATCH)
     rows = table(problem, contestants(problem, given.steps, given.seeds, given.threads), given.repeats)
-    text = TEXT.format(rows=rows, data=Path(given.data).stem, seeds=given.seeds, repeats=given.repeats, **limits(problem.A, given.seeds))
+    told = {"data": Path(given.data).stem, "seeds": given.seeds, "repeats": given.repeats, "processor": processor()}
+    text = TEXT.format(rows=rows, **told, **limits(problem.A, given.seeds))
     print(text)
     if given.docs:
         write_section(text)

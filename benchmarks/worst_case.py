@@ -132,15 +132,17 @@ def measure_feedback(repeats: int) -> dict[str, float]:
 
 def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]:
     """The tables in Markdown."""
+    from page import processor
+
     versions = ", ".join(f"{name} {importlib.metadata.version(name)}" for name in ("pepit", "clarabel", "cvxpy", "numpy"))
     head = [
         "# Worst cases against PEPit",
         "",
-        f"One run of `python benchmarks/worst_case.py --docs` on {os.cpu_count()} shared cores; {versions}. Read ratios, not seconds.",
+        f"One run of `python benchmarks/worst_case.py --docs` on {os.cpu_count()} shared cores of {processor()}; {versions}.",
         "Both sides pose and solve the problem and return a value; ours also verifies two ends and records an instance.",
         "",
         "Gradient descent, L-smooth convex, step 1/L, `f(x_N) - f*` from distance 1; the truth is `L/(4 N + 2)`. Errors are relative.",
-        "Both sides run at their default accuracy. The shortest CPU time of several calls counts.",
+        "Both sides run at their default accuracy. The shortest CPU time of several calls counts. Read ratios, not seconds.",
         "",
         "| N | ours, s | PEPit, s | ratio | lower | upper | PEPit |",
         "| --- | --- | --- | --- | --- | --- | --- |",
