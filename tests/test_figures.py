@@ -339,3 +339,12 @@ def test_the_figure_of_the_readme_is_what_the_command_makes():
     assert (docs / "error-feedback.png").stat().st_size < 200_000
     [found] = figures(docs, only="error-feedback", check=True)
     assert found.difference == ""
+
+
+def test_a_comparison_shows_every_round_or_says_that_it_does_not():
+    from verify_rates.plots.comparison import COMPARED, data_methods
+
+    given = {"compared": COMPARED[:1], "rounds": 70, "seeds": 1, "grid": (0.5, 1.0), "engine": "numpy"}
+    whole, thinned = data_methods(**given), data_methods(**given, records=5)
+    assert whole.columns["rounds"][0].tolist() == list(range(1, 71)) and "spikes" not in str(whole.notes)
+    assert "5 of the 70 rounds" in str(thinned.notes)

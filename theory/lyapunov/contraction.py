@@ -18,7 +18,7 @@ import numpy as np
 from verify_rates.solvers.method import Method
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.lyapunov.descent import Candidate, best_candidate, bounds_measure, margin, rough_candidate
-from verify_rates.theory.lyapunov.lower_end import from_instance, on_quadratics
+from verify_rates.theory.lyapunov.lower_end import from_instance, slowest_of_quadratics
 from verify_rates.theory.lyapunov.programs import CONTROLS, Posed, Round, features_of, pose, round_of
 from verify_rates.theory.worst_case.bounds import ROUNDING
 from verify_rates.theory.worst_case.features import Lyapunov
@@ -156,13 +156,14 @@ def _with_model(asked: Round, found: Contraction) -> Contraction:
 
 def _narrowest(asked: Round) -> Contraction:
     """Try candidates until the ends agree."""
-    posed, floor, tried = pose(asked), on_quadratics(asked, hidden=True), []
+    posed, (floor, quadratic), tried = pose(asked), slowest_of_quadratics(asked, hidden=True), []
     if np.abs(posed.after).max(initial=0.0) <= ROUNDING * np.abs(posed.before).max():
         V, why = posed.lyapunov(np.ones(len(posed.before))), "one round ends at x* on every instance"
         return replace(_nothing("at rest", why, lyapunov=V, statement={"control": posed.control}), lower=0.0, upper=0.0, rigorous=True)
     for controlled, candidate in _candidates(posed, floor):
         found = _ends(asked, controlled, candidate, floor)
-        tried.append(replace(found, statement={"control": controlled.control}))
+        reaching = {"slowest quadratic": quadratic} if quadratic and found.lower == floor else {}
+        tried.append(replace(found, statement={"control": controlled.control, **reaching}))
         if found.rigorous and found.upper - found.lower <= AGREE * found.upper:
             break
     return min(tried, key=lambda found: (not found.ok, found.upper - found.lower, found.upper, found.check is None))

@@ -169,25 +169,34 @@ def on_quadratics(asked: Round, hidden: bool = False) -> float:
 
     It is a factor of the iterates.  With ``hidden`` it may be that of other fields that V must bound, such as control variates.
     """
+    return slowest_of_quadratics(asked, hidden)[0]
+
+
+def slowest_of_quadratics(asked: Round, hidden: bool) -> tuple[float, str]:
+    """The factor of :func:`on_quadratics`, and its instance in words."""
     q, reached = asked.question, asked.reached
     method, hyper, setting, steps = q.method, q.hyper, q.setting, q.steps
     if setting.groups or not reached.rests:
-        return -math.inf
+        return -math.inf, ""
     parts = PepWorld(setting).parts
     curvatures = itertools.product(*(_curvatures(part.setting, 2 if setting.others else CURVATURES) for part in parts.values()))
     loss = 0.0 if setting.delta is None else setting.loss  # C(v) = s v has ||C(v)-v||^2 = (1-s)^2 ||v||^2
     low, high = setting.mixing or (Fraction(0), Fraction(0))
     eigenvalues = {low + (high - low) * Fraction(k, EIGENVALUES - 1) for k in range(EIGENVALUES)}
-    best, moved = -math.inf, _moved_by_deviations(asked) if hidden else []
+    best, told, moved = -math.inf, "", _moved_by_deviations(asked) if hidden else []
     for curvature, share, eigenvalue in itertools.product(curvatures, {1 - loss, 1.0, 1 + loss}, eigenvalues):
         world = _Linear(replace(setting, mixing=(eigenvalue, eigenvalue)), curvatures=dict(zip(parts, curvature, strict=True)), share=share)
         first = reached.start(world, method, hyper, dict.fromkeys(method.kinds, 1.0))
         ends = [(float(p), states[-1]) for p, states in branches(method, hyper, world, first, steps)]
         if any(p.x is not world.minimiser for part in world.parts.values() for p in part.points):  # a word that is not linear here
-            return -math.inf
+            return -math.inf, ""
         for part, span in zip(("mean", "dev"), reached.spans, strict=True):
-            best = max(best, _factor([*(getattr(first, name) for name in method.start), *moved], world, first, ends, part, list(span)))
-    return best
+            factor = _factor([*(getattr(first, name) for name in method.start), *moved], world, first, ends, part, list(span))
+            if factor > best:
+                best, told = factor, "curvature " + " and ".join(f"{float(c):.4g}" for c in curvature)
+                told += f", the compressor C(v) = {float(share):.4g} v" if loss else ""
+                told += f", the mixing eigenvalue {float(eigenvalue):.4g}" if setting.mixing and part == "dev" else ""
+    return best, told
 
 
 def _factor(shown: list[Vec], world: PepWorld, first: Any, ends: list[tuple[float, Any]], part: str, places: list[int]) -> float:

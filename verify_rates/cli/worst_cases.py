@@ -286,7 +286,7 @@ def tune(method, pairs, ranges, by, steps, schedule, certificate, files, as_json
     For example: tune gd --mu 0.1, or tune gd --steps 5 for the worst case after 5 steps.
 
     By default gamma ranges from 0.0001/L to 4/L, and beta and eta from 0 to 0.99. The ranges of gamma and eta grow while their top is
-    best. Other parameters need a range, as --over alpha=0.1:5.
+    best. Other parameters need a range, as --over alpha=0.1:5. A positive number for --zeta2-star needs --steps.
 
     Exits with 4 if the best guarantee is not verified, or if no certificate is found.
     """

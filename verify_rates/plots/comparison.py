@@ -53,7 +53,7 @@ def data_methods(
     *,
     compared: Sequence[Mapping[str, Any]] = COMPARED,
     rounds: int = 600,
-    records: int = 60,
+    records: int = 5000,
     seeds: int = 5,
     data: str = "breast_cancer",
     grid: Sequence[float] = tuple((2.0 ** np.arange(-8.0, 6.0)).tolist()),
@@ -92,7 +92,8 @@ def data_methods(
     spec: dict[str, Any] = {"name": problem} if problem else {"name": "logistic", "data": data, "n": 10, "lam": lam}
     spec |= {} if n is None else {"n": n}
     made = get_problem(**spec)
-    shown = np.unique(np.geomspace(1, whole(rounds, "rounds"), records).round().astype(int))
+    rounds = whole(rounds, "rounds")
+    shown = np.arange(1, rounds + 1) if rounds <= records else np.unique(np.geomspace(1, rounds, records).round().astype(int))
     costs = [_costs(made, entry, network, size) for entry in compared]  # it refuses wrong input before the runs
     curves, searches = zip(
         *(_tuned(made, entry, rounds, shown, seeds, grid, engine, progress, overshoot) for entry in compared), strict=True
@@ -110,6 +111,7 @@ def data_methods(
     parameters = {"problem": spec, "L": _unit(made), "d": made.d, "total_rounds": rounds, "seeds": seeds, "grid": list(grid)}
     parameters |= {**network, "methods": plain, "link": "fifo"} | ({} if overshoot else {"overshoot": False})
     notes = _setting(parameters, made) + ([] if overshoot else ["Step sizes at which the gap rises above its start are rejected."])
+    notes += [f"The curves show {len(shown)} of the {rounds} rounds, so they may hide short spikes."] * (len(shown) < rounds)
     notes += [line for entry, search, cost in zip(plain, searches, costs, strict=True) for line in _choice(entry, made, search, *cost)]
     return Frame("methods", parameters, columns, tuple(notes))
 
