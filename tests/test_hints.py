@@ -136,3 +136,12 @@ def test_a_wide_interval_names_the_next_step():
 
     found = vr.contraction("gd", {"gamma": 1}, mu=0.1)
     assert "wide interval" not in explained(found) and "--ahead" in explained(replace(found, lower=0.7))["wide interval"]
+
+
+def test_no_v_is_divergence_only_where_a_quadratic_shows_it(monkeypatch):
+    from verify_rates.theory.lyapunov import descent
+
+    monkeypatch.setattr(descent, "rate_of", lambda *given: float("inf"))
+    diverging, converging = (vr.contraction("gd", {"gamma": gamma}, mu=0.1) for gamma in (3, 1))
+    assert diverging.why.endswith("factor 4.") and "diverges" in diverging.why and not diverging.ok
+    assert "proves neither" in converging.why

@@ -188,7 +188,7 @@ def _nothing(status: str, why: str, **parts: Any) -> Contraction:
 def _ends(asked: Round, posed: Posed, found: Candidate | None, floor: float) -> Contraction:
     """Verify a candidate, and find the lower end.  ``floor`` is the factor on quadratics."""
     if found is None:
-        return _why_none(posed)
+        return _why_none(posed, floor)
     V, setting = posed.lyapunov(found.P), asked.setting
     if not bounds_measure(posed, found.P):
         return _nothing("not verified", "the V that was found does not bound the iterates; mostly no V contracts then.", lyapunov=V)
@@ -206,11 +206,14 @@ def _ends(asked: Round, posed: Posed, found: Candidate | None, floor: float) -> 
     return replace(_nothing("solved", why, lyapunov=V, check=check), lower=low, upper=check.upper, rigorous=math.isfinite(low))
 
 
-def _why_none(posed: Posed) -> Contraction:
+def _why_none(posed: Posed, floor: float) -> Contraction:
+    if floor > 1:
+        why = f"none can contract, because the method's state diverges on a quadratic, where its square grows by the factor {floor:.6g}."
+        return _nothing("no V", why)
     choice = margin(posed, 1.0, posed.squares).solve()
     if not choice.ok and choice.message != "PrimalInfeasible":
         return _nothing("failed", f"the solver failed ({choice.message}) in the search for a V; other units or parameters may help.")
-    return _nothing("no V", "one round can make every V that was tried arbitrarily large, so no factor bounds the state.")
+    return _nothing("no V", "the search found no V with a finite factor. This proves neither convergence nor divergence.")
 
 
 def moved_from_rest(asked: Round) -> str:

@@ -28,18 +28,22 @@ def picture(instance: Instance, worker: int = 0, n: int | None = None) -> Any:
         places = (f.x - centre) @ direction
         grid = _range(places, CURVE)
         axis.plot(grid, [f(centre + p * direction) for p in grid])
-        axis.plot(places, f.f, "o")
-        axis.set(
-            xlabel="position along the line of the points, from " + ("x*" if instance.optimum is not None else "their mean"), ylabel="f"
-        )
+        dots = np.column_stack([places, f.f])
+        axis.set(xlabel="position on the line of the points", ylabel="f")
     else:
-        flat = (f.x - centre) @ axes[:2].T
+        dots = flat = (f.x - centre) @ axes[:2].T
         across, up = _range(flat[:, 0], GRID), _range(flat[:, 1], GRID)
         heights = [[f(centre + np.array([a, b]) @ axes[:2]) for a in across] for b in up]
         made.colorbar(axis.contourf(across, up, heights, levels=20), label="f")
-        axis.plot(*flat.T, "o-", color="white", markeredgecolor="black")
         shown = float(np.sum(extents[:2] ** 2) / np.sum(extents**2))
-        axis.set(xlabel=f"first principal axis ({shown:.0%} of the points' extent is in this plane)", ylabel="second")
+        axis.set(xlabel="first principal axis", ylabel=f"second axis (the plane shows {shown:.0%})")
+    first = int(instance.optimum is not None)
+    axis.plot(*dots[first:].T, "o", color="white", markeredgecolor="black", label="evaluated points, in order")
+    if first:
+        axis.plot(*dots[0], "*", color="gold", markeredgecolor="black", markersize=12, label="x*")
+    for k, dot in enumerate(dots[first:]):
+        axis.annotate(str(k), dot, xytext=(-9, 7), textcoords="offset points", fontsize=8, bbox={"fc": "white", "lw": 0, "pad": 1})
+    made.legend(loc="outside lower center", ncols=2, fontsize=8)
     s = instance.statement
     axis.set_title(f"{s['method']}, {s['steps']} steps, worker {worker}: worst case {instance.value:.6g}", fontsize=9)
     return made

@@ -100,7 +100,7 @@ def _posed(given: dict[str, Any], modules: Iterable[ModuleType] = ()) -> dict[st
 @of_one_case
 @click.option("--low-rank", is_flag=True, help="Look for an instance in few dimensions.")
 @click.option("--instance", type=OUTPUT, metavar="FILE", help="Write the worst instance as data; 'replay FILE' runs the method on it.")
-@click.option("--plot", type=PICTURE, metavar="FILE", help="Draw the worst function of worker 1 (png, pdf or svg).")
+@click.option("--plot", type=PICTURE, metavar="FILE", help="Draw worker 0's worst function and the points that it evaluates.")
 @click.option("--certificate", type=OUTPUT, metavar="FILE", help="Prove the upper bound exactly, and write the proof to this file.")
 @FROM
 @AS_JSON

@@ -125,8 +125,9 @@ def _setting(p: Mapping[str, Any], problem: Any) -> list[str]:
         *(f"  {name}: {text}" for name, text in problem_facts(problem).items()),
         f"Network: --compute {p['compute']:g} s, --latency {p['latency']:g} s, --bandwidth {with_prefix(p['bandwidth'], 'bit/s')}, "
         f"--size {size}.{scaled}",
-        "Bits count what one worker sends, with indices. Seconds are those of 'timeline': by default, an average's download is free.",
-        "  To charge it, write collective=ring in a --method, or collective=ring_all_gather if it compresses.",
+        "Bits count a worker's own messages, with indices. They leave out what a collective forwards.",
+        "Seconds are those of 'timeline'. An average's download is free unless its --method names a collective:",
+        "  write collective=ring, or collective=ring_all_gather if it compresses.",
         f"Curves show f(x) - f* at the workers' mean model. They begin after round 1, and end early below {SHOWN:g} of the starting gap.",
         f"Only gamma is tuned, by factors of 2. The best one has the least gap after {p['total_rounds']} rounds (--rounds), or ends first.",
         "It fits this problem only, and may be far above a step size with a guarantee.",
