@@ -84,7 +84,7 @@ def _worst_case(method: Method) -> str:
 def _small(method: Method) -> tuple[dict[str, Any], dict[str, Any]]:
     """Hyper-parameters and a setting in which a method is tried."""
     used, sample = _words(method), _sample(method.hyper)._asdict()
-    sample |= {name: value for name, value in (("gamma", 0.1), ("beta", 0.5)) if name in sample}
+    sample |= {name: value for name, value in (("gamma", 0.1), ("beta", 0.5)) if name in sample.keys() - method.hyper._field_defaults}
     compressor, mixing = {"delta": 0.5} if "compress" in used else None, 0.5 if "gossip" in used else None
     named = {"functions": usual_sum(method), "n": "any" if mixing else 1} if len(usual_sum(method)) > 1 else {}
     return sample, {"L": 1.0, "mu": 0.1, "compressor": compressor, "mixing": mixing, **named}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable
 from dataclasses import fields
+from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from typing import Any
 
 from verify_rates.plain import Plain
@@ -19,6 +20,16 @@ def _term(name: str, term: dict[str, Any]) -> str:
     """A term of a sum, as the command line takes it."""
     constants = _pairs({key: value for key, value in term.items() if key != "class"})
     return f"{name}: {term['class']}" + (f"({constants})" if constants else "")
+
+
+def interval(lower: float, upper: float, digits: int = 10) -> str:
+    """Two ends, rounded outwards so that they still enclose the value.
+
+    >>> interval(7 / 6, 7 / 6, 3), interval(0.25, 0.81)
+    ('[1.16, 1.17]', '[0.25, 0.81]')
+    """
+    ends = (Context(digits, way).create_decimal(repr(float(end))) for end, way in ((lower, ROUND_FLOOR), (upper, ROUND_CEILING)))
+    return "[" + ", ".join(f"{float(end):.{digits}g}" for end in ends) + "]"
 
 
 class Told(Plain):

@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates.solvers.method import Method
-from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.told import Told, interval
 from verify_rates.theory.lyapunov.descent import Candidate, best_candidate, bounds_measure, margin, rough_candidate
 from verify_rates.theory.lyapunov.lower_end import from_instance, slowest_of_quadratics
 from verify_rates.theory.lyapunov.programs import CONTROLS, Posed, Round, features_of, pose, round_of
@@ -78,7 +78,7 @@ class Contraction(Told):
         sure = "verified" if self.rigorous else "upper end verified"
         what = "contraction" if self.upper < 1 else "no contraction is proved: factor"
         what += " per step, in expectation," if self.statement.get("coins") else " per round"
-        return f"{what} in [{self.lower:.10g}, {self.upper:.10g}]{minimisers(self.statement)} ({sure}; {self.why})"
+        return f"{what} in {interval(self.lower, self.upper)}{minimisers(self.statement)} ({sure}; {self.why})"
 
     def to_dict(self) -> dict[str, Any]:
         """Plain data; infinities are None."""

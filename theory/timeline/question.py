@@ -129,6 +129,10 @@ class Question:
             lines.append("charged: a gossip costs one upload for each neighbour; the downloads run at the same time.")
         if self.carried:
             lines.append(f"charged: an average costs every transfer of {self.carried.name}, up and down.")
+            if compressed and "all_gather" not in self.carried.name:
+                lines.append(
+                    "  A sum is charged like one message. A sum of top-k messages is longer; ring_all_gather charges each of them."
+                )
         elif words & AVERAGES:
             lines.append("charged: an average costs one worker's upload and one latency. Its download is not charged.")
             lines.append(

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.told import Told, interval
 from verify_rates.theory.worst_case.instance import Instance
 
 ASSUMED = (("initial_value", "1.0"), ("take", "last"), ("start", "standard"))  # unless told otherwise
@@ -98,7 +98,7 @@ class WorstCase(Told):
             return f"{self.status}: {self.message}"
         if self.lower == -math.inf:
             return f"upper bound on the worst case: {self.upper:.10g}{minimisers(self.statement)} (verified; {self.why})"
-        return f"{self.title} in [{self.lower:.10g}, {self.upper:.10g}]{minimisers(self.statement)} (verified; {self.why})"
+        return f"{self.title} in {interval(self.lower, self.upper)}{minimisers(self.statement)} (verified; {self.why})"
 
     def to_dict(self) -> dict[str, Any]:
         """Plain data; infinities and unknown numbers are None."""
