@@ -106,6 +106,7 @@ def test_a_chain_prints_its_sum():
         ("tune local_sgd H=2 --mu 0.1 --zeta2-star any", "does not rest at x* in this setting, so it has no rate; give --steps"),
         ("contraction cgd gamma=1.9 --mu 0.1 --delta 0.75 --workers 1", "slowest quadratic curvature 1, the compressor C(v) = 1.5 v"),
         ("show slowmo", "beta = 0.0, "),
+        ("check --seeds 3", "Did you mean"),
         (
             "timeline ef_sgd --size 1MB --compute 1s --latency 1ms --bandwidth 1G --compressor topk:1% --workers 4 --collective ring",
             "is longer",

@@ -1,7 +1,7 @@
 """The linear rate to a neighbourhood of x*, for workers whose minimisers differ: :func:`neighbourhood`.
 
 A search finds a V with ``V >= ||x - x*||^2`` and ``V(after) <= q V(before) + C zeta2_star``, for the q with the least ``C/(1 - q)``.
-Two worst cases then verify it.
+Worst cases then verify both inequalities, and bound V at the start.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class Neighbourhood(Told):
 
     Attributes
     ----------
-    status : "solved", "not verified", "no contraction" (even with a shared minimiser), or a status of :class:`Contraction`.
+    status : "solved", "not verified", or "no contraction" (none is proved even with a shared minimiser).
     start : ``V_0 <= start * (||x_0 - x*||^2 + zeta2_star / L^2)``; inf if no such constant was verified.
     statement : the question.  The count k begins after ``statement["reached after rounds"]`` rounds.
     """

@@ -53,7 +53,7 @@ class Command(click.Command):
         except click.NoSuchOption as error:
             name = error.option_name.lstrip("-")
             others = [k for k, c in main.commands.items() if any(error.option_name in p.opts for p in c.params)]
-            if others and not _is_hyper(name):
+            if others and not error.possibilities and not _is_hyper(name):
                 raise UsageError(f"{self.name} has no option {error.option_name}; it belongs to {', '.join(sorted(others))}.") from None
             if any(p.name == "pairs" for p in self.params) and (not error.possibilities or _is_hyper(name)):
                 value = next((b for a, b in pairwise("\0".join(args).replace("=", "\0").split("\0")) if a == error.option_name), "...")
