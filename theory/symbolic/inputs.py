@@ -16,9 +16,8 @@ from verify_rates.solvers.words import UNBIASED
 from verify_rates.theory.symbolic.classes import FunctionClass, Further, get_class
 from verify_rates.theory.symbolic.mixing import Mixing, is_matrix, matrix_of, spectrum_of
 from verify_rates.theory.symbolic.rationals import ONE, Typed, at_least_zero, exact, finite_number, is_fraction, typed
-from verify_rates.theory.symbolic.records import Hyper
+from verify_rates.theory.symbolic.records import SHARED_KINDS, Hyper, delay_of
 from verify_rates.theory.symbolic.setting import MAX_WORKERS_APART, Setting, Term
-from verify_rates.theory.symbolic.world import SHARED_KINDS, delay_of
 
 if TYPE_CHECKING:
     from verify_rates.solvers.oracle import Compressor

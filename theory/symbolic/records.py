@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, TypeAlias, TypeVar
 
+from verify_rates.solvers.words import Kind
+
 State: TypeAlias = NamedTuple  # a field is a vector, or a queue of vectors
 Hyper: TypeAlias = NamedTuple  # a field is a number, a list of numbers, or a function of t
 # A step and a measure run in every world, on that world's own vectors and scalars.
@@ -23,3 +25,11 @@ def across_states(merge: Callable[[Sequence[Value]], Value], states: Sequence[St
         return merge(values)
 
     return states[0]._make(map(field, zip(*states, strict=True)))
+
+
+SHARED_KINDS = (Kind.SHARED, Kind.SHARED_QUEUE)
+
+
+def delay_of(hyper: Hyper) -> int:
+    """The length of a method's queues."""
+    return int(getattr(hyper, "tau", 0))

@@ -18,10 +18,8 @@ from verify_rates.theory.symbolic.errors import NoCompressor, NoMixing
 from verify_rates.theory.symbolic.oracles import NECESSARY, Oracles
 from verify_rates.theory.symbolic.points import Answer, Part
 from verify_rates.theory.symbolic.rationals import probability
-from verify_rates.theory.symbolic.records import Hyper, State
+from verify_rates.theory.symbolic.records import SHARED_KINDS, Hyper, State, delay_of
 from verify_rates.theory.symbolic.setting import INFIMUM
-
-SHARED_KINDS = (Kind.SHARED, Kind.SHARED_QUEUE)
 
 
 class Copy(NamedTuple):
@@ -376,8 +374,3 @@ class PepWorld(Oracles):
                     origin = v  # without x* only differences of positions count
             fields[name] = v
         return method.state(**fields)
-
-
-def delay_of(hyper: Hyper) -> int:
-    """The length of a method's queues."""
-    return int(getattr(hyper, "tau", 0))
