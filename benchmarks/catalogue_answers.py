@@ -14,7 +14,7 @@ from pathlib import Path
 import numpy as np
 
 import verify_rates as vr
-from verify_rates.readings import _small, _words
+from verify_rates.browse.readings import _small, _words
 from verify_rates.solvers.method import methods
 from verify_rates.solvers.sums import usual_sum
 

@@ -9,7 +9,7 @@ import pkgutil
 from typing import Any
 
 from verify_rates.errors import UsageError, found, nearest
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.problems.base import FAMILIES

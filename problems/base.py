@@ -20,10 +20,10 @@ from typing import Any, ClassVar
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, real
-from verify_rates.later import later
-from verify_rates.limits import require_memory
 from verify_rates.problems.rounding import down, up
 from verify_rates.solvers.oracle import Constants, Data
+from verify_rates.support.later import later
+from verify_rates.support.limits import require_memory
 
 with later():
     from verify_rates.problems.kernels import with_noise

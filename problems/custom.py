@@ -12,7 +12,6 @@ from typing import Any, ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError, nearest, real
-from verify_rates.later import later
 from verify_rates.problems import problems
 from verify_rates.problems.base import ADDITIVE, FAMILIES, Problem, filled, host, number
 from verify_rates.problems.checks import check_constants
@@ -21,6 +20,7 @@ from verify_rates.solvers.method import home
 from verify_rates.solvers.oracle import Constants, Data
 from verify_rates.solvers.own import called, vectors
 from verify_rates.solvers.traced.outside import fingerprint
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.problems.custom_kernels import gradient_kernel, value_kernel

@@ -19,9 +19,9 @@ from typing import Any
 import numpy as np
 
 from verify_rates.errors import UsageError, found, nearest, whole
-from verify_rates.later import later
 from verify_rates.problems.data_tables import samples_in, separator_of
-from verify_rates.textfiles import Text, plain_text
+from verify_rates.support.later import later
+from verify_rates.support.textfiles import Text, plain_text
 
 with later():
     from scipy import sparse

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError, found
-from verify_rates.textfiles import Row, Text
+from verify_rates.support.textfiles import Row, Text
 
 _LABEL_NAMES = ("label", "labels", "target", "class", "y")
 _ROW_NAMES = ("", "id", "unnamed: 0")  # a first column of this name numbers the rows, as pandas and R write it

@@ -14,7 +14,6 @@ from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
-from verify_rates.later import later
 from verify_rates.problems.base import Kernels, host
 from verify_rates.problems.data import Dataset
 from verify_rates.problems.minimise import newton
@@ -22,6 +21,7 @@ from verify_rates.problems.rounding import U, down, gamma, gram, gram_norm, smal
 from verify_rates.problems.sharded import Sharded
 from verify_rates.solvers.engine.arrays import to_host
 from verify_rates.solvers.oracle import Constants
+from verify_rates.support.later import later
 
 with later():
     from scipy import linalg

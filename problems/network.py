@@ -11,13 +11,13 @@ from typing import Any, ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.problems.base import Kernels, host, number
 from verify_rates.problems.data import Dataset
 from verify_rates.problems.local import Curvature, LocallySmooth, squares_up
 from verify_rates.problems.rounding import gamma, up
 from verify_rates.problems.sharded import Sharded
 from verify_rates.solvers.oracle import Constants
+from verify_rates.support.later import later
 
 with later():
     from scipy.optimize import minimize

@@ -10,12 +10,12 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.problems.base import ADDITIVE, Kernels, host, number
 from verify_rates.problems.local import Curvature, LocallySmooth, squares_up
 from verify_rates.problems.quadratic import _on_sphere
 from verify_rates.problems.rounding import U, gamma, gram_norm, up
 from verify_rates.solvers.oracle import Constants
+from verify_rates.support.later import later
 
 with later():
     from scipy.optimize import minimize

@@ -11,11 +11,11 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.problems.base import Family, Kernels, host, number, truth
 from verify_rates.problems.quadratic import _balanced, _on_sphere, _rotation
 from verify_rates.problems.rounding import down, gram, largest_eigenvalue, smallest_eigenvalue, up
 from verify_rates.solvers.oracle import Constants
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.problems import nonconvex_kernels

@@ -11,13 +11,13 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.problems.base import ADDITIVE, HEAVY, Kernels, host
 from verify_rates.problems.columns import Columns
 from verify_rates.problems.data import Dataset
 from verify_rates.problems.rounding import U, down, gamma, gram, gram_norm, smallest_eigenvalue, up
 from verify_rates.problems.sharded import Sharded
 from verify_rates.solvers.oracle import Constants
+from verify_rates.support.later import later
 
 with later():
     from scipy.linalg import cho_factor, cho_solve

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     from scipy.sparse import diags_array

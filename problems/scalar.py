@@ -12,10 +12,10 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.problems.base import Family, Kernels, host, number
 from verify_rates.problems.rounding import U, down, gamma, up
 from verify_rates.solvers.oracle import Constants
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.problems import kernels

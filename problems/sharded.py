@@ -12,10 +12,10 @@ from typing import Any, ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.limits import require_memory
 from verify_rates.problems.base import ADDITIVE, Family, choice, number
 from verify_rates.problems.data import Dataset, get_data
 from verify_rates.problems.shards import SHARDS, shard
+from verify_rates.support.limits import require_memory
 
 EMBEDDABLE = 100_000  # entries of given arrays that a description may carry
 _VECTORS = 12  # of length d, which a run or the search for L holds at once

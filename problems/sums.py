@@ -12,7 +12,6 @@ from typing import Any
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, found, nearest
-from verify_rates.later import later
 from verify_rates.problems.base import number
 from verify_rates.problems.members import CLASSES, member, tilted
 from verify_rates.problems.terms import TERMS, Term, affine, root
@@ -20,6 +19,7 @@ from verify_rates.problems.zeros import zero_of
 from verify_rates.solvers.oracle import Constants
 from verify_rates.solvers.sums import Written, objective_of, terms_of
 from verify_rates.solvers.words import of_each_worker
+from verify_rates.support.later import later
 
 with later():
     from scipy.linalg import orth

@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.proofs_check.chain_checker import FORMAT as CHAIN
 from verify_rates.proofs_check.checker import FORMAT, Refused, Statement, Sum, read, seal
 from verify_rates.proofs_check.checker import check as check_settled
@@ -43,7 +42,8 @@ from verify_rates.proofs_check.rate_checker import FORMAT as RATE
 from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, also_with_binary_literals
 from verify_rates.proofs_check.trace import arguments, conditions, read_number, trace
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory.symbolic.algebra import typed
+from verify_rates.support.later import later
+from verify_rates.theory.symbolic.vectors.algebra import typed
 
 with later():
     from verify_rates.proofs_check.chains import confirm_chain

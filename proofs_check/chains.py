@@ -29,14 +29,14 @@ from verify_rates.proofs_check.trace import _name, _text, arguments, in_fraction
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
-from verify_rates.theory.sdp.chain_solver import solve
+from verify_rates.theory.sdp.precise.chain_solver import solve
 from verify_rates.theory.sdp.rows import RowKind, as_row
-from verify_rates.theory.symbolic.algebra import Form, exact, typed
-from verify_rates.theory.symbolic.apart import Apart
-from verify_rates.theory.symbolic.features import Features
-from verify_rates.theory.symbolic.reach import Start
-from verify_rates.theory.symbolic.records import PlainData, State
-from verify_rates.theory.symbolic.steps import Take, at_exact, field_units
+from verify_rates.theory.symbolic.interpreters.apart import Apart
+from verify_rates.theory.symbolic.interpreters.steps import Take, at_exact, field_units
+from verify_rates.theory.symbolic.reachable.features import Features
+from verify_rates.theory.symbolic.reachable.reach import Start
+from verify_rates.theory.symbolic.vectors.algebra import Form, exact, typed
+from verify_rates.theory.symbolic.vectors.records import PlainData, State
 from verify_rates.theory.worst_case.links import distinct_steps, initial_measure
 from verify_rates.theory.worst_case.potentials import chain_of, chain_question, potential_of
 from verify_rates.theory.worst_case.question import Question

@@ -16,9 +16,9 @@ import numpy as np
 
 from verify_rates.proofs_check.checker import SIGNED, Refused, Sum
 from verify_rates.proofs_check.flat import Name, flat_cancelled
-from verify_rates.theory.sdp import high_precision
-from verify_rates.theory.sdp.chain_solver import Part, lower_inverse, number, triangle, working
 from verify_rates.theory.sdp.cones import off_diagonal
+from verify_rates.theory.sdp.precise import high_precision
+from verify_rates.theory.sdp.precise.chain_solver import Part, lower_inverse, number, triangle, working
 from verify_rates.theory.sdp.status import SolveStatus
 
 PLACES = (52, 200)  # binary places of multipliers, tried in turn

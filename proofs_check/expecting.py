@@ -6,9 +6,9 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.proofs_check.coordinates import Tracing
-from verify_rates.theory.symbolic.algebra import Form, Vec, sqnorm
-from verify_rates.theory.symbolic.apart import Apart
-from verify_rates.theory.symbolic.setting import Setting
+from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.interpreters.apart import Apart
+from verify_rates.theory.symbolic.vectors.algebra import Form, Vec, sqnorm
 
 
 class Expecting(Tracing):

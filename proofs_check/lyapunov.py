@@ -11,9 +11,9 @@ import numpy as np
 
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import inner
-from verify_rates.theory.symbolic.ahead import steps_ahead
-from verify_rates.theory.symbolic.features import Asked, Features, Lyapunov
-from verify_rates.theory.symbolic.records import Hyper, State
+from verify_rates.theory.symbolic.reachable.ahead import steps_ahead
+from verify_rates.theory.symbolic.reachable.features import Asked, Features, Lyapunov
+from verify_rates.theory.symbolic.vectors.records import Hyper, State
 
 Data = Mapping[str, Any]  # a part of a certificate, as JSON has it
 FLAGS = ("star", "deviations", "values", "mixing")  # of features

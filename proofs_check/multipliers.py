@@ -11,7 +11,7 @@ from verify_rates.errors import UsageError, is_truth
 from verify_rates.proofs_check.checker import CURVATURES, Refused, Statement, Sum
 from verify_rates.proofs_check.flat import Name
 from verify_rates.proofs_check.random_checker import Blocks, Expectation
-from verify_rates.theory.symbolic.algebra import typed
+from verify_rates.theory.symbolic.vectors.algebra import typed
 
 INFLATION = Fraction(1, 10**6)  # an optimal rate has no room for rounding: prove this much more, relatively
 

@@ -9,7 +9,7 @@ from typing import ParamSpec
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.symbolic.algebra import binary_literals
+from verify_rates.theory.symbolic.vectors.algebra import binary_literals
 
 # What reading a file's description of a method can raise.
 UNREADABLE = (UsageError, Unsupported, ValueError, TypeError, AttributeError, ArithmeticError, LookupError)

@@ -11,8 +11,8 @@ from contextlib import contextmanager
 from typing import Any
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.later import later
 from verify_rates.solvers.traced.outside import of_library
+from verify_rates.support.later import later
 
 with later():
     import numpy as np

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
-from verify_rates.later import later
 from verify_rates.solvers.specs import option, split_spec
 from verify_rates.solvers.sums import SMOOTH_CONVEX, Written, is_sum, objective_of
+from verify_rates.support.later import later
+from verify_rates.support.views import Typeset
 from verify_rates.theory.sources import Erratum, Reading, Source
 from verify_rates.theory.sums import classes_of, letters_in_sum
-from verify_rates.theory.symbolic.classes import class_names
-from verify_rates.views import Typeset
+from verify_rates.theory.symbolic.assumptions.classes import class_names
 
 if TYPE_CHECKING:
     from verify_rates.solvers.method import Method

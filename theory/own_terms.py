@@ -14,7 +14,7 @@ from verify_rates.problems.terms import TERMS, Map, Term, indicator
 from verify_rates.solvers.own import called, shown, vectors
 from verify_rates.theory.letters.numbers import number
 from verify_rates.theory.sums import USUAL, with_numbers
-from verify_rates.theory.symbolic.classes import class_names, get_class
+from verify_rates.theory.symbolic.assumptions.classes import class_names, get_class
 
 POINTS, TESTED_DIMENSION = 60, 5
 SLACK = 1e-8  # of an inequality, relative to the size of its terms

@@ -9,7 +9,7 @@ from typing import Any
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers.specs import comma_parts
 from verify_rates.solvers.sums import Written, terms_of
-from verify_rates.theory.symbolic.classes import get_class
+from verify_rates.theory.symbolic.assumptions.classes import get_class
 
 USUAL = {"L": 1, "mu": 0}
 

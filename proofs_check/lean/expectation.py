@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from verify_rates.proofs_check.expecting import Expecting
 from verify_rates.proofs_check.lean.reading import Reading
 from verify_rates.proofs_check.lean.terms import Quantity, Term, number, product
-from verify_rates.theory.symbolic.algebra import Vec
+from verify_rates.theory.symbolic.vectors.algebra import Vec
 
 
 class Draw(NamedTuple):

@@ -23,10 +23,10 @@ from verify_rates.proofs_check.trace import MINUS, arguments, conditions, in_fra
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import Kind, grad, optimum, spread, sqnorm
-from verify_rates.theory.symbolic.initial import initial_values
-from verify_rates.theory.symbolic.reach import first_state, reach
-from verify_rates.theory.symbolic.statement import Statement
-from verify_rates.theory.symbolic.steps import at_exact, branches, taken
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.interpreters.initial import initial_values
+from verify_rates.theory.symbolic.interpreters.steps import at_exact, branches, taken
+from verify_rates.theory.symbolic.reachable.reach import first_state, reach
 from verify_rates.theory.worst_case.question import question_of
 
 CONSTANT_ROOM, CONSTANT_DIGITS = Fraction(1, 1000), 4  # of the constant C in C rho^N, which is not sharp anyway

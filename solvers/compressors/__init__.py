@@ -19,7 +19,6 @@ from typing import Any, ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError, found, nearest, real, whole
-from verify_rates.later import later
 from verify_rates.solvers.compressors import blocks as blocks  # registers them
 from verify_rates.solvers.compressors import common as common  # registers them
 from verify_rates.solvers.compressors.base import REGISTRY, BaseCompressor
@@ -27,6 +26,7 @@ from verify_rates.solvers.method import home
 from verify_rates.solvers.own import called, reads, vectors
 from verify_rates.solvers.specs import read_value, split_spec, type_of_option
 from verify_rates.solvers.traced.outside import fingerprint
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.solvers.kernels import signatures

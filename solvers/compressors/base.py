@@ -12,7 +12,7 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.solvers.compressors import kernels as compressor_kernels

@@ -13,11 +13,11 @@ import numpy as np
 from numpy.typing import ArrayLike, DTypeLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.later import later
 from verify_rates.solvers.engine.arrays import Run, Tick, measure, run_trial, state_of, world_of
 from verify_rates.solvers.engine.plan import Plan, Progress, Seed, Trial
 from verify_rates.solvers.engine.streamed import streamed_world, streams
 from verify_rates.solvers.engine.threads import in_threads
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.solvers.engine.compiled import run_trials, take_over

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from verify_rates import views
-from verify_rates.plain import Plain
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
+from verify_rates.support import views
+from verify_rates.support.plain import Plain
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

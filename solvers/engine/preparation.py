@@ -11,8 +11,6 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
-from verify_rates.later import later
-from verify_rates.limits import require_memory
 from verify_rates.solvers.engine.arrays import measure, state_of, world_of
 from verify_rates.solvers.engine.named import WORDS_OF_SUMS
 from verify_rates.solvers.engine.plan import Measure, Plan, generators
@@ -24,6 +22,8 @@ from verify_rates.solvers.oracle import Compressor, Oracle, Topology
 from verify_rates.solvers.own import is_own, repeats
 from verify_rates.solvers.sums import require_names
 from verify_rates.solvers.words import OF_WORST_CASES
+from verify_rates.support.later import later
+from verify_rates.support.limits import require_memory
 
 with later():
     from verify_rates.problems import get_problem

@@ -15,7 +15,6 @@ from typing import NamedTuple, cast
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.later import later
 from verify_rates.solvers.engine.arrays import TOO_MANY_FLIPS, ArrayState, ArrayWorld, world_of
 from verify_rates.solvers.engine.plan import Generators, Measure, Plan, Seed
 from verify_rates.solvers.engine.tape import WORKER, Tape, Value
@@ -23,11 +22,12 @@ from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.layouts import power_step
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World
+from verify_rates.support.later import later
 
 with later():
     from scipy import sparse
 
-    from verify_rates.solvers.engine import compiled_layouts, compiled_words
+    from verify_rates.solvers.engine.compiler import compiled_layouts, compiled_words
 
 # The interpreter works for every worker, so a vector must be long.  Below these sizes the compiled driver is faster.
 MIN_DIMENSION = 2**13

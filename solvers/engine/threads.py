@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import TypeVar
 
-from verify_rates.later import later
 from verify_rates.solvers.engine.plan import Progress
+from verify_rates.support.later import later
 
 with later():
     from joblib import cpu_count

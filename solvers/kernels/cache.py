@@ -25,10 +25,10 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.later import later
 from verify_rates.solvers.oracle import Data
 from verify_rates.solvers.own import of_library
 from verify_rates.solvers.traced.outside import fingerprint
+from verify_rates.support.later import later
 
 with later():
     import numba

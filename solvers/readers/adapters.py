@@ -20,9 +20,9 @@ from typing import Any
 import numpy as np
 
 from verify_rates.errors import UsageError, real, whole
-from verify_rates.later import later
 from verify_rates.solvers.readers.loops import Loop, Record, Script, Tensors, Workers, record
 from verify_rates.solvers.traced.outside import of_library
+from verify_rates.support.later import later
 
 with later():
     from unittest.mock import patch

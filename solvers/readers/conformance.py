@@ -9,9 +9,6 @@ from typing import Any, NamedTuple, get_type_hints
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, found, whole
-from verify_rates.later import later
-from verify_rates.limits import require_memory
-from verify_rates.plain import Plain
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.engine.plan import generators
 from verify_rates.solvers.kinds import check_kinds
@@ -20,6 +17,9 @@ from verify_rates.solvers.oracle import Compressor, Topology
 from verify_rates.solvers.readers.adapters import Code, in_processes, is_strategy, records, with_clients
 from verify_rates.solvers.readers.loops import Points, Script, Word
 from verify_rates.solvers.readers.trials import Trial
+from verify_rates.support.later import later
+from verify_rates.support.limits import require_memory
+from verify_rates.support.plain import Plain
 
 with later():
     from scipy.optimize import least_squares

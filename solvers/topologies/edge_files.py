@@ -8,7 +8,7 @@ import networkx as nx
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.topologies.fixed_graphs import MOST_WORKERS
-from verify_rates.textfiles import read_text
+from verify_rates.support.textfiles import read_text
 
 _HEADER_CELL = re.compile(
     r"(from|to|source|target|src|dst|dest|destination|node|[uvij])[ _]?(node)?[ _]?(id|[12ab])?", re.I

@@ -13,7 +13,6 @@ import networkx as nx
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.later import later
 from verify_rates.solvers.specs import split_spec
 from verify_rates.solvers.topologies.fixed_graphs import (
     GRAPHS,
@@ -27,6 +26,7 @@ from verify_rates.solvers.topologies.fixed_graphs import (
     arguments,
     fixed,
 )
+from verify_rates.support.later import later
 
 with later():
     from scipy.optimize import minimize_scalar

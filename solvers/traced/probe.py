@@ -9,10 +9,10 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from verify_rates.later import later
 from verify_rates.solvers.traced.graph import MEASURED, OTHER, Graph, Hyper, Path, State, interpret
 from verify_rates.solvers.traced.tracer import WORDS
 from verify_rates.solvers.words import Kind, World
+from verify_rates.support.later import later
 
 with later():
     import numpy as np

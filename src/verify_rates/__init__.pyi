@@ -2,13 +2,13 @@
 
 from typing import Any
 
+from verify_rates.browse.listing import catalogue as catalogue
+from verify_rates.browse.listing import show as show
 from verify_rates.checks.pipeline import check as check
-from verify_rates.checks.witness import replay as replay
+from verify_rates.checks.reports.witness import replay as replay
 from verify_rates.errors import Unsupported as Unsupported
 from verify_rates.errors import UsageError as UsageError
 from verify_rates.guaranteed.curves import guarantee as guarantee
-from verify_rates.listing import catalogue as catalogue
-from verify_rates.listing import show as show
 from verify_rates.pages.report import write_html as write_html
 from verify_rates.pages.write import write_pages as write_pages
 from verify_rates.plots.files import figures as figures
@@ -107,7 +107,7 @@ from verify_rates.theory.sources import Erratum as Erratum
 from verify_rates.theory.sources import Flaw as Flaw
 from verify_rates.theory.sources import Reading as Reading
 from verify_rates.theory.sources import Source as Source
-from verify_rates.theory.symbolic.initial import Fall as Fall
+from verify_rates.theory.symbolic.interpreters.initial import Fall as Fall
 from verify_rates.theory.timeline.coins import Expected
 from verify_rates.theory.timeline.collectives import collective as collective
 from verify_rates.theory.timeline.collectives import collective_table as collective_table

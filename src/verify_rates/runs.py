@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.later import later
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine import run
@@ -19,10 +18,11 @@ from verify_rates.solvers.inferred import LONGEST, period_of
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle
-from verify_rates.theory.timeline.events import EventWorld, Workers
-from verify_rates.theory.timeline.load import Load
-from verify_rates.theory.timeline.periods import Unsteady, constants, costs_at, words_used
-from verify_rates.theory.timeline.rounds import periodic_tasks
+from verify_rates.support.later import later
+from verify_rates.theory.timeline.tasks.events import EventWorld, Workers
+from verify_rates.theory.timeline.tasks.load import Load
+from verify_rates.theory.timeline.tasks.periods import Unsteady, constants, costs_at, words_used
+from verify_rates.theory.timeline.tasks.rounds import periodic_tasks
 from verify_rates.theory.timeline.traffic import Sent, message_of, sent_by, traffic
 
 with later():

@@ -19,16 +19,16 @@ import numpy as np
 from joblib import cpu_count
 
 import verify_rates
-from verify_rates import userfile
+from verify_rates.arguments import userfile
+from verify_rates.arguments.values import CLASSES, OF_THE_PROBLEM, number
 from verify_rates.checks.processes import DIFFERS, KILLED, optional, side_by_side
-from verify_rates.checks.store import package_digest, self_contained, versions
+from verify_rates.checks.reports.store import package_digest, self_contained, versions
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
-from verify_rates.later import later
 from verify_rates.solvers.kernels import cache
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.specs import comma_parts, option
 from verify_rates.solvers.sums import names_in_problem
-from verify_rates.values import CLASSES, OF_THE_PROBLEM, number
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.problems import terms

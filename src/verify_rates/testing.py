@@ -9,10 +9,10 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from verify_rates.checks.attack_arenas import Arena, arenas
-from verify_rates.checks.attack_domain import Range
+from verify_rates.checks.attacks.attack_arenas import Arena, arenas
+from verify_rates.checks.attacks.attack_domain import Range
+from verify_rates.checks.base.verdicts import State, Verdict, outcome, shown
 from verify_rates.checks.processes import optional
-from verify_rates.checks.verdicts import State, Verdict, outcome, shown
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import Problem

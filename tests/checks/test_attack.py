@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from with_browser import rendered
 
-from verify_rates.checks.attack import Attack, attack
-from verify_rates.checks.attack_domain import tree, value
+from verify_rates.checks.attacks.attack import Attack, attack
+from verify_rates.checks.attacks.attack_domain import tree, value
+from verify_rates.checks.base.verdicts import Verdict
 from verify_rates.checks.pipeline import check
-from verify_rates.checks.verdicts import Verdict
-from verify_rates.checks.witness import replay, stored
+from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
 from verify_rates.pages.report import write_html
 from verify_rates.theory.claims import Claim, Setting, claims, product

@@ -10,17 +10,17 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.checks import signs
-from verify_rates.checks.attack import attack
-from verify_rates.checks.attack_arenas import NoisyWorkers
-from verify_rates.checks.attack_points import candidates, tried
-from verify_rates.checks.attack_record import Front
-from verify_rates.checks.attack_terms import take_turn
-from verify_rates.checks.attack_terms import testable_faces as faces_of
-from verify_rates.checks.parabolas import check_parabolas
-from verify_rates.checks.runs import NotApplicable
-from verify_rates.checks.verdicts import Verdict, outcome
-from verify_rates.checks.witness import replay, stored
+from verify_rates.checks.attacks.attack import attack
+from verify_rates.checks.attacks.attack_arenas import NoisyWorkers
+from verify_rates.checks.attacks.attack_points import candidates, tried
+from verify_rates.checks.attacks.attack_record import Front
+from verify_rates.checks.attacks.attack_terms import take_turn
+from verify_rates.checks.attacks.attack_terms import testable_faces as faces_of
+from verify_rates.checks.base.verdicts import Verdict, outcome
+from verify_rates.checks.by_runs import signs
+from verify_rates.checks.by_runs.parabolas import check_parabolas
+from verify_rates.checks.by_runs.runs import NotApplicable
+from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers.measures import distance

@@ -8,10 +8,10 @@ from dataclasses import replace
 import known_claims
 import pytest
 
-from verify_rates.checks.attack import Front, attack, candidates
-from verify_rates.checks.attack_arenas import arenas
-from verify_rates.checks.attack_domain import START, tree, value
-from verify_rates.checks.witness import replay, stored
+from verify_rates.checks.attacks.attack import Front, attack, candidates
+from verify_rates.checks.attacks.attack_arenas import arenas
+from verify_rates.checks.attacks.attack_domain import START, tree, value
+from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import claims

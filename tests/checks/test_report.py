@@ -14,13 +14,13 @@ from xml.etree import ElementTree as ET
 import jsonschema
 import pytest
 
-from verify_rates import userfile
-from verify_rates.checks import keys
-from verify_rates.checks.junit import to_junit
-from verify_rates.checks.report import EXIT_MEANING, Report, schema
-from verify_rates.checks.result import Result
-from verify_rates.checks.store import Store, from_json, key
-from verify_rates.checks.verdicts import Check, Verdict, judge
+from verify_rates.arguments import userfile
+from verify_rates.checks.base.verdicts import Check, Verdict, judge
+from verify_rates.checks.reports import keys
+from verify_rates.checks.reports.junit import to_junit
+from verify_rates.checks.reports.report import EXIT_MEANING, Report, schema
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.store import Store, from_json, key
 from verify_rates.errors import UsageError
 from verify_rates.solvers.kernels.cache import root as cache_folder
 from verify_rates.theory.claims import Claim
@@ -124,7 +124,7 @@ def test_the_json_of_real_checks_is_what_the_schema_says(tmp_path, monkeypatch):
     """
     from verify_rates.checks.pipeline import check as run_checks
 
-    monkeypatch.setattr("verify_rates.checks.store.cache_folder", lambda: tmp_path)
+    monkeypatch.setattr("verify_rates.checks.reports.store.cache_folder", lambda: tmp_path)
     data = json.loads(run_checks(["ef.any", "matcha.1", "acco.5", "deco.2.growth", "deco.4"], jobs=1).dumps())
     jsonschema.validate(data, schema())
     kinds = {c["kind"] for claim in data["claims"] for c in claim["checks"]}
@@ -372,7 +372,7 @@ def test_the_package_digest_sees_every_source(monkeypatch):
     keys.package_digest.__wrapped__()
     names = {f"{p.parent.name}/{p.name}" for p in seen}
     assert {
-        "checks/store.py",
+        "checks/reports/store.py",
         "methods/gd.py",
         "engine/history.py",
         "theory/claims.py",

@@ -5,9 +5,9 @@ import math
 import numpy as np
 import pytest
 
-from verify_rates.checks.result import Result
-from verify_rates.checks.statistics import e_value
-from verify_rates.checks.verdicts import LEVEL, Check, State, Verdict, disputed, judge, outcome
+from verify_rates.checks.base.statistics import e_value
+from verify_rates.checks.base.verdicts import LEVEL, Check, State, Verdict, disputed, judge, outcome
+from verify_rates.checks.reports.result import Result
 from verify_rates.theory.claims import Claim
 
 CLAIM = Claim("x.1", "a statement", method="gd", measure="distance", bound="L", source="derived")

@@ -11,13 +11,13 @@ from click.testing import CliRunner
 from hard_runs import hard_run
 
 import verify_rates as vr
+from verify_rates.arguments.userfile import forget
 from verify_rates.cli import main
 from verify_rates.theory.choose import decision, rows
 from verify_rates.theory.choose.decision import Task
 from verify_rates.theory.choose.options import COLUMNS
 from verify_rates.theory.choose.pace import Network
 from verify_rates.theory.choose.rows import Compression, baseline, built_in, joining
-from verify_rates.userfile import forget
 
 REGIONS = Path(__file__).parents[1] / "data" / "networks" / "cloud_regions.csv"
 CLASS = {"n": 4, "mu": 0.3, "zeta2_star": 0.1}  # with sigma2 = 1, as hard runs have it

@@ -18,15 +18,15 @@ import pytest
 from click.testing import CliRunner
 from shipped import shipped
 
+from verify_rates.arguments.values import hyper, number, split
 from verify_rates.checks import pipeline
-from verify_rates.checks.report import Report, schema
-from verify_rates.checks.result import Result
-from verify_rates.checks.store import StoreWarning
-from verify_rates.checks.verdicts import Check, Verdict, judge
+from verify_rates.checks.base.verdicts import Check, Verdict, judge
+from verify_rates.checks.reports.report import Report, schema
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.store import StoreWarning
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
-from verify_rates.values import hyper, number, split
 
 HELP_SECONDS = 0.3  # of issue 2
 THEORY = """
@@ -577,7 +577,7 @@ def test_doctor():
 
 
 def test_doctor_names_what_is_missing(monkeypatch):
-    from verify_rates import doctor
+    from verify_rates.browse import doctor
 
     monkeypatch.setattr(doctor, "_required", lambda: ["numpy", "no-such-package"])
     result = run("doctor")
@@ -738,7 +738,7 @@ def test_kill_loses_at_most_the_running_check(files):
 
 
 def test_verdicts_have_symbols():
-    from verify_rates.checks.report import HTML_COLOURS, SYMBOLS
+    from verify_rates.checks.reports.report import HTML_COLOURS, SYMBOLS
 
     assert set(SYMBOLS) == set(HTML_COLOURS) == set(Verdict)
 
@@ -852,7 +852,7 @@ except SystemExit:
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["papers", "claims", "methods"])
 def test_nothing_is_cut_on_a_terminal_of_80_columns(kind, tmp_path, monkeypatch):
-    from verify_rates.listing import catalogue
+    from verify_rates.browse.listing import catalogue
 
     monkeypatch.setenv(
         "VERIFY_RATES_CACHE", str(tmp_path)

@@ -11,8 +11,8 @@ from click.testing import CliRunner
 from test_engines import families
 
 import verify_rates as vr
-from verify_rates import listing
-from verify_rates.checks.attack import attack
+from verify_rates.browse import listing
+from verify_rates.checks.attacks.attack import attack
 from verify_rates.cli import main
 from verify_rates.plots.comparison import compared, data_methods
 from verify_rates.problems import problems

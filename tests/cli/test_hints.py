@@ -163,7 +163,7 @@ def test_a_low_rank_message_has_the_same_shape_in_every_number_type():
 def test_a_wide_interval_names_the_next_step():
     from dataclasses import replace
 
-    from verify_rates.cli.meanings import explained
+    from verify_rates.cli.common.meanings import explained
 
     found = vr.contraction("gd", {"gamma": 1}, mu=0.1)
     assert (
@@ -172,7 +172,7 @@ def test_a_wide_interval_names_the_next_step():
 
 
 def test_no_v_is_divergence_only_where_a_quadratic_shows_it(monkeypatch):
-    from verify_rates.theory.lyapunov import descent
+    from verify_rates.theory.lyapunov.numerical import descent
 
     monkeypatch.setattr(descent, "rate_of", lambda *given: float("inf"))
     diverging, converging = (vr.contraction("gd", {"gamma": gamma}, mu=0.1) for gamma in (3, 1))

@@ -9,7 +9,7 @@ import sys
 import pytest
 from click.testing import CliRunner
 
-from verify_rates.checks.store import write_atomically
+from verify_rates.checks.reports.store import write_atomically
 from verify_rates.cli import main
 from verify_rates.cli.sweep import _write
 from verify_rates.proofs_check.lean import source

@@ -26,7 +26,7 @@ from verify_rates.solvers.compressors import compressors, get_compressor
 from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.engine import arrays, compiled, plan
 from verify_rates.solvers.engine.choice import Float32
-from verify_rates.solvers.engine.instructions import Translator
+from verify_rates.solvers.engine.compiler.instructions import Translator
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.kernels import cache, lanes, world
 from verify_rates.solvers.kinds import check_kinds
@@ -784,7 +784,7 @@ def test_an_edit_of_the_package_changes_what_rests_on_it_alone(package):
         ),
         ("solvers/methods/ef_sgd.py", "s.e + h.gamma", "s.e - h.gamma", (True, True), False),
         ("problems/kernels.py", "total += H", "total -= H", (True, True), False),
-        ("solvers/engine/machine.py", "out[j] /= rows.shape", "out[j] *= rows.shape", (True, True), True),
+        ("solvers/engine/compiler/machine.py", "out[j] /= rows.shape", "out[j] *= rows.shape", (True, True), True),
     ]
     for file, old, new, changes, again in edits:
         edit(copy / file, old, new)

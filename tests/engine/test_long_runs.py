@@ -12,6 +12,7 @@ import pytest
 from scipy import sparse
 from test_engines import AGREE, difference, hyper_of
 
+from verify_rates.arguments.values import value
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems.rounding import gram_norm
@@ -19,7 +20,6 @@ from verify_rates.solvers.engine import choice, compiled
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.letters import schedules
-from verify_rates.values import value
 
 NOISY = "quadratic(n=3, d=5, sigma2=0.1)"
 LONG = partial(

@@ -16,14 +16,14 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.checks import runs
-from verify_rates.checks.report import schema
-from verify_rates.checks.verdicts import Verdict
+from verify_rates.arguments.userfile import forget, load
+from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks.by_runs import runs
+from verify_rates.checks.reports.report import schema
 from verify_rates.cli import main
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.userfile import forget, load
 
 FILE = Path(__file__).resolve().parents[2] / "examples" / "bring_your_own.py"
 RTOL_ENGINES = 1e-12  # both engines run the same operations in double precision; of issue 2
@@ -323,7 +323,7 @@ def test_a_wrong_constant_is_told_when_the_file_is_read(theory):
 
 
 def test_each_object_is_tested_once(theory, monkeypatch):
-    from verify_rates.checks import trust
+    from verify_rates.checks.base import trust
     from verify_rates.problems import checks
 
     seen = []

@@ -13,10 +13,10 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates.arguments.userfile import load
+from verify_rates.checks.base.verdicts import Verdict
 from verify_rates.checks.pipeline import mutated
-from verify_rates.checks.verdicts import Verdict
 from verify_rates.cli import main
-from verify_rates.userfile import load
 
 FILE = Path(__file__).resolve().parents[2] / "examples" / "ef_momentum.py"
 RTOL_ENGINES = 1e-12  # both engines run the same operations in double precision; of issue 2

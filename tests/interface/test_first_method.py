@@ -15,8 +15,9 @@ from click.testing import CliRunner
 from shipped import shipped
 
 import verify_rates as vr
-from verify_rates import userfile
-from verify_rates.cli import main, waiting
+from verify_rates.arguments import userfile
+from verify_rates.cli import main
+from verify_rates.cli.common import waiting
 from verify_rates.cli.new import TEMPLATE
 from verify_rates.plots.comparison import best_of
 from verify_rates.plots.figures import fig_methods

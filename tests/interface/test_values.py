@@ -8,8 +8,8 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates.arguments.values import hyper, value
 from verify_rates.cli import main
-from verify_rates.values import hyper, value
 
 WORST = {"steps": 2, "L": 2}
 

@@ -19,7 +19,7 @@ from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.lyapunov import contraction as contractions
 from verify_rates.theory.lyapunov.contraction import AGREE
-from verify_rates.theory.lyapunov.descent import Candidate
+from verify_rates.theory.lyapunov.numerical.descent import Candidate
 from verify_rates.theory.sdp.search import Search
 
 SMOOTH = "smooth_strongly_convex"

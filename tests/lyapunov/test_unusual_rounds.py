@@ -6,9 +6,9 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.solvers.method import methods
-from verify_rates.theory.lyapunov import long_contraction
-from verify_rates.theory.lyapunov.long_program import LongProof
-from verify_rates.theory.lyapunov.round_question import round_question
+from verify_rates.theory.lyapunov.long import long_contraction
+from verify_rates.theory.lyapunov.long.long_program import LongProof
+from verify_rates.theory.lyapunov.rounds.round_question import round_question
 
 MU = 0.1
 EXACT_CALLS = "proximal steps and all other gradients are exact"

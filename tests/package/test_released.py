@@ -82,8 +82,8 @@ def test_retired_names_are_loaded_only_when_asked_for():
     program = """
 import sys
 import verify_rates.cli, verify_rates.checks.witness, verify_rates.theory.calculators.dgc as dgc
-assert not hasattr(dgc, "memory") and "verify_rates.retired" not in sys.modules
-assert dgc.local_clip(10, 4) == 5 and "verify_rates.retired" in sys.modules
+assert not hasattr(dgc, "memory") and "verify_rates.compat.retired" not in sys.modules
+assert dgc.local_clip(10, 4) == 5 and "verify_rates.compat.retired" in sys.modules
 """
     subprocess.run([sys.executable, "-c", program], check=True)
 

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from verify_rates.checks.result import Result
-from verify_rates.checks.verdicts import RTOL_RUN, Check, Verdict
+from verify_rates.browse.listing import paper_modules
+from verify_rates.checks.base.verdicts import RTOL_RUN, Check, Verdict
+from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.listing import paper_modules
 from verify_rates.pages import write as pages
 from verify_rates.pages.compare import difference, text_difference
 from verify_rates.pages.curves import CURVES

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from verify_rates.checks.base.verdicts import Check, Verdict, judge, outcome
 from verify_rates.checks.pipeline import SUITES, check, check_one, evidence, mutated
-from verify_rates.checks.store import key
-from verify_rates.checks.verdicts import Check, Verdict, judge, outcome
-from verify_rates.checks.witness import replay, stored
+from verify_rates.checks.reports.store import key
+from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim, Setting, claims, product
 
@@ -172,7 +172,7 @@ def test_gradient_descent_is_certified(results):
 
 
 def test_a_refused_certificate_does_not_certify(monkeypatch):
-    from verify_rates.checks import exact
+    from verify_rates.checks.by_worst_case import exact
     from verify_rates.proofs_check.checker import Refused
 
     def refuse(*args, **options):

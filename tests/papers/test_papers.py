@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from verify_rates import listing
+from verify_rates.browse import listing
+from verify_rates.browse.listing import catalogue
 from verify_rates.errors import UsageError
-from verify_rates.listing import catalogue
 from verify_rates.theory.claims import ORIGINS, OWN, Paper, claims, collect, papers
 
 LISTED = json.loads((Path(__file__).parents[1] / "data" / "papers.json").read_text())

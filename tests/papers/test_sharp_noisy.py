@@ -7,7 +7,7 @@ import pytest
 from scipy.optimize import brentq
 
 import verify_rates as vr
-from verify_rates.checks.runs import define
+from verify_rates.checks.by_runs.runs import define
 from verify_rates.proofs_check.scripts import of_noisy_rates
 from verify_rates.theory.claims import claims
 from verify_rates.theory.letters.numbers import number

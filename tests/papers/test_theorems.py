@@ -16,9 +16,9 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.checks import theorems as table
+from verify_rates.checks.base.verdicts import Verdict, judge
 from verify_rates.checks.pipeline import SUITES, evidence
-from verify_rates.checks.verdicts import Verdict, judge
-from verify_rates.checks.witness import replay, stored
+from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem

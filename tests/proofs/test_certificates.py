@@ -24,8 +24,8 @@ from verify_rates.proofs_check.trace import trace
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import grad, mean, prox, sqnorm
 from verify_rates.theory.lyapunov.contraction import Contraction
-from verify_rates.theory.symbolic.classes import get_class
-from verify_rates.theory.symbolic.initial import Fall
+from verify_rates.theory.symbolic.assumptions.classes import get_class
+from verify_rates.theory.symbolic.interpreters.initial import Fall
 from verify_rates.theory.worst_case.solve import worst_case
 
 F = Fraction

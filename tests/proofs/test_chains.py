@@ -25,7 +25,7 @@ from verify_rates.proofs_check.chains import certify_chain, confirm_chain
 from verify_rates.proofs_check.checker import Refused, read
 from verify_rates.proofs_check.multipliers import INFLATION
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory.sdp.chain_solver import solve
+from verify_rates.theory.sdp.precise.chain_solver import solve
 from verify_rates.theory.worst_case.potentials import potential
 
 F = Fraction

@@ -14,7 +14,7 @@ import sympy as sp
 from with_lean import Lean
 
 import verify_rates as vr
-from verify_rates.checks.runs import NotApplicable, define
+from verify_rates.checks.by_runs.runs import NotApplicable, define
 from verify_rates.proofs_check.lean import source
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
 from verify_rates.theory.claims import claims

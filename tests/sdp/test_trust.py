@@ -15,14 +15,14 @@ from questions import Hyper, State, drawn, reference, resolvent_steps
 from shipped import shipped
 
 import verify_rates as vr
-from verify_rates.checks.verdicts import Verdict
-from verify_rates.readings import _small
+from verify_rates.browse.readings import _small
+from verify_rates.checks.base.verdicts import Verdict
 from verify_rates.theory.claims import claims
-from verify_rates.theory.sdp import high_precision
+from verify_rates.theory.sdp.precise import high_precision
 from verify_rates.theory.symbolic.assemble import Assembler
-from verify_rates.theory.symbolic.classes import class_names, get_class
+from verify_rates.theory.symbolic.assumptions.classes import class_names, get_class
 from verify_rates.theory.worst_case import solution
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.worst_case.instances.instance import Instance
 
 WIDTH = 1e-8  # promised of [lower, upper]
 REFERENCE = 1e-13  # error of a reference value

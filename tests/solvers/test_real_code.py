@@ -18,8 +18,8 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates import testing
+from verify_rates.arguments.userfile import forget, load
 from verify_rates.cli import main
-from verify_rates.userfile import forget, load
 
 ROOT = Path(__file__).resolve().parents[2]
 FIRST, READING, RECIPE, PROPERTIES = re.findall(

@@ -8,11 +8,11 @@ import pytest
 from test_wrong_verdicts import ONE_STEP, Each, Hyper, One, Two, forward, verdict
 
 import verify_rates as vr
-from verify_rates import userfile
+from verify_rates.arguments import userfile
+from verify_rates.checks.base.verdicts import Check, Verdict, outcome
+from verify_rates.checks.by_runs.runs import check_run
 from verify_rates.checks.pipeline import mutated
-from verify_rates.checks.runs import check_run
-from verify_rates.checks.store import self_contained
-from verify_rates.checks.verdicts import Check, Verdict, outcome
+from verify_rates.checks.reports.store import self_contained
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import REGISTRY, Method
 from verify_rates.sweeps import rows_of

@@ -7,9 +7,9 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.exact import replay_instance
-from verify_rates.checks.reductions import Direction, Reduction, reduced
-from verify_rates.checks.verdicts import Check, Verdict, outcome
+from verify_rates.checks.base.reductions import Direction, Reduction, reduced
+from verify_rates.checks.base.verdicts import Check, Verdict, outcome
+from verify_rates.checks.by_worst_case.exact import replay_instance
 from verify_rates.theory.letters.numbers import exact, holds, number
 from verify_rates.theory.letters.schedules import schedule
 from verify_rates.theory.letters.symbols import parse

@@ -12,8 +12,8 @@ from verify_rates.proofs_check.exactly import Rows
 from verify_rates.proofs_check.flat import flat_cancelled
 from verify_rates.proofs_check.multipliers import _inequalities, _without_idle_answers
 from verify_rates.proofs_check.trace import trace
-from verify_rates.theory.sdp import chain_solver as precise
-from verify_rates.theory.symbolic.classes import get_class
+from verify_rates.theory.sdp.precise import chain_solver as precise
+from verify_rates.theory.symbolic.assumptions.classes import get_class
 
 
 class State(NamedTuple):

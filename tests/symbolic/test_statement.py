@@ -7,7 +7,7 @@ import pytest
 import verify_rates as vr
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, check, seal
-from verify_rates.theory.symbolic.statement import Draw, Statement
+from verify_rates.theory.symbolic.assumptions.statement import Draw, Statement
 from verify_rates.theory.worst_case.question import statement_of
 
 

@@ -21,9 +21,10 @@ from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.plots import gantt
 from verify_rates.theory.inputs.traces import markov
-from verify_rates.theory.timeline import chrome, timeline
+from verify_rates.theory.timeline import timeline
 from verify_rates.theory.timeline.networks import along
-from verify_rates.theory.timeline.simulate import Event
+from verify_rates.theory.timeline.tasks import chrome
+from verify_rates.theory.timeline.tasks.simulate import Event
 
 NANOSECOND = 1e-9  # what the format resolves
 LINES = {

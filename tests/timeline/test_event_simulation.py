@@ -14,12 +14,13 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import PerWorker, Shared
 from verify_rates.theory.letters import units
-from verify_rates.theory.timeline import replay, round_seconds_by_simulation, timeline
-from verify_rates.theory.timeline.cycles import cycle_ratio
-from verify_rates.theory.timeline.events import Workers
-from verify_rates.theory.timeline.periods import constants
-from verify_rates.theory.timeline.rounds import GraphWorld
-from verify_rates.theory.timeline.simulate import run
+from verify_rates.theory.timeline import round_seconds_by_simulation, timeline
+from verify_rates.theory.timeline.tasks import replay
+from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
+from verify_rates.theory.timeline.tasks.events import Workers
+from verify_rates.theory.timeline.tasks.periods import constants
+from verify_rates.theory.timeline.tasks.rounds import GraphWorld
+from verify_rates.theory.timeline.tasks.simulate import run
 
 RTOL = 1e-9  # what the project promises
 STEPS = 60

@@ -14,12 +14,13 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.traced.clock import Clock
 from verify_rates.solvers.words import PerWorker, Shared, SharedQueue, chance, compress, delay, each, grad, mean
-from verify_rates.theory.timeline import coins, periods, round_seconds_by_simulation, rounds, timeline
+from verify_rates.theory.timeline import coins, round_seconds_by_simulation, timeline
 from verify_rates.theory.timeline.coins import expected_time
-from verify_rates.theory.timeline.events import EventWorld, Sent
-from verify_rates.theory.timeline.periods import period_steps
 from verify_rates.theory.timeline.question import Costs
-from verify_rates.theory.timeline.simulate import ClockWorld
+from verify_rates.theory.timeline.tasks import periods, rounds
+from verify_rates.theory.timeline.tasks.events import EventWorld, Sent
+from verify_rates.theory.timeline.tasks.periods import period_steps
+from verify_rates.theory.timeline.tasks.simulate import ClockWorld
 from verify_rates.theory.timeline.traffic import traffic
 
 GIVEN = {"compute": 1.0, "latency": 0.3, "bandwidth": 8.0, "size": 4.0}

@@ -11,8 +11,9 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory.timeline import chrome, shared, timeline
+from verify_rates.theory.timeline import shared, timeline
 from verify_rates.theory.timeline.shared import SharedTimeLine
+from verify_rates.theory.timeline.tasks import chrome
 
 RTOL = 1e-9  # a pattern that repeats: sums of at most some thousands of times
 # no pattern: a mean over 256 starts and ends of about 256 rounds,

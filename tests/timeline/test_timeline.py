@@ -14,12 +14,13 @@ from verify_rates.solvers.method import method, methods
 from verify_rates.solvers.words import PerWorker, Shared, chance, compress, gossip, grad, mean, spread
 from verify_rates.theory.letters import units
 from verify_rates.theory.protocols.streams import same_maximum
-from verify_rates.theory.timeline import EventGraph, replay, round_seconds_by_simulation, timeline
-from verify_rates.theory.timeline.cycles import cycle_ratio
-from verify_rates.theory.timeline.events import EventWorld
-from verify_rates.theory.timeline.periods import period_steps
+from verify_rates.theory.timeline import EventGraph, round_seconds_by_simulation, timeline
 from verify_rates.theory.timeline.question import asked
-from verify_rates.theory.timeline.simulate import ClockWorld
+from verify_rates.theory.timeline.tasks import replay
+from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
+from verify_rates.theory.timeline.tasks.events import EventWorld
+from verify_rates.theory.timeline.tasks.periods import period_steps
+from verify_rates.theory.timeline.tasks.simulate import ClockWorld
 from verify_rates.theory.timeline.traffic import traffic
 
 RTOL = 1e-9  # what the project promises; sums of at most some thousands of times are good to 1e-12

@@ -11,7 +11,7 @@ import verify_rates as vr
 from verify_rates.solvers.method import Method
 from verify_rates.theory.formulas import formula as search
 from verify_rates.theory.formulas.field import ONE, ZERO, Combination, Quotient, near
-from verify_rates.theory.symbolic.statement import Statement
+from verify_rates.theory.symbolic.assumptions.statement import Statement
 
 gamma, mu, epsilon, r, L = sp.symbols("gamma mu epsilon r L")
 CASES = {

@@ -11,16 +11,16 @@ import numpy as np
 import pytest
 from shipped import shipped
 
+from verify_rates.browse.readings import _small, readings
+from verify_rates.checks.base.verdicts import Verdict
 from verify_rates.checks.pipeline import check
-from verify_rates.checks.verdicts import Verdict
-from verify_rates.checks.witness import replay, stored
+from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
-from verify_rates.readings import _small, readings
 from verify_rates.solvers.words import optimum, sqnorm
 from verify_rates.theory.claims import Claim, Setting
-from verify_rates.theory.symbolic.modes import circulant
-from verify_rates.theory.worst_case.instance import Instance
-from verify_rates.theory.worst_case.replay import ReplayWorld
+from verify_rates.theory.symbolic.interpreters.modes import circulant
+from verify_rates.theory.worst_case.instances.instance import Instance
+from verify_rates.theory.worst_case.instances.replay import ReplayWorld
 from verify_rates.theory.worst_case.solve import worst_case
 
 RTOL = 1e-6  # what callers are promised of a replay

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory.worst_case.interpolant import interpolant
+from verify_rates.theory.worst_case.instances.interpolant import interpolant
 from verify_rates.theory.worst_case.solve import worst_case
 
 # Values are a minimum solved to about 1e-10 in units where the problem is about 1, gradients to its square root.

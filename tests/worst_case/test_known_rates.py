@@ -33,8 +33,8 @@ from verify_rates.solvers.words import (
     sqnorm,
 )
 from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.symbolic.initial import Fall
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.symbolic.interpreters.initial import Fall
+from verify_rates.theory.worst_case.instances.instance import Instance
 from verify_rates.theory.worst_case.solve import worst_case
 
 TABLE = Path(__file__).parents[1] / "data" / "known_rates.csv"

@@ -10,7 +10,7 @@ import pytest
 import verify_rates as vr
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import World
-from verify_rates.theory.symbolic.steps import run
+from verify_rates.theory.symbolic.interpreters.steps import run
 from verify_rates.theory.worst_case import solution
 from verify_rates.theory.worst_case.program import program_of
 from verify_rates.theory.worst_case.question import question_of

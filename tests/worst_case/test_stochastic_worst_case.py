@@ -17,8 +17,8 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import PerWorker, Shared, chance, compress, grad, mean, optimum, prox, spread, sqnorm
 from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.symbolic.noise import RandomWorld
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.symbolic.interpreters.noise import RandomWorld
+from verify_rates.theory.worst_case.instances.instance import Instance
 from verify_rates.theory.worst_case.solve import worst_case
 
 RTOL = 1e-6  # what callers are promised

@@ -21,17 +21,17 @@ from verify_rates.solvers.words import Kind, Shared, World, chance, compress, gr
 from verify_rates.theory.sdp.cones import products
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.symbolic import interior
-from verify_rates.theory.symbolic.algebra import Vec, exact
 from verify_rates.theory.symbolic.assemble import sparse_products
-from verify_rates.theory.symbolic.steps import run
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.interpreters.steps import run
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.vectors.algebra import Vec, exact
 from verify_rates.theory.worst_case import solution
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.worst_case.instances.instance import Instance
+from verify_rates.theory.worst_case.instances.unpacking import simplex
 from verify_rates.theory.worst_case.program import program_of
 from verify_rates.theory.worst_case.question import question_of
 from verify_rates.theory.worst_case.solve import worst_case
 from verify_rates.theory.worst_case.symbols import symbols_of
-from verify_rates.theory.worst_case.unpacking import simplex
 
 # What callers are promised: ends closer to the truth than this, relatively.
 RTOL = 1e-6
@@ -993,7 +993,7 @@ def test_products_of_few_entries(share):
 
 def test_claims_know_every_class():
     from verify_rates.theory.claims import FUNCTIONS
-    from verify_rates.theory.symbolic.classes import class_names
+    from verify_rates.theory.symbolic.assumptions.classes import class_names
 
     assert set(FUNCTIONS) == set(class_names())
 

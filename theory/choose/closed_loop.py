@@ -14,8 +14,8 @@ from typing import Any
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.plain import Plain
 from verify_rates.solvers.compressors import get_compressor
+from verify_rates.support.plain import Plain
 from verify_rates.theory.choose.planner import OBJECTIVES
 from verify_rates.theory.inputs.traces import Trace
 

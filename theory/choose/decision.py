@@ -26,7 +26,7 @@ from verify_rates.theory.choose.rows import Compression, Row, baseline, built_in
 from verify_rates.theory.inputs.bends import BY_ROWS, at_own_size
 from verify_rates.theory.inputs.links import Links
 from verify_rates.theory.letters import units
-from verify_rates.theory.symbolic.hints import Hint
+from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.timeline.arguments import LinkValue, Size
 from verify_rates.theory.timeline.exchange import spelled
 

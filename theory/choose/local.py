@@ -16,8 +16,8 @@ from typing import Any
 import numpy as np
 
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov.descent import GAIN, Candidate, best_candidate, margin
-from verify_rates.theory.lyapunov.programs import pose, round_of
+from verify_rates.theory.lyapunov.numerical.descent import GAIN, Candidate, best_candidate, margin
+from verify_rates.theory.lyapunov.numerical.programs import pose, round_of
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.search import Choice, Inequality, Search
 from verify_rates.theory.worst_case.program import program_of

@@ -10,11 +10,11 @@ from fractions import Fraction
 from pathlib import Path
 from typing import TYPE_CHECKING, NotRequired, TypedDict
 
-from verify_rates import views
+from verify_rates.support import views
 from verify_rates.theory.choose.rows import Compression
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.lyapunov.rounding import printed
-from verify_rates.theory.symbolic.hints import Hint
+from verify_rates.theory.lyapunov.rounds.rounding import printed
+from verify_rates.theory.symbolic.vectors.hints import Hint
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

@@ -19,11 +19,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import sympy as sp
 
-from verify_rates import views
 from verify_rates.errors import Unsupported, UsageError, is_truth, nearest, whole
-from verify_rates.later import later
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.oracle import Oracle
+from verify_rates.support import views
+from verify_rates.support.later import later
 from verify_rates.theory.choose.choice import UNREACHED, Choice, Choices, carried, graphs_of
 from verify_rates.theory.choose.sensitivity import Sensitivity, Values, sensitivity
 from verify_rates.theory.claims import Claim, claims
@@ -33,8 +33,8 @@ from verify_rates.theory.letters.numbers import holds, number
 from verify_rates.theory.letters.symbols import parse
 from verify_rates.theory.letters.table import LETTERS, SYMBOLS
 from verify_rates.theory.timeline.graph import EventGraph
-from verify_rates.theory.timeline.load import FLOAT_BITS, message_bits
-from verify_rates.theory.timeline.rounds import LONGEST_QUEUE
+from verify_rates.theory.timeline.tasks.load import FLOAT_BITS, message_bits
+from verify_rates.theory.timeline.tasks.rounds import LONGEST_QUEUE
 
 with later():
     from verify_rates.problems import get_problem

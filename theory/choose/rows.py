@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.specs import option, split_spec
-from verify_rates.theory.timeline.periods import constants, period_steps, words_used
+from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
 
 OUTER = ((1.0, 0.5), (1.0, 0.8), (0.7, 0.9), (1.3, 0.2), (0.5, 0.3), (0.25, 0.0))  # rate and momentum
 AVERAGING = (1.0, 0.0)

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from verify_rates import views
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.support import views
 from verify_rates.theory.choose.choice import UNREACHED, Choice, Choices, carried, graphs_of
 from verify_rates.theory.letters import units
 from verify_rates.theory.letters.told import Told

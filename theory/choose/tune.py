@@ -13,13 +13,13 @@ import numpy as np
 from scipy.optimize import minimize, minimize_scalar
 
 from verify_rates.errors import UsageError, nearest, real
-from verify_rates.later import later
 from verify_rates.solvers.method import Method, get_method
+from verify_rates.support.later import later
 from verify_rates.theory.choose.local import Space, Trial, best_schedule, descend, of_contraction, of_worst_case
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction
-from verify_rates.theory.lyapunov.programs import round_of
-from verify_rates.theory.symbolic.inputs import setting_of, whole
+from verify_rates.theory.lyapunov.numerical.programs import round_of
+from verify_rates.theory.symbolic.assumptions.inputs import setting_of, whole
 from verify_rates.theory.worst_case.result import WorstCase
 from verify_rates.theory.worst_case.solve import worst_case
 

@@ -20,7 +20,7 @@ from verify_rates.theory.formulas.search import PointProgram, values_cancel
 from verify_rates.theory.formulas.slackness import theorem_for
 from verify_rates.theory.formulas.theorem import Theorem
 from verify_rates.theory.formulas.written import Notation, as_text, blocks_of
-from verify_rates.theory.symbolic.statement import Statement
+from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.text import Latex
 
 MAX_SECONDS = 30.0  # of CPU time

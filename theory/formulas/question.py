@@ -15,8 +15,8 @@ from verify_rates.solvers.words import Kind
 from verify_rates.theory.formulas.field import HYPER_LETTERS, LETTERS, ONE, ZERO, Point, Quotient, near
 from verify_rates.theory.formulas.reading import Problem
 from verify_rates.theory.formulas.signs import Box
-from verify_rates.theory.symbolic.algebra import exact, typed
-from verify_rates.theory.symbolic.statement import Statement
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.vectors.algebra import exact, typed
 from verify_rates.theory.typeset.setting import measure_of_ours, method_of
 
 MAX_STEPS = 8  # of a round with its delay, and of a worst case

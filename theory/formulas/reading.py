@@ -20,7 +20,7 @@ from verify_rates.solvers.traced.graph import Graph, Hyper, State, interpret
 from verify_rates.solvers.words import World
 from verify_rates.theory.formulas.field import ONE, Combination, Quotient, combine, nullspace, total
 from verify_rates.theory.formulas.forms import Atom, Form, Part, Source, Vector, inner, part_of
-from verify_rates.theory.symbolic.algebra import exact, literal
+from verify_rates.theory.symbolic.vectors.algebra import exact, literal
 
 MINIMISER = -1  # the number of the point x*
 MODEL = Atom(Part.MEAN, Source.FIELD, "x")

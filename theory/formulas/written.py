@@ -14,7 +14,7 @@ from verify_rates.theory.formulas.instances import Mode
 from verify_rates.theory.formulas.question import LetterQuestion
 from verify_rates.theory.formulas.reading import MINIMISER, Fact, Role
 from verify_rates.theory.formulas.theorem import LetterProof, Theorem
-from verify_rates.theory.symbolic.statement import Statement
+from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.setting import Setting, listed
 from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, times, total, width
 from verify_rates.theory.typeset.text import Block, Display, Environment, NewParagraph, Paragraph

@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.textfiles import Text
+from verify_rates.support.textfiles import Text
 from verify_rates.theory.inputs.logs import Interval, Reading
 from verify_rates.theory.letters import units
 

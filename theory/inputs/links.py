@@ -13,9 +13,9 @@ from xml.etree import ElementTree
 import numpy as np
 
 from verify_rates.errors import UsageError, found
-from verify_rates.later import later
-from verify_rates.plain import Plain
-from verify_rates.textfiles import Text, read_text
+from verify_rates.support.later import later
+from verify_rates.support.plain import Plain
+from verify_rates.support.textfiles import Text, read_text
 from verify_rates.theory.inputs import tables
 from verify_rates.theory.inputs.tables import Column
 from verify_rates.theory.letters import units

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from verify_rates.errors import UsageError
-from verify_rates.textfiles import Text
+from verify_rates.support.textfiles import Text
 from verify_rates.theory.inputs.links import Links
 from verify_rates.theory.letters import units
 from verify_rates.theory.letters.told import Told

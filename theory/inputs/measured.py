@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import ArrayLike
 
-from verify_rates import views
 from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
-from verify_rates.later import later
-from verify_rates.textfiles import Text, read_text
+from verify_rates.support import views
+from verify_rates.support.later import later
+from verify_rates.support.textfiles import Text, read_text
 from verify_rates.theory.inputs import logs, nccl, traces
 from verify_rates.theory.inputs.bends import BentBandwidth
 from verify_rates.theory.inputs.iperf import iperf

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from verify_rates.errors import UsageError
-from verify_rates.plain import Plain
-from verify_rates.textfiles import Text, read_text
+from verify_rates.support.plain import Plain
+from verify_rates.support.textfiles import Text, read_text
 from verify_rates.theory.inputs.tables import Column, find_table, no_table
 from verify_rates.theory.letters.units import DTYPES, FLOAT_BYTES
 

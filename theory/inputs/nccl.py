@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.textfiles import Text
+from verify_rates.support.textfiles import Text
 from verify_rates.theory.inputs.tables import Column, number
 
 # What was timed among n ranks -> the latencies in it, and how often its bytes pass one link.

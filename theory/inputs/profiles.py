@@ -16,8 +16,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.later import later
-from verify_rates.textfiles import read_text
+from verify_rates.support.later import later
+from verify_rates.support.textfiles import read_text
 from verify_rates.theory.inputs.tables import Column, find_table, no_table
 from verify_rates.theory.letters.told import Told
 

@@ -13,7 +13,7 @@ from itertools import islice
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.textfiles import Row, Text
+from verify_rates.support.textfiles import Row, Text
 from verify_rates.theory.letters import units
 
 TITLE_ROWS = 50  # the header must be within this many rows

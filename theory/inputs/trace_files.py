@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.errors import UsageError
-from verify_rates.textfiles import decoded
+from verify_rates.support.textfiles import decoded
 
 _ESCAPE = re.compile(r'(\\["\\/]|\\u[0-9a-fA-F]{4})|\\')
 

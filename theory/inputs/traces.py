@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from verify_rates import views
 from verify_rates.errors import UsageError, nearest
-from verify_rates.plain import Plain
 from verify_rates.solvers.specs import split_spec
-from verify_rates.textfiles import Text, read_text
+from verify_rates.support import views
+from verify_rates.support.plain import Plain
+from verify_rates.support.textfiles import Text, read_text
 from verify_rates.theory.inputs import links, logs
 from verify_rates.theory.inputs.iperf import iperf
 from verify_rates.theory.inputs.tables import Column, find_table, no_table

@@ -16,7 +16,7 @@ from verify_rates.theory.letters.evaluate import _value, _zero
 from verify_rates.theory.letters.functions import _short
 from verify_rates.theory.letters.symbols import DIGITS, parse, parse_condition
 from verify_rates.theory.letters.table import LETTERS
-from verify_rates.theory.symbolic.algebra import typed
+from verify_rates.theory.symbolic.vectors.algebra import typed
 
 MAX_EXACT_BITS = 100_000  # of a power in `exact`
 

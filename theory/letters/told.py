@@ -9,9 +9,9 @@ from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from numbers import Real
 from typing import Any
 
-from verify_rates import views
-from verify_rates.plain import Plain
 from verify_rates.solvers.sums import as_text
+from verify_rates.support import views
+from verify_rates.support.plain import Plain
 from verify_rates.theory.letters.units import with_prefix
 
 UNITS = {"compute": "s", "encode": "s", "latency": "s", "bandwidth": "bit/s", "size": "B", "bytes_sent": "B"}

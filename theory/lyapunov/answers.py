@@ -6,12 +6,12 @@ import enum
 import math
 from collections.abc import Iterator, Mapping
 
-from verify_rates.plain import Plain
+from verify_rates.support.plain import Plain
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.symbolic.features import Lyapunov
-from verify_rates.theory.symbolic.hints import Hint
-from verify_rates.theory.symbolic.records import PlainData
-from verify_rates.theory.symbolic.statement import Statement
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.reachable.features import Lyapunov
+from verify_rates.theory.symbolic.vectors.hints import Hint
+from verify_rates.theory.symbolic.vectors.records import PlainData
 
 
 class Status(enum.StrEnum):

@@ -16,14 +16,20 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.later import later
 from verify_rates.solvers.method import Method
+from verify_rates.support.later import later
 from verify_rates.theory.letters.told import interval
 from verify_rates.theory.lyapunov.answers import LyapunovAnswer, Status
-from verify_rates.theory.lyapunov.descent import Candidate, best_candidate, bounds_measure, margin, rough_candidate
-from verify_rates.theory.lyapunov.long_contraction import LongContraction, long_contraction
-from verify_rates.theory.lyapunov.lower_end import from_instance, slowest_of_quadratics
-from verify_rates.theory.lyapunov.programs import (
+from verify_rates.theory.lyapunov.long.long_contraction import LongContraction, long_contraction
+from verify_rates.theory.lyapunov.numerical.descent import (
+    Candidate,
+    best_candidate,
+    bounds_measure,
+    margin,
+    rough_candidate,
+)
+from verify_rates.theory.lyapunov.numerical.lower_end import from_instance, slowest_of_quadratics
+from verify_rates.theory.lyapunov.numerical.programs import (
     CONTROLS,
     MAX_ROUND_STEPS,
     Posed,
@@ -33,14 +39,14 @@ from verify_rates.theory.lyapunov.programs import (
     question_without_noise,
     round_of,
 )
-from verify_rates.theory.lyapunov.rounding import at_least
+from verify_rates.theory.lyapunov.rounds.rounding import at_least
 from verify_rates.theory.sdp.verify import ROUNDING
-from verify_rates.theory.symbolic.features import Lyapunov
-from verify_rates.theory.symbolic.hints import Hint
-from verify_rates.theory.symbolic.reach import Reach
-from verify_rates.theory.symbolic.statement import Statement
-from verify_rates.theory.symbolic.steps import run
-from verify_rates.theory.symbolic.worlds import world_of
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.interpreters.steps import run
+from verify_rates.theory.symbolic.interpreters.worlds import world_of
+from verify_rates.theory.symbolic.reachable.features import Lyapunov
+from verify_rates.theory.symbolic.reachable.reach import Reach
+from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.typeset.text import Latex
 from verify_rates.theory.typeset.theorems import contraction_theorem, require_bound
 from verify_rates.theory.worst_case.result import WorstCase

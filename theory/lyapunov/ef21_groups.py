@@ -24,8 +24,8 @@ from typing import NamedTuple, TypeVar
 import numpy as np
 
 from verify_rates.errors import UsageError, is_truth, whole
-from verify_rates.later import later
 from verify_rates.problems.base import number
+from verify_rates.support.later import later
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.sdp.verify import ROUNDING
 

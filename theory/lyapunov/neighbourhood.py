@@ -21,15 +21,15 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import grad, mean, optimum, spread, sqnorm
 from verify_rates.theory.lyapunov.answers import LyapunovAnswer, Status
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction_of
-from verify_rates.theory.lyapunov.programs import Posed, Round, features_of, pose, question_without_noise
-from verify_rates.theory.lyapunov.rounding import printed, printed_factor
+from verify_rates.theory.lyapunov.numerical.programs import Posed, Round, features_of, pose, question_without_noise
+from verify_rates.theory.lyapunov.rounds.rounding import printed, printed_factor
 from verify_rates.theory.sdp.search import Inequality
-from verify_rates.theory.symbolic.algebra import ONE, ZERO, Form
-from verify_rates.theory.symbolic.features import Lyapunov
-from verify_rates.theory.symbolic.records import Hyper, PlainData, State
-from verify_rates.theory.symbolic.statement import Statement
-from verify_rates.theory.symbolic.steps import at_exact
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.interpreters.steps import at_exact
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.reachable.features import Lyapunov
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Form
+from verify_rates.theory.symbolic.vectors.records import Hyper, PlainData, State
 from verify_rates.theory.worst_case.question import Question
 
 PROGRESS_SHARES = (0.9, 0.7, 0.5, 0.3, 0.1)  # 1 - q is tried at these shares of its value for a shared minimiser

@@ -21,18 +21,18 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import sqnorm
 from verify_rates.theory.lyapunov.answers import LyapunovAnswer, Status
 from verify_rates.theory.lyapunov.contraction import moved_from_rest
-from verify_rates.theory.lyapunov.descent import controls
-from verify_rates.theory.lyapunov.programs import Posed, Round, features_of, pose, round_of
-from verify_rates.theory.lyapunov.rounding import printed
+from verify_rates.theory.lyapunov.numerical.descent import controls
+from verify_rates.theory.lyapunov.numerical.programs import Posed, Round, features_of, pose, round_of
+from verify_rates.theory.lyapunov.rounds.rounding import printed
 from verify_rates.theory.sdp.search import Inequality
-from verify_rates.theory.symbolic.algebra import Form, Vec
-from verify_rates.theory.symbolic.features import Features, Lyapunov
-from verify_rates.theory.symbolic.hints import Hint
-from verify_rates.theory.symbolic.reach import first_state
-from verify_rates.theory.symbolic.records import Hyper, PlainData, State
-from verify_rates.theory.symbolic.statement import Statement
-from verify_rates.theory.symbolic.steps import at_exact, run
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.interpreters.steps import at_exact, run
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov
+from verify_rates.theory.symbolic.reachable.reach import first_state
+from verify_rates.theory.symbolic.vectors.algebra import Form, Vec
+from verify_rates.theory.symbolic.vectors.hints import Hint
+from verify_rates.theory.symbolic.vectors.records import Hyper, PlainData, State
 from verify_rates.theory.worst_case.result import WorstCase
 
 SUMMED = ("function_gap", "grad_norm", "distance", "residual")  # the proof needs a measure that is never negative

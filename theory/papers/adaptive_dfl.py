@@ -11,7 +11,7 @@ import itertools
 from collections.abc import Sequence
 from fractions import Fraction
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, claim, product, tuples
 
 with later():

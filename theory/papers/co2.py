@@ -5,8 +5,8 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.later import later
 from verify_rates.solvers.measures import round_grad_norm
+from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product
 from verify_rates.theory.papers.slowmo import (
     COROLLARY_1,

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, claim, product
 
 with later():

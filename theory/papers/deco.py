@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from fractions import Fraction
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker

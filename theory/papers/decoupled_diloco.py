@@ -15,7 +15,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from verify_rates.later import later
 from verify_rates.solvers.measures import consensus_error
 from verify_rates.solvers.words import sqnorm
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.sources import Reading, Source

@@ -8,7 +8,7 @@ import itertools
 import math
 from collections.abc import Callable
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.papers.koloskova_2019 import CONSENSUS_STEP
 from verify_rates.theory.protocols.evidence import Found

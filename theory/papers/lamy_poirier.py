@@ -18,7 +18,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 import itertools
 from fractions import Fraction
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 
 with later():

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product, tuples
 
 with later():

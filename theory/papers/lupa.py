@@ -8,7 +8,7 @@ import math
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 

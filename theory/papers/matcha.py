@@ -11,7 +11,7 @@ from functools import lru_cache
 from typing import Any
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, claim, product, tuples
 from verify_rates.theory.theorems.common import NOISY_FEEDBACK
 

@@ -8,8 +8,8 @@ import itertools
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.later import later
 from verify_rates.solvers.kinds import words_at
+from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 

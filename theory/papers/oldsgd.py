@@ -5,7 +5,7 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product
 
 with later():

@@ -6,7 +6,7 @@ import itertools
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 
 with later():

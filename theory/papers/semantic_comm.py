@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 
 with later():

@@ -8,9 +8,9 @@ import cmath
 import math
 from typing import Any
 
-from verify_rates.later import later
 from verify_rates.solvers.measures import consensus_error, distance, function_gap
 from verify_rates.solvers.words import grad, mean, optimum, sqnorm
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.theorems.common import EVERY, LATE_FEEDBACK, NETWORK, NOISY, NOISY_FEEDBACK, WAVES, around

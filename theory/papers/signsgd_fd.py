@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Sequence
 from fractions import Fraction
 
-from verify_rates.later import later
 from verify_rates.solvers.words import World
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 

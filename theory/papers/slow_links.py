@@ -4,7 +4,7 @@ docs/outer.md has the whole map of outer settings.
 
 from __future__ import annotations
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.protocols.evidence import Found
 

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.later import later
 from verify_rates.solvers.measures import grad_norm_less_drift
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 

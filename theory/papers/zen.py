@@ -16,7 +16,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product, tuples
 from verify_rates.theory.protocols.sparse import (
     COO,

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.theory.protocols.streams import positive

@@ -9,7 +9,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.errors import nearest
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     import numpy as np

@@ -10,7 +10,7 @@ from typing import Any
 
 import sympy as sp
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.letters.symbols import parse
 
 with later():

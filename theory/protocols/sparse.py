@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     import numpy as np

@@ -13,7 +13,7 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import UsageError, nearest
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.protocols.messages import Network, carry
 
 with later():

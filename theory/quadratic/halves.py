@@ -17,8 +17,8 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported
-from verify_rates.later import later
 from verify_rates.solvers.method import at
+from verify_rates.support.later import later
 from verify_rates.theory.quadratic.forms import OFFSET, Energy, Form, MeasureWorld
 from verify_rates.theory.quadratic.parabolas import Fields, Measure, Number, Run, TooLarge
 from verify_rates.theory.quadratic.spans import Rounds, Times, rounds_of_run

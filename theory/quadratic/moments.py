@@ -13,9 +13,9 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.later import later
 from verify_rates.solvers.kinds import check_kinds, check_measures
 from verify_rates.solvers.measures import MEASURES, get_measure
+from verify_rates.support.later import later
 from verify_rates.theory.quadratic.forms import OFFSET, STAR, Energy, MeasureWorld
 from verify_rates.theory.quadratic.recursion import Recursion
 

@@ -20,9 +20,9 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.plain import Plain
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, at, get_method
+from verify_rates.support.plain import Plain
 from verify_rates.theory.letters.symbols import parse
 from verify_rates.theory.letters.table import SYMBOLS
 from verify_rates.theory.quadratic.forms import LAM, LAM_W, Z

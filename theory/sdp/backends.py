@@ -13,7 +13,7 @@ import numpy as np
 import scipy.sparse as sp
 
 from verify_rates.errors import nearest
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp.cones import SQRT2, Cones, off_diagonal, smat, triangle
 from verify_rates.theory.sdp.conic import Conic, Matrix, nonzeros
 from verify_rates.theory.sdp.status import ClarabelStatus, SolveStatus
@@ -22,7 +22,7 @@ with later():
     import clarabel
     import cvxpy as cp
 
-    from verify_rates.theory.sdp import high_precision
+    from verify_rates.theory.sdp.precise import high_precision
 
 DEFAULT_SOLVER = "CLARABEL"
 TOLERANCE = 1e-10  # asked of the solver, in normalised units; what it reached is measured afterwards

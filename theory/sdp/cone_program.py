@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp.backends import DEFAULT_SOLVER, Cone, checked_solver, conic_program, solve_in_cvxpy
 from verify_rates.theory.sdp.cones import SQRT2, off_diagonal, smat, triangle
 from verify_rates.theory.sdp.status import ClarabelStatus

@@ -16,7 +16,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy.linalg import qr
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp.backends import conic_program
 from verify_rates.theory.sdp.cones import off_diagonal, smat, triangle
 from verify_rates.theory.sdp.conic import Conic, compressed, dense, in_basis

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp.backends import DEFAULT_SOLVER, clarabel_solution
 from verify_rates.theory.sdp.cone_program import ConeProgram
 from verify_rates.theory.sdp.cones import Cones, congruence, smat

@@ -15,10 +15,10 @@ import scipy.sparse as sp
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory.sdp.conic import Conic, compressed
 from verify_rates.theory.sdp.rows import RowKind, as_row
-from verify_rates.theory.symbolic.algebra import Form
-from verify_rates.theory.symbolic.assembler import Assembler, Rows, sparse_products
-from verify_rates.theory.symbolic.mean_square import FEWER_STEPS
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.interpreters.assembler import Assembler, Rows, sparse_products
+from verify_rates.theory.symbolic.interpreters.mean_square import FEWER_STEPS
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.vectors.algebra import Form
 
 __all__ = ["Assembler", "assemble", "deviations_idle", "sparse_products", "squared_radius"]
 

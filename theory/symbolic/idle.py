@@ -13,9 +13,18 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.theory.symbolic.algebra import DEVIATION, MEAN, ONE, Coefficients, Form, Vec, apart, transposed
-from verify_rates.theory.symbolic.classes import FunctionClass
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.assumptions.classes import FunctionClass
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.vectors.algebra import (
+    DEVIATION,
+    MEAN,
+    ONE,
+    Coefficients,
+    Form,
+    Vec,
+    apart,
+    transposed,
+)
 
 
 class _Tilt(NamedTuple):

@@ -11,16 +11,16 @@ from typing import NamedTuple
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp.backends import conic_program
 from verify_rates.theory.sdp.cones import SQRT2, off_diagonal, triangle
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.verify import ALLOWANCE, ROUNDING, Bound
-from verify_rates.theory.symbolic.algebra import DEVIATION, MEAN, Vec
-from verify_rates.theory.symbolic.assembler import Assembler
-from verify_rates.theory.symbolic.blocks import triangle_size
-from verify_rates.theory.symbolic.classes import Linear
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.assumptions.classes import Linear
+from verify_rates.theory.symbolic.interpreters.assembler import Assembler
+from verify_rates.theory.symbolic.interpreters.blocks import triangle_size
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.vectors.algebra import DEVIATION, MEAN, Vec
 
 with later():
     import clarabel

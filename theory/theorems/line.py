@@ -9,9 +9,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from verify_rates.later import later
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import Kind, World
+from verify_rates.support.later import later
 
 with later():
     import numpy as np

@@ -17,7 +17,7 @@ import sympy as sp
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.theory.letters.symbols import letters
 from verify_rates.theory.timeline.operations import GOALS
-from verify_rates.theory.timeline.transfers import LOCAL, MOST_PIECES, Builder, Move, Transfer, scattered
+from verify_rates.theory.timeline.tasks.transfers import LOCAL, MOST_PIECES, Builder, Move, Transfer, scattered
 
 n, lat, T_tx = letters("n lat T_tx")  # T_tx: bytes of the size over bandwidth
 c, g, M = sp.symbols("c g M", integer=True, positive=True)  # chunks, workers per node, matchings

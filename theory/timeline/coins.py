@@ -17,13 +17,13 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.later import later
 from verify_rates.solvers.method import Method
-from verify_rates.theory.timeline.events import ALONE, Stream, Value, Workers, structure
-from verify_rates.theory.timeline.load import Load
-from verify_rates.theory.timeline.periods import period_steps, require_steady
+from verify_rates.support.later import later
 from verify_rates.theory.timeline.question import asked, takes
-from verify_rates.theory.timeline.simulate import ClockWorld, Cost, CostOf
+from verify_rates.theory.timeline.tasks.events import ALONE, Stream, Value, Workers, structure
+from verify_rates.theory.timeline.tasks.load import Load
+from verify_rates.theory.timeline.tasks.periods import period_steps, require_steady
+from verify_rates.theory.timeline.tasks.simulate import ClockWorld, Cost, CostOf
 
 with later():
     from scipy.sparse.csgraph import connected_components

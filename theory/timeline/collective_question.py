@@ -10,7 +10,7 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.letters.units import bits_per_second, seconds, size_bytes
 from verify_rates.theory.timeline import formulas
 from verify_rates.theory.timeline.algorithms import Algorithm, Options, transfers
@@ -28,7 +28,7 @@ from verify_rates.theory.timeline.exchange import (
     too_long,
     workers_of,
 )
-from verify_rates.theory.timeline.transfers import LOCAL, RULES, Played, Transfer, play, play_fair
+from verify_rates.theory.timeline.tasks.transfers import LOCAL, RULES, Played, Transfer, play, play_fair
 
 with later():
     from verify_rates.solvers.topologies import get_topology

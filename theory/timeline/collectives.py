@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from verify_rates import views
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.later import later
+from verify_rates.support import views
+from verify_rates.support.later import later
 from verify_rates.theory.inputs.bends import BY_ROWS, at_own_size
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.letters.units import size_bytes, with_prefix
@@ -20,11 +20,11 @@ from verify_rates.theory.timeline.algorithms import OPERATIONS, transfers
 from verify_rates.theory.timeline.arguments import Amount, LinkValue, Size, TopologySpec
 from verify_rates.theory.timeline.collective_question import Question, question
 from verify_rates.theory.timeline.exchange import spelled, taken_by, workers_of
-from verify_rates.theory.timeline.simulate import Event
-from verify_rates.theory.timeline.transfers import RULES, Sent, critical, latency_on
+from verify_rates.theory.timeline.tasks.simulate import Event
+from verify_rates.theory.timeline.tasks.transfers import RULES, Sent, critical, latency_on
 
 with later():
-    from verify_rates.theory.timeline.chrome import write
+    from verify_rates.theory.timeline.tasks.chrome import write
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

@@ -14,13 +14,13 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError, nearest, whole
-from verify_rates.later import later
 from verify_rates.solvers.specs import read_value, split_spec
+from verify_rates.support.later import later
 from verify_rates.theory.letters.units import bits_per_second, seconds
 from verify_rates.theory.timeline import formulas
 from verify_rates.theory.timeline.arguments import LinkValue, Number, TopologySpec
-from verify_rates.theory.timeline.simulate import Cost
-from verify_rates.theory.timeline.transfers import LOCAL, Side, Transfer, play
+from verify_rates.theory.timeline.tasks.simulate import Cost
+from verify_rates.theory.timeline.tasks.transfers import LOCAL, Side, Transfer, play
 
 with later():  # their laws need SymPy
     from verify_rates.solvers.topologies import get_topology, switching

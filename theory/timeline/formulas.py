@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from verify_rates.later import later
-from verify_rates.theory.timeline.cycles import cycle_ratio
+from verify_rates.support.later import later
+from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
 
 with later():
     import networkx as nx

@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING
 
 from verify_rates.errors import UsageError, whole
 from verify_rates.theory.letters.units import with_prefix
-from verify_rates.theory.timeline import formulas, replay
+from verify_rates.theory.timeline import formulas
 from verify_rates.theory.timeline.arguments import Number
-from verify_rates.theory.timeline.cycles import CycleRatio, cycle_ratio
-from verify_rates.theory.timeline.periods import MOST_STEPS
 from verify_rates.theory.timeline.question import Costs
-from verify_rates.theory.timeline.rounds import Task, task_names
-from verify_rates.theory.timeline.simulate import Cost
+from verify_rates.theory.timeline.tasks import replay
+from verify_rates.theory.timeline.tasks.cycles import CycleRatio, cycle_ratio
+from verify_rates.theory.timeline.tasks.periods import MOST_STEPS
+from verify_rates.theory.timeline.tasks.rounds import Task, task_names
+from verify_rates.theory.timeline.tasks.simulate import Cost
 
 if TYPE_CHECKING:
     from sympy import Expr

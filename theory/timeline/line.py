@@ -11,22 +11,22 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from verify_rates import views
 from verify_rates.errors import nearest, whole
-from verify_rates.later import later
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.traced.graph import Hyper
+from verify_rates.support import views
+from verify_rates.support.later import later
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline import replay, simulate
-from verify_rates.theory.timeline.events import CHANGING
 from verify_rates.theory.timeline.exchange import Exchange, Link, too_long
 from verify_rates.theory.timeline.graph import EventGraph, steps_shown
-from verify_rates.theory.timeline.long_rounds import LONG, short_round
-from verify_rates.theory.timeline.periods import constants, period_steps
 from verify_rates.theory.timeline.question import LINKS, Question, asked, takes
-from verify_rates.theory.timeline.rounds import task_names
-from verify_rates.theory.timeline.simulate import Event
+from verify_rates.theory.timeline.tasks import replay, simulate
+from verify_rates.theory.timeline.tasks.events import CHANGING
+from verify_rates.theory.timeline.tasks.long_rounds import LONG, short_round
+from verify_rates.theory.timeline.tasks.periods import constants, period_steps
+from verify_rates.theory.timeline.tasks.rounds import task_names
+from verify_rates.theory.timeline.tasks.simulate import Event
 from verify_rates.theory.timeline.walk import walk_on_cycle
 
 if TYPE_CHECKING:
@@ -34,10 +34,10 @@ if TYPE_CHECKING:
     from sympy import Expr
 
 with later():  # they need SymPy or NumPy
-    from verify_rates.theory.timeline import chrome
     from verify_rates.theory.timeline.algorithms import get_algorithm
     from verify_rates.theory.timeline.shared import shared_time_line
     from verify_rates.theory.timeline.stragglers import stragglers, varies
+    from verify_rates.theory.timeline.tasks import chrome
 
 ENGINES = ("steps", "tasks")
 NAMED = (

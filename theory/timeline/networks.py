@@ -7,20 +7,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from verify_rates import views
 from verify_rates.errors import whole
-from verify_rates.later import later
 from verify_rates.solvers.method import Method
+from verify_rates.support import views
+from verify_rates.support.later import later
 from verify_rates.theory.inputs.traces import Trace
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline.events import Stream
-from verify_rates.theory.timeline.load import Load
 from verify_rates.theory.timeline.question import Costs, asked, takes
-from verify_rates.theory.timeline.simulate import ClockWorld, Event
+from verify_rates.theory.timeline.tasks.events import Stream
+from verify_rates.theory.timeline.tasks.load import Load
+from verify_rates.theory.timeline.tasks.simulate import ClockWorld, Event
 
 with later():
-    from verify_rates.theory.timeline.chrome import write
     from verify_rates.theory.timeline.line import timeline
+    from verify_rates.theory.timeline.tasks.chrome import write
 
 FIXED = ("exact", "apart", "latency", "bandwidth", "link")  # arguments of a time line that a trace replaces
 

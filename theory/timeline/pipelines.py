@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.errors import UsageError, found, whole
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.letters import units
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline.simulate import Event
+from verify_rates.theory.timeline.tasks.simulate import Event
 
 with later():
-    from verify_rates.theory.timeline.chrome import write
+    from verify_rates.theory.timeline.tasks.chrome import write
 
 MOST_PASSES = 100_000  # stages times micro-batches
 FORWARD, BACKWARD = 1, -1

@@ -10,9 +10,9 @@ from functools import cached_property
 from typing import Any, NamedTuple, TypeVar
 
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
-from verify_rates.later import later
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.traced.graph import Hyper
+from verify_rates.support.later import later
 from verify_rates.theory.inputs.bends import BY_ROWS, at_own_size
 from verify_rates.theory.letters.units import (
     FLOAT_BYTES,
@@ -22,9 +22,8 @@ from verify_rates.theory.letters.units import (
     size_bytes,
     with_prefix,
 )
-from verify_rates.theory.symbolic.hints import Hint
+from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.timeline.arguments import Amount, Buckets, CompressorSpec, LinkValue, Size, Times, TopologySpec
-from verify_rates.theory.timeline.events import Stream, Workers
 from verify_rates.theory.timeline.exchange import (
     Exchange,
     Link,
@@ -38,11 +37,12 @@ from verify_rates.theory.timeline.exchange import (
     unlike_links,
     workers_of,
 )
-from verify_rates.theory.timeline.load import Load, format_note, mask_entries, message_bits
-from verify_rates.theory.timeline.periods import constants, words_used
-from verify_rates.theory.timeline.rounds import Task, periodic_tasks
-from verify_rates.theory.timeline.simulate import Cost
-from verify_rates.theory.timeline.transfers import CROSS, Transfer
+from verify_rates.theory.timeline.tasks.events import Stream, Workers
+from verify_rates.theory.timeline.tasks.load import Load, format_note, mask_entries, message_bits
+from verify_rates.theory.timeline.tasks.periods import constants, words_used
+from verify_rates.theory.timeline.tasks.rounds import Task, periodic_tasks
+from verify_rates.theory.timeline.tasks.simulate import Cost
+from verify_rates.theory.timeline.tasks.transfers import CROSS, Transfer
 
 with later():  # they need NetworkX or SymPy
     from verify_rates.solvers.compressors import get_compressor

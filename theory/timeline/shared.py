@@ -10,18 +10,18 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from verify_rates import views
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method
+from verify_rates.support import views
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline.chrome import write
 from verify_rates.theory.timeline.graph import EventGraph, steps_shown
-from verify_rates.theory.timeline.periods import period_steps
 from verify_rates.theory.timeline.question import Costs, asked, takes
-from verify_rates.theory.timeline.rounds import Task
-from verify_rates.theory.timeline.simulate import Event
-from verify_rates.theory.timeline.transfers import Transfer, play_fair
+from verify_rates.theory.timeline.tasks.chrome import write
+from verify_rates.theory.timeline.tasks.periods import period_steps
+from verify_rates.theory.timeline.tasks.rounds import Task
+from verify_rates.theory.timeline.tasks.simulate import Event
+from verify_rates.theory.timeline.tasks.transfers import Transfer, play_fair
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

@@ -14,16 +14,16 @@ from typing import Any
 import numpy as np
 
 from verify_rates.errors import UsageError, nearest, whole
-from verify_rates.later import later
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.specs import split_spec
+from verify_rates.support.later import later
 from verify_rates.theory.inputs.profiles import Profile
 from verify_rates.theory.letters import units
 from verify_rates.theory.letters.told import Told
-from verify_rates.theory.timeline import simulate
-from verify_rates.theory.timeline.periods import period_steps
 from verify_rates.theory.timeline.question import Costs, asked, takes
-from verify_rates.theory.timeline.simulate import Cost
+from verify_rates.theory.timeline.tasks import simulate
+from verify_rates.theory.timeline.tasks.periods import period_steps
+from verify_rates.theory.timeline.tasks.simulate import Cost
 
 with later():
     from scipy.stats import t

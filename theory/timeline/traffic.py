@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.later import later
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.own import is_own
 from verify_rates.solvers.traced.graph import Hyper
+from verify_rates.support.later import later
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.letters.units import with_prefix
 from verify_rates.theory.timeline.arguments import CompressorSpec, TopologySpec
-from verify_rates.theory.timeline.events import ALONE, CHANGING, Workers
-from verify_rates.theory.timeline.load import Load, format_note, mask_entries, message_bits
-from verify_rates.theory.timeline.periods import constants, period_steps, words_used
-from verify_rates.theory.timeline.rounds import periodic_tasks
+from verify_rates.theory.timeline.tasks.events import ALONE, CHANGING, Workers
+from verify_rates.theory.timeline.tasks.load import Load, format_note, mask_entries, message_bits
+from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
+from verify_rates.theory.timeline.tasks.rounds import periodic_tasks
 
 with later():
     from scipy.stats import binom

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from verify_rates.theory.timeline.graph import EventGraph
-from verify_rates.theory.timeline.simulate import Event
+from verify_rates.theory.timeline.tasks.simulate import Event
 
 TIGHT = 1e-9  # relative rounding of a sum of a few thousand times
 Label = tuple[str, str, int, int]  # word, stream, worker and step

@@ -6,7 +6,7 @@ import math
 from decimal import ROUND_CEILING, ROUND_HALF_EVEN, Context, Decimal
 from fractions import Fraction
 
-from verify_rates.theory.symbolic.algebra import exact, typed
+from verify_rates.theory.symbolic.vectors.algebra import exact, typed
 
 DIGITS = 6  # of a bound
 MAX_DECIMAL_DIGITS = 20  # a longer number is written as a quotient

@@ -10,8 +10,8 @@ from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.traced.graph import Untraceable
 from verify_rates.solvers.traced.latex import NOISY_GRADIENT, PER_WORKER, parameter_symbol, symbol, update_rule
-from verify_rates.theory.symbolic.named import Named
-from verify_rates.theory.symbolic.statement import Assumption, Statement
+from verify_rates.theory.symbolic.assumptions.statement import Assumption, Statement
+from verify_rates.theory.symbolic.vectors.named import Named
 from verify_rates.theory.typeset.numbers import as_typed
 from verify_rates.theory.typeset.text import Block, Display, Items, Latex, Paragraph, Verbatim
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.traced.latex import symbol
-from verify_rates.theory.symbolic.statement import Statement
+from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset import numbers
 from verify_rates.theory.typeset.setting import QUANTITIES, Setting, measure_of_ours
 from verify_rates.theory.typeset.text import Block, Display, Environment, NewParagraph, Paragraph, Verbatim

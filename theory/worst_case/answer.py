@@ -7,14 +7,14 @@ import math
 from verify_rates.solvers.sums import unused_terms
 from verify_rates.theory.sdp.backends import version
 from verify_rates.theory.sdp.strategy import MAX_PRECISE_UNKNOWNS
-from verify_rates.theory.symbolic.hints import Hint
-from verify_rates.theory.symbolic.records import PlainData
-from verify_rates.theory.symbolic.setting import Setting
-from verify_rates.theory.symbolic.steps import at_exact
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.interpreters.steps import at_exact
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.vectors.hints import Hint
+from verify_rates.theory.symbolic.vectors.records import PlainData
 from verify_rates.theory.worst_case.ends import Ends, meet
-from verify_rates.theory.worst_case.factoring import SolvedRun, record
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.worst_case.instances.factoring import SolvedRun, record
+from verify_rates.theory.worst_case.instances.instance import Instance
 from verify_rates.theory.worst_case.narrower import has_necessary_class
 from verify_rates.theory.worst_case.program import Program
 from verify_rates.theory.worst_case.question import Question

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp.backends import Raw
 from verify_rates.theory.sdp.cones import SQRT2, off_diagonal, smat
 from verify_rates.theory.sdp.conic import Conic
@@ -22,7 +22,7 @@ from verify_rates.theory.sdp.verify import upper
 from verify_rates.theory.worst_case.links import Chain, Link
 
 with later():
-    from verify_rates.theory.sdp import chain_solver
+    from verify_rates.theory.sdp.precise import chain_solver
 
 # Least eigenvalues asked of each link's slack matrix, one for each solve.  They must cover the solver's residual of
 # 1e-10.  A margin raises the bound by about N times its size, so the last one is a last resort.

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.sdp.strategy import DEFAULT_WIDTH, MEETING_WIDTH
-from verify_rates.theory.symbolic.algebra import ZERO
+from verify_rates.theory.symbolic.vectors.algebra import ZERO
 from verify_rates.theory.worst_case.narrower import has_necessary_class, narrower_questions
 from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.random_ends import random_ends

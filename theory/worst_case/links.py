@@ -14,15 +14,15 @@ from verify_rates.solvers.kinds import reads_time
 from verify_rates.solvers.measures import get_measure
 from verify_rates.theory.sdp.cones import off_diagonal, smat
 from verify_rates.theory.sdp.conic import Conic, in_basis
-from verify_rates.theory.symbolic.algebra import ONE, Form
 from verify_rates.theory.symbolic.assemble import assemble
-from verify_rates.theory.symbolic.blocks import triangle_size
-from verify_rates.theory.symbolic.features import Features, Lyapunov, collect
-from verify_rates.theory.symbolic.records import Measure, State
-from verify_rates.theory.symbolic.rest import fixed_point
-from verify_rates.theory.symbolic.steps import Take, at_exact, field_units
-from verify_rates.theory.symbolic.world import PepWorld, delay_of
-from verify_rates.theory.symbolic.worlds import world_of
+from verify_rates.theory.symbolic.interpreters.blocks import triangle_size
+from verify_rates.theory.symbolic.interpreters.steps import Take, at_exact, field_units
+from verify_rates.theory.symbolic.interpreters.world import PepWorld, delay_of
+from verify_rates.theory.symbolic.interpreters.worlds import world_of
+from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov, collect
+from verify_rates.theory.symbolic.reachable.rest import fixed_point
+from verify_rates.theory.symbolic.vectors.algebra import ONE, Form
+from verify_rates.theory.symbolic.vectors.records import Measure, State
 from verify_rates.theory.worst_case.question import Question
 
 

@@ -10,13 +10,13 @@ from fractions import Fraction
 import numpy as np
 
 from verify_rates.theory.sdp.verify import SINGULAR, grams
-from verify_rates.theory.symbolic.algebra import MEAN, exact
 from verify_rates.theory.symbolic.assemble import Assembler
-from verify_rates.theory.symbolic.classes import get_class
-from verify_rates.theory.symbolic.modes import MAX_EIGENVALUES, eigenvalues
-from verify_rates.theory.symbolic.points import Search
-from verify_rates.theory.symbolic.setting import INFIMUM, Term
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.assumptions.classes import get_class
+from verify_rates.theory.symbolic.assumptions.setting import INFIMUM, Term
+from verify_rates.theory.symbolic.interpreters.modes import MAX_EIGENVALUES, eigenvalues
+from verify_rates.theory.symbolic.interpreters.points import Search
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.vectors.algebra import MEAN, exact
 from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.solution import Solution
 

@@ -20,14 +20,14 @@ from verify_rates.solvers.words import UNBIASED
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.sdp.backends import DEFAULT_SOLVER, checked_solver
 from verify_rates.theory.sdp.verify import ALLOWANCE
-from verify_rates.theory.symbolic.algebra import exact
-from verify_rates.theory.symbolic.features import Features, Lyapunov
-from verify_rates.theory.symbolic.inputs import whole
-from verify_rates.theory.symbolic.mixing import is_matrix, spectrum_of
-from verify_rates.theory.symbolic.records import Hyper, Measure, PlainData
-from verify_rates.theory.symbolic.setting import Setting
-from verify_rates.theory.symbolic.statement import Statement
-from verify_rates.theory.symbolic.steps import Take
+from verify_rates.theory.symbolic.assumptions.inputs import whole
+from verify_rates.theory.symbolic.assumptions.mixing import is_matrix, spectrum_of
+from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.interpreters.steps import Take
+from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov
+from verify_rates.theory.symbolic.vectors.algebra import exact
+from verify_rates.theory.symbolic.vectors.records import Hyper, Measure, PlainData
 from verify_rates.theory.worst_case.chain_search import best_chain
 from verify_rates.theory.worst_case.links import Chain
 from verify_rates.theory.worst_case.question import MAX_STEPS_READ, Question, functions_told, question_of

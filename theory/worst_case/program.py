@@ -9,18 +9,18 @@ from dataclasses import dataclass, replace
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp.cones import blocks_of, triangle
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.verify import grams
-from verify_rates.theory.symbolic.algebra import DEVIATION, MEAN
 from verify_rates.theory.symbolic.assemble import Assembler, assemble
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.vectors.algebra import DEVIATION, MEAN
 from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.symbols import Symbols
 
 with later():
-    from verify_rates.theory.sdp import balls, high_precision
+    from verify_rates.theory.sdp.precise import balls, high_precision
 
 
 @dataclass(frozen=True)
@@ -102,7 +102,7 @@ def _counted(symbols: Symbols, builder: Assembler, side: int) -> np.ndarray:
 
 
 def in_more_digits(program: Program) -> high_precision.Program:
-    """The same program for :mod:`~verify_rates.theory.sdp.high_precision`, from the exact coefficients.
+    """The same program for :mod:`~verify_rates.theory.sdp.precise.high_precision`, from the exact coefficients.
 
     Its rows are at least 0, and their last column is the constant.
     """

@@ -1,6 +1,6 @@
 """The ends of a run with many draws: a random instance, and an upper end that compares two runs.
 
-Both programs are that of the question with more rows (:mod:`~verify_rates.theory.worst_case.outcomes`).  Few of these
+Both programs are that of the question with more rows (``instances/outcomes.py``).  Few of these
 rows matter, so they are added as a solver's point violates them.
 """
 
@@ -20,11 +20,11 @@ from verify_rates.theory.sdp.central_path import Path
 from verify_rates.theory.sdp.conic import compressed
 from verify_rates.theory.sdp.strategy import AIMED_WIDTH, DEFAULT_WIDTH, MAX_QUICK_UNKNOWNS, MEETING_WIDTH
 from verify_rates.theory.sdp.verify import grams, lower
-from verify_rates.theory.symbolic.algebra import ZERO, apart
-from verify_rates.theory.symbolic.classes import get_class
-from verify_rates.theory.symbolic.mean_square import MeanSquareWorld
-from verify_rates.theory.symbolic.points import Part
-from verify_rates.theory.worst_case.outcomes import FAIR, POSITION, SETTLED, Pairs, has_outcomes, pairs_of
+from verify_rates.theory.symbolic.assumptions.classes import get_class
+from verify_rates.theory.symbolic.interpreters.mean_square import MeanSquareWorld
+from verify_rates.theory.symbolic.interpreters.points import Part
+from verify_rates.theory.symbolic.vectors.algebra import ZERO, apart
+from verify_rates.theory.worst_case.instances.outcomes import FAIR, POSITION, SETTLED, Pairs, has_outcomes, pairs_of
 from verify_rates.theory.worst_case.program import Program, program_of, with_rows
 from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.solution import ACCURACY, Solution, one_thread, solution_of

@@ -6,13 +6,13 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.letters.told import Told, interval
-from verify_rates.theory.symbolic.records import PlainData
-from verify_rates.theory.symbolic.statement import Statement
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.vectors.records import PlainData
 from verify_rates.theory.typeset.text import Latex
 from verify_rates.theory.typeset.theorems import require_bound, worst_case_theorem
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.worst_case.instances.instance import Instance
 from verify_rates.theory.worst_case.status import USABLE, Status
 
 with later():

@@ -11,7 +11,7 @@ import numpy as np
 from threadpoolctl import ThreadpoolController
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.sdp import verify
 from verify_rates.theory.sdp.backends import DEFAULT_SOLVER, Raw
 from verify_rates.theory.sdp.cones import triangle
@@ -29,18 +29,18 @@ from verify_rates.theory.sdp.strategy import (
     in_doubles,
 )
 from verify_rates.theory.sdp.verify import ALLOWANCE, Bound
-from verify_rates.theory.symbolic.algebra import Form, Vec
-from verify_rates.theory.symbolic.apart import ApartWorld
 from verify_rates.theory.symbolic.interior import best_run, interior_point
-from verify_rates.theory.symbolic.reach import Start
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.interpreters.apart import ApartWorld
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
+from verify_rates.theory.symbolic.reachable.reach import Start
+from verify_rates.theory.symbolic.vectors.algebra import Form, Vec
 from verify_rates.theory.worst_case.program import Program, in_more_digits, program_of
 from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.status import Status
 from verify_rates.theory.worst_case.symbols import symbols_of
 
 with later():
-    from verify_rates.theory.sdp import high_precision
+    from verify_rates.theory.sdp.precise import high_precision
     from verify_rates.theory.worst_case.potentials import potential_of
 
 ACCURACY = 1e-8  # relative width of the ends

@@ -15,19 +15,19 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from verify_rates.checks.attack import attack
-from verify_rates.checks.attack_arenas import arenas
-from verify_rates.checks.attack_record import Attack
-from verify_rates.checks.keys import key, reusable
+from verify_rates.arguments.userfile import load_all
+from verify_rates.checks.attacks.attack import attack
+from verify_rates.checks.attacks.attack_arenas import arenas
+from verify_rates.checks.attacks.attack_record import Attack
+from verify_rates.checks.base.records import Json, Progress
+from verify_rates.checks.base.verdicts import Verdict, judge, shown
 from verify_rates.checks.processes import KILLED, side_by_side
-from verify_rates.checks.records import Json, Progress
-from verify_rates.checks.result import Result
-from verify_rates.checks.store import Store, StoreWarning, write_atomically
-from verify_rates.checks.verdicts import Verdict, judge, shown
+from verify_rates.checks.reports.keys import key, reusable
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.store import Store, StoreWarning, write_atomically
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim, claims
 from verify_rates.theory.letters.units import seconds as as_seconds
-from verify_rates.userfile import load_all
 
 SLICE = 2.0  # seconds for one claim before the next choice
 

@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
 from typing import TypeVar
 
-from verify_rates.checks.keys import package_digest, versions
+from verify_rates.checks.reports.keys import package_digest, versions
 from verify_rates.errors import UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     import distributed

@@ -8,25 +8,25 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from verify_rates.checks.formula import check_formula
-from verify_rates.checks.meanings import shared, unused, without_start
-from verify_rates.checks.records import Json
-from verify_rates.checks.result import Result
-from verify_rates.checks.verdicts import Check, State, Verdict, judge, outcome, undecided
-from verify_rates.later import later
+from verify_rates.checks.base.meanings import shared, unused, without_start
+from verify_rates.checks.base.records import Json
+from verify_rates.checks.base.verdicts import Check, State, Verdict, judge, outcome, undecided
+from verify_rates.checks.by_runs.formula import check_formula
+from verify_rates.checks.reports.result import Result
 from verify_rates.solvers.own import blamed
+from verify_rates.support.later import later
 from verify_rates.theory.claims import COVERS, Claim, claims
 
 with later():  # a stored result needs none of these
-    from verify_rates.checks import exact
-    from verify_rates.checks.chosen import at_chosen_points, chosen_points, with_chosen_letters
-    from verify_rates.checks.every_n import for_every_n
-    from verify_rates.checks.guard import beside_runs
-    from verify_rates.checks.moments import check_moments
-    from verify_rates.checks.orders import check_order
-    from verify_rates.checks.points import check_names, check_points
-    from verify_rates.checks.runs import check_run, may_be_negative, with_data
-    from verify_rates.checks.search import check_family
+    from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, with_chosen_letters
+    from verify_rates.checks.attacks.orders import check_order
+    from verify_rates.checks.base.points import check_names, check_points
+    from verify_rates.checks.by_runs.moments import check_moments
+    from verify_rates.checks.by_runs.runs import check_run, may_be_negative, with_data
+    from verify_rates.checks.by_runs.search import check_family
+    from verify_rates.checks.by_worst_case import exact
+    from verify_rates.checks.by_worst_case.every_n import for_every_n
+    from verify_rates.checks.by_worst_case.guard import beside_runs
 
 
 @dataclass(frozen=True)

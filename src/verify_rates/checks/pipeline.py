@@ -12,29 +12,29 @@ from typing import ParamSpec, TypeVar
 
 from joblib import cpu_count
 
+from verify_rates.arguments.userfile import load_all
+from verify_rates.checks.base.meanings import unused
+from verify_rates.checks.base.records import Json, Progress
+from verify_rates.checks.by_runs.formula import check_formula as check_formula
 from verify_rates.checks.evidence import SUITES, examined
 from verify_rates.checks.evidence import Suite as Suite
 from verify_rates.checks.evidence import evidence as evidence
 from verify_rates.checks.evidence import mutated as mutated
-from verify_rates.checks.formula import check_formula as check_formula
-from verify_rates.checks.keys import key, reusable
-from verify_rates.checks.meanings import unused
 from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
-from verify_rates.checks.records import Json, Progress
-from verify_rates.checks.report import Report
-from verify_rates.checks.result import Result
-from verify_rates.checks.store import Store, remembered
+from verify_rates.checks.reports.keys import key, reusable
+from verify_rates.checks.reports.report import Report
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.store import Store, remembered
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
-from verify_rates.later import later
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, claims, collect, papers
-from verify_rates.theory.symbolic.errors import NoCompressor, NoMixing
-from verify_rates.userfile import load_all
+from verify_rates.theory.symbolic.vectors.errors import NoCompressor, NoMixing
 
 with later():
-    from verify_rates.checks import points
-    from verify_rates.checks.attack_arenas import arenas
     from verify_rates.checks.attack_plan import attacked, budget
-    from verify_rates.checks.runs import problem_of
+    from verify_rates.checks.attacks.attack_arenas import arenas
+    from verify_rates.checks.base import points
+    from verify_rates.checks.by_runs.runs import problem_of
 
 Answer = TypeVar("Answer")
 Inputs = ParamSpec("Inputs")

@@ -13,7 +13,7 @@ from threadpoolctl import threadpool_limits
 
 from verify_rates.checks.cluster import on_cluster
 from verify_rates.errors import UsageError
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     from joblib import Parallel, delayed, parallel_config

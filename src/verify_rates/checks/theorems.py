@@ -10,17 +10,17 @@ import json
 import math
 from pathlib import Path
 
-from verify_rates.checks.records import Json
-from verify_rates.checks.result import Result
-from verify_rates.checks.standing import RECOLLECTION_FAILS
-from verify_rates.checks.verdicts import Check, State, Verdict
-from verify_rates.later import later
+from verify_rates.checks.base.records import Json
+from verify_rates.checks.base.verdicts import Check, State, Verdict
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.standing import RECOLLECTION_FAILS
+from verify_rates.support.later import later
 from verify_rates.theory.theorems.rows import LEMMA, RATE, ROWS, STEP_SIZES
 
 with later():
-    from verify_rates.checks.every_n import floor_ratio
+    from verify_rates.checks.by_worst_case.every_n import floor_ratio
+    from verify_rates.checks.by_worst_case.step_sizes import step_sizes
     from verify_rates.checks.pipeline import check_one
-    from verify_rates.checks.step_sizes import step_sizes
 
 STORED = Path(__file__).with_suffix(".json")
 RTOL_STORED = 1e-3  # the table shows ratios with three digits

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import click
 
+from verify_rates.arguments.userfile import load_all
+from verify_rates.cli.common.options import AS_JSON, FROM
+from verify_rates.cli.common.output import print_facts, print_json, print_rows
 from verify_rates.cli.front import main
-from verify_rates.cli.options import AS_JSON, FROM
-from verify_rates.cli.output import print_facts, print_json, print_rows
 from verify_rates.errors import UsageError
-from verify_rates.later import later
-from verify_rates.plain import answer_first
-from verify_rates.theory.symbolic.hints import in_shell
-from verify_rates.userfile import load_all
+from verify_rates.support.later import later
+from verify_rates.support.plain import answer_first
+from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 with later():
-    from verify_rates import listing
-    from verify_rates.doctor import examine
-    from verify_rates.listing import catalogue, names
-    from verify_rates.listing import show as found
+    from verify_rates.browse import listing
+    from verify_rates.browse.doctor import examine
+    from verify_rates.browse.listing import catalogue, names
+    from verify_rates.browse.listing import show as found
 
 
 @main.command(name="list")

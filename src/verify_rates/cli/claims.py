@@ -16,27 +16,28 @@ from typing import Any
 
 import click
 
+from verify_rates.arguments.userfile import load_all, measure
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NATURAL, OUTPUT
+from verify_rates.cli.common.output import print_json, print_table, say, writable
 from verify_rates.cli.front import main
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, NATURAL, OUTPUT
-from verify_rates.cli.output import print_json, print_table, say, writable
 from verify_rates.errors import UsageError
-from verify_rates.later import later
-from verify_rates.plain import answer_first, plain
-from verify_rates.theory.symbolic.hints import in_shell
-from verify_rates.userfile import load_all, measure
+from verify_rates.support.later import later
+from verify_rates.support.plain import answer_first, plain
+from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 with later():
-    from verify_rates.checks import pipeline, store, witness
-    from verify_rates.checks.junit import save
+    from verify_rates.checks import pipeline
+    from verify_rates.checks.base.verdicts import Verdict
     from verify_rates.checks.pipeline import select
-    from verify_rates.checks.store import write_atomically
-    from verify_rates.checks.verdicts import Verdict
-    from verify_rates.checks.witness import close, read
-    from verify_rates.cli.progress import Progress
+    from verify_rates.checks.reports import store, witness
+    from verify_rates.checks.reports.junit import save
+    from verify_rates.checks.reports.store import write_atomically
+    from verify_rates.checks.reports.witness import close, read
+    from verify_rates.cli.common.progress import Progress
     from verify_rates.pages.report import write_html
     from verify_rates.solvers.kernels.cache import root as cache_folder
     from verify_rates.theory.claims import collect
-    from verify_rates.theory.worst_case.instance import Instance
+    from verify_rates.theory.worst_case.instances.instance import Instance
 
 SCREEN_ROWS = 20  # after a longer table the answer is repeated
 REPLAYS_SHOWN = 5  # refuted claims whose replay is spelt out

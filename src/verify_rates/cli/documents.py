@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 import click
 
+from verify_rates.arguments.userfile import load_all
+from verify_rates.cli.common.measured import Measured
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NUMBER
+from verify_rates.cli.common.output import print_json, say
+from verify_rates.cli.common.waiting import doing
 from verify_rates.cli.front import main
-from verify_rates.cli.measured import Measured
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, NUMBER
-from verify_rates.cli.output import print_json, say
-from verify_rates.cli.waiting import doing
-from verify_rates.later import later
-from verify_rates.userfile import load_all
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.pages.write import write_pages

@@ -16,13 +16,13 @@ from typing import Any
 import click
 
 from verify_rates import __version__
-from verify_rates.cli.output import say
-from verify_rates.cli.waiting import waiting
+from verify_rates.arguments.userfile import loaded
+from verify_rates.cli.common.output import say
+from verify_rates.cli.common.waiting import waiting
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.later import later
-from verify_rates.limits import memory
 from verify_rates.solvers.method import methods
-from verify_rates.userfile import loaded
+from verify_rates.support.later import later
+from verify_rates.support.limits import memory
 
 with later():
     from verify_rates.solvers.own import fault

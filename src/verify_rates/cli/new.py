@@ -11,12 +11,12 @@ from pathlib import Path
 
 import click
 
+from verify_rates.cli.common.options import AS_JSON
+from verify_rates.cli.common.output import print_json
 from verify_rates.cli.front import main
-from verify_rates.cli.options import AS_JSON
-from verify_rates.cli.output import print_json
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.solvers.method import methods
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.theory import papers

@@ -11,19 +11,19 @@ from types import ModuleType
 
 import click
 
+from verify_rates.arguments.userfile import load_all
+from verify_rates.arguments.values import hyper, number, split
+from verify_rates.cli.common.measured import Measured, network, network_with_places
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NUMBER, PICTURE, Output
+from verify_rates.cli.common.output import say
+from verify_rates.cli.common.waiting import doing
 from verify_rates.cli.front import main
-from verify_rates.cli.measured import Measured, network, network_with_places
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, NUMBER, PICTURE, Output
-from verify_rates.cli.output import say
 from verify_rates.cli.times import NETWORK
-from verify_rates.cli.waiting import doing
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.solvers.method import home, methods
 from verify_rates.solvers.specs import split_spec
-from verify_rates.theory.symbolic.hints import in_shell
-from verify_rates.userfile import load_all
-from verify_rates.values import hyper, number, split
+from verify_rates.support.later import later
+from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 with later():
     from rich.console import Console

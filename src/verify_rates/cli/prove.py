@@ -11,15 +11,15 @@ import click
 from click.core import ParameterSource
 
 import verify_rates
+from verify_rates.arguments.userfile import load_all, measure
+from verify_rates.arguments.values import split
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS
+from verify_rates.cli.common.output import print_json, print_rows, say
 from verify_rates.cli.front import main
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS
-from verify_rates.cli.output import print_json, print_rows, say
 from verify_rates.cli.worst_cases import CASE_NAMES, _posed, of_one_case, over_problems
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
-from verify_rates.userfile import load_all, measure
-from verify_rates.values import split
+from verify_rates.support.later import later
 
 with later():
     from verify_rates.proofs_check import checker

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 import click
 
 import verify_rates
+from verify_rates.arguments.userfile import load, load_all
+from verify_rates.arguments.values import split
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NUMBER, PAIRS
+from verify_rates.cli.common.output import print_json
 from verify_rates.cli.front import main
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, NUMBER, PAIRS
-from verify_rates.cli.output import print_json
 from verify_rates.errors import UsageError, found
-from verify_rates.plain import answer_first
-from verify_rates.userfile import load, load_all
-from verify_rates.values import split
+from verify_rates.support.plain import answer_first
 
 CODE = click.argument("code", metavar="FILE.py:NAME")
 DIFFERS = 1

@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING
 import click
 
 import verify_rates
+from verify_rates.arguments.userfile import load_all, measure
+from verify_rates.arguments.values import split
+from verify_rates.cli.common.meanings import of_measure
+from verify_rates.cli.common.measured import Measured
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, FUNCTIONS, NATURAL, NUMBER, OBJECTIVE, PAIRS, PICTURE
+from verify_rates.cli.common.output import print_facts, print_json, print_rows, say
+from verify_rates.cli.common.waiting import doing
 from verify_rates.cli.front import main
-from verify_rates.cli.meanings import of_measure
-from verify_rates.cli.measured import Measured
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, FUNCTIONS, NATURAL, NUMBER, OBJECTIVE, PAIRS, PICTURE
-from verify_rates.cli.output import print_facts, print_json, print_rows, say
-from verify_rates.cli.waiting import doing
 from verify_rates.errors import UsageError, found
-from verify_rates.later import later
 from verify_rates.plots.history import X_LABELS, draw_history
-from verify_rates.theory.symbolic.hints import in_shell
-from verify_rates.userfile import load_all, measure
-from verify_rates.values import split
+from verify_rates.support.later import later
+from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 if TYPE_CHECKING:
     from verify_rates.guaranteed.curves import Guarantee

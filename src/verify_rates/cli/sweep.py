@@ -10,17 +10,17 @@ from typing import Any
 
 import click
 
+from verify_rates.arguments.userfile import load_all
+from verify_rates.arguments.values import split
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS, PICTURE
+from verify_rates.cli.common.output import print_json, print_rows, say
+from verify_rates.cli.common.waiting import doing
 from verify_rates.cli.front import main
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS, PICTURE
-from verify_rates.cli.output import print_json, print_rows, say
-from verify_rates.cli.waiting import doing
 from verify_rates.errors import UsageError, found
-from verify_rates.later import later
-from verify_rates.plain import answer_first
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import get_method
-from verify_rates.userfile import load_all
-from verify_rates.values import split
+from verify_rates.support.later import later
+from verify_rates.support.plain import answer_first
 
 with later():
     import pyarrow

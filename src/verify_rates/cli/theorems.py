@@ -6,12 +6,12 @@ from collections import Counter
 
 import click
 
+from verify_rates.cli.common.options import AS_JSON
+from verify_rates.cli.common.output import print_json, print_rows, say
 from verify_rates.cli.front import main
-from verify_rates.cli.options import AS_JSON
-from verify_rates.cli.output import print_json, print_rows, say
 from verify_rates.errors import found
-from verify_rates.later import later
-from verify_rates.plain import answer_first
+from verify_rates.support.later import later
+from verify_rates.support.plain import answer_first
 
 with later():
     from verify_rates.checks import theorems as table

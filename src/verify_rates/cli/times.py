@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from verify_rates.arguments.userfile import load_all
+from verify_rates.arguments.values import hyper, split, without_constants
+from verify_rates.cli.common.measured import Measured, file_and_rest, network, profile
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NUMBER, OUTPUT, PAIRS, PICTURE
+from verify_rates.cli.common.output import print_json, writable
 from verify_rates.cli.front import main
-from verify_rates.cli.measured import Measured, file_and_rest, network, profile
-from verify_rates.cli.options import AS_JSON, COUNT, FROM, NUMBER, OUTPUT, PAIRS, PICTURE
-from verify_rates.cli.output import print_json, writable
 from verify_rates.errors import UsageError
-from verify_rates.later import later
-from verify_rates.theory.symbolic.hints import in_shell
-from verify_rates.userfile import load_all
-from verify_rates.values import hyper, split, without_constants
+from verify_rates.support.later import later
+from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 with later():
     from verify_rates.theory.inputs import measured, traces

@@ -9,14 +9,14 @@ from typing import TypedDict
 
 import numpy as np
 
-from verify_rates.checks.trust import Broken, vouch
+from verify_rates.checks.base.trust import Broken, vouch
 from verify_rates.problems.sums import Sum, as_term
 from verify_rates.problems.terms import Term
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.oracle import Oracle
-from verify_rates.theory.symbolic.classes import get_class
-from verify_rates.theory.symbolic.inputs import CONSTANTS
+from verify_rates.theory.symbolic.assumptions.classes import get_class
+from verify_rates.theory.symbolic.assumptions.inputs import CONSTANTS
 
 DIGITS = 6  # of a constant; it is rounded so that the class grows
 EIGENVALUE_ERROR = 1e-12  # of a symmetric mixing matrix, in double precision

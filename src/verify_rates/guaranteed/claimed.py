@@ -7,9 +7,9 @@ from collections.abc import Iterable
 
 import numpy as np
 
-from verify_rates.checks.letters import NotApplicable, bound_of_run, define
-from verify_rates.checks.membership import other_constant, other_letter
-from verify_rates.checks.runs import constants_of
+from verify_rates.checks.base.letters import NotApplicable, bound_of_run, define
+from verify_rates.checks.by_runs.membership import other_constant, other_letter
+from verify_rates.checks.by_runs.runs import constants_of
 from verify_rates.errors import UsageError
 from verify_rates.guaranteed.assumptions import Unmet
 from verify_rates.runs import repeated

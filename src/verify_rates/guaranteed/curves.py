@@ -10,20 +10,20 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from verify_rates import views
-from verify_rates.checks.accuracy import accuracy_on
+from verify_rates.checks.base.accuracy import accuracy_on
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, class_of
 from verify_rates.guaranteed.claimed import MEASURES, claimed_bounds, require_comparable
-from verify_rates.later import later
-from verify_rates.plain import plain
 from verify_rates.runs import repeated
 from verify_rates.solvers.engine.history import History, Setup
 from verify_rates.solvers.engine.preparation import MAX_RECORDS
+from verify_rates.support import views
+from verify_rates.support.later import later
+from verify_rates.support.plain import plain
 from verify_rates.theory.claims import Claim, claims
 from verify_rates.theory.letters.told import Told
+from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rate import rate
-from verify_rates.theory.lyapunov.rate_program import Take
 from verify_rates.theory.lyapunov.rate_result import Rate
 
 if TYPE_CHECKING:

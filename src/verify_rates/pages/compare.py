@@ -6,7 +6,7 @@ import math
 import re
 from functools import partial
 
-from verify_rates import plain
+from verify_rates.support import plain
 
 RTOL = 1e-4  # runs and the ends of worst cases differ this much between machines
 ATOL = 1e-10  # residuals of identities are rounding, below 1e-11 of their terms

@@ -9,21 +9,21 @@ from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.checks.result import Result
-from verify_rates.checks.standing import verdict_words
-from verify_rates.checks.verdicts import Check, State, Verdict, outcome
+from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.standing import verdict_words
 from verify_rates.errors import UsageError
-from verify_rates.later import later
 from verify_rates.pages.curves import CURVES, Curve
 from verify_rates.pages.words import number, prose
 from verify_rates.solvers.method import get_method
+from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 
 with later():
-    from verify_rates.checks import exact
-    from verify_rates.checks.moments import check_moments
-    from verify_rates.checks.runs import check_run
+    from verify_rates.checks.by_runs.moments import check_moments
+    from verify_rates.checks.by_runs.runs import check_run
+    from verify_rates.checks.by_worst_case import exact
 
 Data = dict[str, Any]
 

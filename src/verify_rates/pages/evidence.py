@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
-from verify_rates.checks.result import Result
-from verify_rates.checks.verdicts import Check, State, Verdict
+from verify_rates.checks.base.verdicts import Check, State, Verdict
+from verify_rates.checks.reports.result import Result
 from verify_rates.pages.words import number, prose, sentence
 from verify_rates.theory.claims import Setting
 from verify_rates.theory.letters.table import LETTERS

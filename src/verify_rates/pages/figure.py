@@ -6,9 +6,9 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from verify_rates.checks.standing import RECOLLECTION_FAILS
-from verify_rates.later import later
+from verify_rates.checks.reports.standing import RECOLLECTION_FAILS
 from verify_rates.pages.data import Data
+from verify_rates.support.later import later
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 
 with later():

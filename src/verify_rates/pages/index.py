@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from verify_rates.checks.standing import Standing, amounts_to, standing
-from verify_rates.checks.verdicts import Verdict
-from verify_rates.listing import paper_methods
+from verify_rates.browse.listing import paper_methods
+from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks.reports.standing import Standing, amounts_to, standing
 from verify_rates.pages import evidence as evidence
 from verify_rates.pages.text import Results, context, counts, folded, link, origin
 from verify_rates.pages.words import prose

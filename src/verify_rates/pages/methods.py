@@ -10,17 +10,17 @@ from typing import NamedTuple
 
 import sympy as sp
 
+from verify_rates.browse.listing import source_of
+from verify_rates.browse.readings import how_it_runs, reading_of, require_words, sample_hyper
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.listing import source_of
 from verify_rates.pages.words import number, prose, tex
-from verify_rates.readings import how_it_runs, reading_of, require_words, sample_hyper
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.graph import Untraceable
 from verify_rates.solvers.traced.latex import Rule, update_rule
 from verify_rates.theory.letters.table import LETTERS
 from verify_rates.theory.quadratic.transfer import quadratic
-from verify_rates.theory.symbolic.world import PepWorld
+from verify_rates.theory.symbolic.interpreters.world import PepWorld
 from verify_rates.theory.timeline.line import timeline
 from verify_rates.theory.timeline.traffic import traffic
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.later import later
+from verify_rates.support.later import later
 
 with later():
     import networkx as nx

@@ -8,17 +8,17 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 
-from verify_rates.checks.report import SYMBOLS, checked_by, shown, tightness
-from verify_rates.checks.result import Result
-from verify_rates.listing import Entries, Entry, facts_of_method
+from verify_rates.browse.listing import Entries, Entry, facts_of_method
+from verify_rates.checks.reports.report import SYMBOLS, checked_by, shown, tightness
+from verify_rates.checks.reports.result import Result
 from verify_rates.pages.evidence import assumptions
 from verify_rates.pages.methods import code_of, rule_of
 from verify_rates.pages.words import as_written, formula_rows
 from verify_rates.solvers.method import Method
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.symbolic.features import Lyapunov
-from verify_rates.theory.symbolic.statement import Statement
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.reachable.features import Lyapunov
+from verify_rates.theory.worst_case.instances.instance import Instance
 
 MAX_POINTS = 12  # rows in the table of an instance
 

@@ -20,27 +20,27 @@ from string import Template
 
 from matplotlib.figure import Figure
 
-from verify_rates.checks.report import HTML_COLOURS, SYMBOLS, Report, save_text, shown, source, tightness
-from verify_rates.checks.result import Result
-from verify_rates.checks.runs import measure_from, problem_of
-from verify_rates.checks.standing import amounts_to, is_ours, premises_met, verdict_words
-from verify_rates.checks.store import versions
-from verify_rates.checks.verdicts import Check, State, Verdict, outcome
-from verify_rates.checks.verdicts import shown as point
-from verify_rates.checks.witness import stored
+from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
+from verify_rates.checks.base.verdicts import shown as point
+from verify_rates.checks.by_runs.runs import measure_from, problem_of
+from verify_rates.checks.reports.report import HTML_COLOURS, SYMBOLS, Report, save_text, shown, source, tightness
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.standing import amounts_to, is_ours, premises_met, verdict_words
+from verify_rates.checks.reports.store import versions
+from verify_rates.checks.reports.witness import stored
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.pages import mathml
 from verify_rates.pages.evidence import assumptions, refuting
 from verify_rates.pages.methods import code_of, rule_of
 from verify_rates.pages.words import formula_rows, letters_used, tex
-from verify_rates.plain import no_formula
 from verify_rates.plots.canvas import new_figure
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method, methods
+from verify_rates.support.plain import no_formula
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, claims
 from verify_rates.theory.letters.symbols import parse_condition
-from verify_rates.theory.symbolic.hints import in_shell
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.theory.symbolic.vectors.hints import in_shell
+from verify_rates.theory.worst_case.instances.instance import Instance
 
 DRAWN_SEEDS, DRAWN_STEPS = 20, 200  # of a run in a picture, at most
 OPEN = 3  # a report of up to so many claims shows them unfolded

@@ -8,11 +8,11 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from verify_rates.checks.report import SYMBOLS
-from verify_rates.checks.result import Result
-from verify_rates.checks.standing import Standing, amounts_to, is_ours, premises_met, standing, verdict_words
-from verify_rates.checks.verdicts import Verdict
-from verify_rates.listing import paper_methods
+from verify_rates.browse.listing import paper_methods
+from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks.reports.report import SYMBOLS
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.standing import Standing, amounts_to, is_ours, premises_met, standing, verdict_words
 from verify_rates.pages import evidence as evidence
 from verify_rates.pages import words as words
 from verify_rates.pages.methods import method_section

@@ -9,17 +9,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from verify_rates.checks.result import Result
-from verify_rates.checks.store import Store, key
+from verify_rates.browse.listing import paper_modules
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.store import Store, key
 from verify_rates.errors import UsageError, nearest
-from verify_rates.later import later
-from verify_rates.listing import paper_modules
 from verify_rates.pages.compare import difference, text_difference
 from verify_rates.pages.data import caption, data_of
 from verify_rates.pages.index import index_page
 from verify_rates.pages.text import paper_page
-from verify_rates.plain import Plain
 from verify_rates.plots.files import make_folder
+from verify_rates.support.later import later
+from verify_rates.support.plain import Plain
 from verify_rates.theory.claims import claims, collect
 
 with later():

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from matplotlib.figure import Figure
 
-from verify_rates.plain import plain
+from verify_rates.support.plain import plain
 
 FILE_DPI = 200
 NOTEBOOK_DPI = 130

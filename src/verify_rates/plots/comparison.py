@@ -10,6 +10,7 @@ from typing import NamedTuple, NotRequired, Protocol, TypedDict, cast
 
 import numpy as np
 
+from verify_rates.arguments.values import PROBLEM, number
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.plots.data import Frame
 from verify_rates.problems import get_problem
@@ -25,9 +26,8 @@ from verify_rates.solvers.specs import split_spec
 from verify_rates.theory.letters.units import DTYPES, bits_per_second, number_bytes, seconds, size_bytes, with_prefix
 from verify_rates.theory.timeline.coins import expected_time
 from verify_rates.theory.timeline.line import timeline
-from verify_rates.theory.timeline.periods import constants, period_steps, words_used
+from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
 from verify_rates.theory.timeline.traffic import traffic
-from verify_rates.values import PROBLEM, number
 
 # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
 SHOWN = 1e-10

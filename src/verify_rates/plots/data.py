@@ -13,13 +13,13 @@ from typing import Any
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.later import later
-from verify_rates.plain import difference
+from verify_rates.support.later import later
+from verify_rates.support.plain import difference
 
 with later():
     import sympy as sp
 
-    from verify_rates.checks.runs import bound_at, constants_of, define, problem_of
+    from verify_rates.checks.by_runs.runs import bound_at, constants_of, define, problem_of
     from verify_rates.solvers import measures
     from verify_rates.solvers.compressors import base, get_compressor
     from verify_rates.solvers.engine.run import simulate

@@ -10,8 +10,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from verify_rates.plain import no_formula
 from verify_rates.plots.canvas import new_figure, save
+from verify_rates.support.plain import no_formula
 from verify_rates.theory.choose.options import Decision, Option
 
 MAX_NAMED = 5  # kinds in the legend; the others are grey

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.errors import UsageError, nearest
-from verify_rates.later import later
-from verify_rates.plain import Plain
 from verify_rates.plots import comparison, data
 from verify_rates.plots.data import Frame
+from verify_rates.support.later import later
+from verify_rates.support.plain import Plain
 
 with later():
     from verify_rates.plots import figures as figure_plots

@@ -10,12 +10,12 @@ from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from verify_rates.later import later
-from verify_rates.plain import no_formula
+from verify_rates.support.later import later
+from verify_rates.support.plain import no_formula
 from verify_rates.theory.timeline.line import TimeLine
 from verify_rates.theory.timeline.networks import AlongTrace
 from verify_rates.theory.timeline.shared import SharedTimeLine
-from verify_rates.theory.timeline.simulate import Event
+from verify_rates.theory.timeline.tasks.simulate import Event
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 from verify_rates.errors import UsageError, found
-from verify_rates.later import later
-from verify_rates.plain import no_formula
+from verify_rates.support.later import later
+from verify_rates.support.plain import no_formula
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -5,9 +5,9 @@ from __future__ import annotations
 import numpy as np
 from matplotlib.figure import Figure
 
-from verify_rates.plain import no_formula
 from verify_rates.plots.canvas import new_figure
-from verify_rates.theory.worst_case.instance import Instance
+from verify_rates.support.plain import no_formula
+from verify_rates.theory.worst_case.instances.instance import Instance
 
 FLAT = 1e-3  # share of the largest extent below which points lie on a line
 AROUND = 0.15  # margin around the points, as share of their extent

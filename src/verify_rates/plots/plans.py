@@ -13,8 +13,8 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import EngFormatter
 
 from verify_rates.errors import UsageError
-from verify_rates.plain import no_formula
 from verify_rates.plots.canvas import new_figure, save
+from verify_rates.support.plain import no_formula
 from verify_rates.theory.choose.choice import UNREACHED, Choices
 from verify_rates.theory.choose.sensitivity import Sensitivity
 

@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 from matplotlib.figure import Figure
 
-from verify_rates.plain import no_formula
 from verify_rates.plots.figures import context, style
+from verify_rates.support.plain import no_formula
 
 MOST_CURVES, MOST_TICKS = 6, 7
 WIDE = 50  # values that span a larger factor get a logarithmic scale

@@ -16,10 +16,10 @@ from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.latex import symbol
-from verify_rates.theory.lyapunov.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
-from verify_rates.theory.lyapunov.script import combined, deviations, means
-from verify_rates.theory.lyapunov.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic.algebra import ONE, Coefficients, Vec, combination, echelon, transposed
+from verify_rates.theory.lyapunov.rounds.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
+from verify_rates.theory.lyapunov.rounds.script import combined, deviations, means
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, combination, echelon, transposed
 
 
 class Side(enum.IntEnum):

@@ -20,11 +20,11 @@ import numpy as np
 import scipy.linalg
 import scipy.sparse as sp
 
-from verify_rates.theory.lyapunov.rate_program import Proof, RateProgram
+from verify_rates.theory.lyapunov.proof.rate_program import Proof, RateProgram
 from verify_rates.theory.lyapunov.readable.ledger import Column, Expansion, Ledger, Side, stage_of
 from verify_rates.theory.sdp.cone_program import DEFAULT_SOLVER, ConeProgram
 from verify_rates.theory.sdp.cones import triangle
-from verify_rates.theory.symbolic.algebra import ONE, ZERO, Coefficients, echelon
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, echelon
 from verify_rates.theory.typeset.numbers import rounded
 
 PROGRESS_LOSS = Fraction(1, 50)  # the share of 1 - q that a short proof may give up

@@ -9,10 +9,10 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
-from verify_rates.theory.lyapunov.random_round import Condition, Products
 from verify_rates.theory.lyapunov.readable.ledger import Column, Ledger, Side, Term, stage_of
-from verify_rates.theory.lyapunov.script import combined
-from verify_rates.theory.symbolic.algebra import ONE, ZERO, Vec
+from verify_rates.theory.lyapunov.rounds.random_round import Condition, Products
+from verify_rates.theory.lyapunov.rounds.script import combined
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.typeset.numbers import rounded
 
 SHORT_FRACTION = 10**6  # numerators and denominators below this are printed as they are

@@ -1,0 +1,1 @@
+"""Look at the catalogue and the installation."""

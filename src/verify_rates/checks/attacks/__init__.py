@@ -1,0 +1,1 @@
+"""Searches of a claim's domain for a counterexample."""

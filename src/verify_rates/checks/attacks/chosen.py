@@ -1,0 +1,187 @@
+"""Parameter points for a claim that lists none.  They follow from its conditions."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from dataclasses import replace
+
+import numpy as np
+
+from verify_rates.checks.attacks.attack_arenas import Exact, Ranges, natural_range
+from verify_rates.checks.attacks.attack_climb import STEP_SIZES
+from verify_rates.checks.attacks.attack_domain import START, Domain, Range, declared
+from verify_rates.checks.attacks.attack_points import candidates
+from verify_rates.checks.attacks.attack_record import Front
+from verify_rates.checks.attacks.attack_terms import Turn, has_errors, largest_terms, merged, take_turn, testable_faces
+from verify_rates.checks.base.arithmetic import names_in
+from verify_rates.checks.base.ignored import letters_in_texts
+from verify_rates.checks.base.records import Values
+from verify_rates.checks.base.verdicts import PART, Check, State, Verdict, outcome
+from verify_rates.checks.by_runs.runs import (
+    NotApplicable,
+    compressor_of,
+    constants_of,
+    first_point,
+    letters_of_start,
+    problem_of,
+    topology_of,
+)
+from verify_rates.checks.by_worst_case.exact import check_worst_case
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers.method import get_method
+from verify_rates.theory.claims import CONTRACTION, RECIPE_KEYS, Claim, Point
+
+KIND = "terms"
+SMALLEST_STEP = 1e-6  # in units of 1/L
+COUNTS = {"T": "N", "R": "N/H", "B": "1", "m": "1"}  # letters that no run knows, with a usual definition
+USUAL = {
+    **dict.fromkeys(("L", "c", "omega", "sigma2", "zeta2_star", "zeta2_sup", "Delta2", "G2"), 1.0),
+    **dict.fromkeys(("gamma", "beta", "delta", "p", "rho"), 0.5),
+    "tau": 1,
+    "H": 2,
+}
+WORST_CASES = ({"N": 2, "n": 2, "mu": 0.1}, {"N": 4, "n": 2, "mu": 0.5}, {"N": 3, "n": 3, "mu": 0.1, "H": 3})
+RUN_STEPS = Range(1, 100_000, (200,), whole=True)
+COMPRESSOR_OF_RUNS = {"contractive": "topk(k=1)", "unbiased": "randk(k=1,scaled=true)"}
+ONLY_OF_PROBLEMS = {"L", "mu", "n", "G2", "M", "D", "sigma2", "zeta2", "zeta2_star", "zeta2_sup", "zeta2_affine"}
+
+
+def _admitted(domain: Domain, usual: Values) -> Values | None:
+    """The point nearest to usual values that meets the conditions, with the longest step that they allow."""
+    point = {name: letter.read_or_first(usual.get(name)) for name, letter in domain.ranges.items()}
+    point = domain.admitted(point, np.random.default_rng(0))
+    for name in STEP_SIZES:
+        if name in domain.edged:
+            longest = domain.edge(point, name, up=True)
+            point = longest if longest[name] < domain.ranges[name].high else point
+    return point if domain.has(point) else None
+
+
+def _with_small_steps(ranges: Ranges, claim: Claim) -> Ranges:
+    free = [name for name in STEP_SIZES if name in ranges and name not in claim.domain]
+    return ranges | {name: replace(ranges[name], low=SMALLEST_STEP * ranges[name].low) for name in free}
+
+
+def _grid(claim: Claim, seed: int) -> list[Point]:
+    domain = Exact(claim).domain
+    domain = replace(domain, ranges=_with_small_steps(domain.ranges, claim))
+    defaults = get_method(claim.method).hyper._field_defaults
+    points = list(filter(None, (_admitted(domain, defaults | USUAL | usual) for usual in WORST_CASES)))
+    points = points or list(itertools.islice(candidates(domain, Front("", ""), seed), len(WORST_CASES)))
+    distinct = {repr(point): point for point in points}
+    return [domain.actual(point) for point in distinct.values()]
+
+
+def at_chosen_points(claim: Claim, seed: int) -> list[Check]:
+    """A few worst cases, and one search of each face of the claim."""
+    _require_tied_counts(claim)
+    has_start = not letters_in_texts(claim).isdisjoint(START)
+    every_start = has_start or claim.initial == "none" or claim.measure == CONTRACTION
+    if has_errors(claim) or not every_start:  # a few small worst cases say little about noise and many workers
+        solved = replace(claim, partial=True)
+    else:
+        solved = claim
+    checks = [check_worst_case(solved, point, guard=True) for point in _grid(claim, seed)]
+    checks = [_as_part_if_undecided(check) for check in checks if check.state is State.OK]
+    if any(outcome(check) is Verdict.REFUTED for check in checks):
+        return checks
+    return checks + _on_faces(claim, seed)
+
+
+def _require_tied_counts(claim: Claim) -> None:
+    tied = {name for text in (*claim.when, *claim.lets.values()) for name in names_in(text)}
+    tied.update(claim.lets, get_method(claim.method).hyper._fields)
+    if loose := sorted(letters_in_texts(claim).intersection(COUNTS) - tied):
+        example = {loose[0]: COUNTS[loose[0]]}
+        raise UsageError(
+            f"claim {claim.id}: nothing ties {loose[0]} to the run, whose steps are N; define it, as in lets={example}."
+        )
+
+
+def _as_part_if_undecided(check: Check) -> Check:
+    return replace(check, kind=PART, proves=False) if outcome(check) is Verdict.INCONCLUSIVE else check
+
+
+def _on_faces(claim: Claim, seed: int) -> list[Check]:
+    turns: list[Turn] = []
+    for number, face in enumerate(testable_faces(claim)):
+        turn = take_turn(face, seed, number, [])
+        if turn.refutation:
+            return [replace(turn.refutation, message=f"{turn.refutation.message}; {turn.hint}")]
+        turns.append(turn)
+    points = sum(turn.points for turn in turns)
+    if not points:
+        return []
+    best = max(turns, key=lambda turn: turn.ratio)
+    searched = f"{points} estimates on parabolas, largest measured/bound {best.ratio:.3g} with {best.face.name}"
+    tested = largest_terms(claim, merged(*(turn.terms for turn in turns)))
+    message = "; ".join(filter(None, (searched, tested)))
+    status = f"an estimate beats the bound, but the full check does not ({best.doubt})" if best.doubt else State.OK
+    return [Check(KIND, best.face.where(best.point), None, best.ratio, math.inf, status=status, message=message)]
+
+
+def with_chosen_letters(claim: Claim) -> Claim:
+    """The claim with letters for each run that names only what is run."""
+    return replace(claim, runs=tuple(_completed(claim, run) if claim.is_bare(run) else run for run in claim.runs))
+
+
+def _completed(claim: Claim, bare: Point) -> Point:
+    run = _with_parts(claim, bare)
+    problem = problem_of(run["problem"])
+    hyper = get_method(claim.method).hyper
+    known = _letters_of_run(claim, run)
+    free = {*letters_in_texts(claim), *hyper._fields, "N"}
+    free -= {*known, *claim.lets, *START, "t", *RECIPE_KEYS, *ONLY_OF_PROBLEMS}
+    domain = _domain_of_run(claim, free, known)
+    usual = {"H": 4, "gamma": USUAL["gamma"] / known.get("L", 1.0), "N": RUN_STEPS.marks[0]}
+    point = _admitted(domain, hyper._field_defaults | USUAL | usual) or next(candidates(domain, Front("", ""), 0), None)
+    if point is None:
+        raise UsageError(
+            f"claim {claim.id}: no letters were found that meet its conditions on {problem.name}; give them in the run."
+        )
+    letters = {name: point[name] for name in sorted(free)}
+    return run | (letters or {"n": problem.n})  # without any letter it would stay bare
+
+
+def _with_parts(claim: Claim, run: Point) -> Values:
+    """The run with a compressor and a graph, if the claim is about them."""
+    parts = {}
+    if claim.setting.compressor in COMPRESSOR_OF_RUNS:
+        parts["compressor"] = COMPRESSOR_OF_RUNS[claim.setting.compressor]
+    if "rho" in letters_in_texts(claim):
+        parts["topology"] = "ring"
+    return {**parts, **run}
+
+
+def _letters_of_run(claim: Claim, run: Point) -> Values:
+    problem = problem_of(run["problem"])
+    try:
+        letters = constants_of(claim, problem, compressor_of(run, problem), topology_of(run, problem))
+        letters |= letters_of_start(problem, first_point(run, problem))
+    except (NotApplicable, Unsupported):  # the run itself will say so
+        return {}
+    return {name: value for name, value in letters.items() if value is not None}
+
+
+def _domain_of_run(claim: Claim, free: set[str], known: Values) -> Domain:
+    """The problem fixes L, so step sizes get their ranges in its units."""
+    ranges = _with_small_steps({name: natural_range(claim, name) for name in free}, claim)
+    if "N" in free:
+        ranges["N"] = RUN_STEPS
+    ranges |= {name: declared(ends) for name, ends in claim.domain.items() if name in free}
+    domain = Domain(claim, ranges, [known])
+    L = known.get("L", 1.0)
+    for name, letter in ranges.items():
+        if letter.unit == -1:
+            domain.ranges[name] = replace(letter, low=letter.low / L, high=letter.high / L, special=(), unit=0)
+    return domain
+
+
+def chosen_points(checks: list[Check]) -> str:
+    """A note on the points that were chosen for a claim."""
+    notes = [check.message for check in checks if check.kind == KIND]
+    places = dict.fromkeys(f"({check.where})" for check in checks if check.kind != KIND)
+    if places:
+        notes.insert(0, f"chosen points: {', '.join(places)}")
+    return "; ".join(notes)

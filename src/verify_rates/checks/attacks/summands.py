@@ -1,0 +1,105 @@
+"""The terms of a bound, and its unknown constants."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Callable, Mapping
+from functools import cache
+
+from verify_rates.checks.attacks.attack_domain import START
+from verify_rates.checks.base.arithmetic import NO_VALUE, formula, names_in, tree
+from verify_rates.checks.by_worst_case.scope import SQUARES
+from verify_rates.theory.claims import Claim
+
+MAX_TERMS = 24
+SMALLEST_CONSTANT, LARGEST_CONSTANT = 1e-12, 1e12
+
+
+class _Order(ast.NodeTransformer):
+    """Replaces ``O(x)`` by ``C*x``."""
+
+    def visit_Call(self, call: ast.Call) -> ast.expr:
+        self.generic_visit(call)
+        match call:
+            case ast.Call(ast.Name("O"), [hidden]):
+                return ast.BinOp(ast.Name("C"), ast.Mult(), hidden)
+        return call
+
+
+@cache
+def spelt_out(bound: str) -> str:
+    """The bound with the constant that each ``O`` hides.
+
+    >>> spelt_out("O(1/N + gamma) + O(H)")
+    'C * (1 / N + gamma) + C * H'
+    """
+    tree(bound)  # refuses what is no formula
+    return ast.unparse(_Order().visit(ast.parse(bound.strip(), mode="eval")))
+
+
+def terms_of(claim: Claim) -> list[str]:
+    """The summands of the bound.  A product is multiplied out over a sum of errors, such as the start and the noise.
+
+    >>> bound = "8*(F0/(gamma*N) + (1 + 1/n)*gamma*sigma2)"
+    >>> terms_of(Claim("a.1", "A bound.", "gd", measure="grad_norm", bound=bound, source="derived"))
+    ['8*(F0/(gamma*N))', '8*((1 + 1/n)*gamma*sigma2)']
+    """
+    errors = {*SQUARES, "sigma"}
+    for name, text in claim.lets.items():
+        if names_in(text) & errors:
+            errors.add(name)
+    terms = [ast.unparse(term) for term in _summands(tree(spelt_out(claim.bound)), errors)]
+    return [re.sub(r" (\*\*|\*|/) ", r"\1", term) for term in terms] if len(terms) <= MAX_TERMS else []
+
+
+def _summands(node: ast.expr, errors: set[str]) -> list[ast.expr]:
+    def has_errors(part: ast.expr) -> bool:
+        return any(isinstance(leaf, ast.Name) and leaf.id in errors for leaf in ast.walk(part))
+
+    match node:
+        case ast.BinOp(left, ast.Add(), right):
+            return _summands(left, errors) + _summands(right, errors)
+        case ast.BinOp(left, ast.Mult() | ast.Div() as sign, right):
+            lefts = _summands(left, errors) if has_errors(left) else [left]
+            rights = _summands(right, errors) if has_errors(right) and isinstance(sign, ast.Mult) else [right]
+            products: list[ast.expr] = [ast.BinOp(a, sign, b) for a in lefts for b in rights]
+            return products[: MAX_TERMS + 1]
+    return [node]
+
+
+def largest_term(claim: Claim, letters: Mapping[str, float]) -> str:
+    """The largest term of the bound at these letters; empty if none is known.  An open start has the size 1."""
+    values = dict.fromkeys(START, 1.0) | {"t": 0, **letters}
+    try:
+        for name, text in claim.lets.items():
+            values[name] = formula(text)(values)
+        size, term = max((formula(term)(values), term) for term in terms_of(claim))
+    except (*NO_VALUE, KeyError):
+        return ""
+    return term if size > 0 else ""
+
+
+def least_constant(claim: Claim) -> Callable[[float, Mapping[str, float]], float]:
+    """A function of a measured value and the letters: the least unknown constant with which the bound covers it."""
+    bound = formula(spelt_out(claim.bound))
+    unknown = claim.unknown_constants
+
+    def least(measured: float, values: Mapping[str, float]) -> float:
+        def bound_with(constant: float) -> float:
+            return bound({**values, **dict.fromkeys(unknown, constant)})
+
+        unit = bound_with(1.0)
+        is_factor = unit > 0 and abs(bound_with(1024.0) / unit - 1024) < 1e-9
+        if is_factor:
+            return min(measured / unit, LARGEST_CONSTANT)
+        low, high = SMALLEST_CONSTANT, LARGEST_CONSTANT
+        while high > low * (1 + 1e-6):
+            middle = (low * high) ** 0.5
+            if bound_with(middle) < measured:
+                low = middle
+            else:
+                high = middle
+        return low
+
+    return least

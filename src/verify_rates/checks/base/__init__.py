@@ -1,0 +1,1 @@
+"""What all checks share: points, parameters and verdicts."""

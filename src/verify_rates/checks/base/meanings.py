@@ -1,0 +1,92 @@
+"""Letters of a claim that have two meanings, or none."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from verify_rates.checks.base.trust import Broken
+from verify_rates.checks.base.verdicts import Check
+from verify_rates.solvers.method import get_method
+from verify_rates.support.later import later
+from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, letters_in
+
+with later():
+    from verify_rates.solvers.kinds import check_kinds
+
+ALWAYS_READ = {"N", "n", "zeta2_star", "problem", "compressor", "topology", "seeds", "x0", "groups"}
+OF_EVERY_RUN = {"L", "mu", "d", "L_max", "mu_min", "sigma2", "sigma2_star", "sigma2_sup", "zeta2_sup", "F0", "R2", "G0"}
+
+
+def _of_the_problem(claim: Claim, point: Point, hyper: Point | None) -> set[str]:
+    """The letters that describe the problem at a point of the grid or of a run."""
+    setting = claim.setting
+    letters = {"n", "zeta2_star"} | ({"L", "mu"} if setting.functions.isidentifier() else setting.letters)
+    if setting.compressor:
+        letters.add(COMPRESSORS[setting.compressor])
+    if setting.noise:
+        letters.add("sigma2")
+    if "problem" in point:
+        letters |= OF_EVERY_RUN
+    if point.get("compressor"):
+        letters.update(COMPRESSORS.values())
+    sets_rho = "rho" in point or "rho" in claim.lets
+    if point.get("topology") is not None or (sets_rho and _may_gossip(claim, point, hyper)):
+        letters.add("rho")
+    return letters
+
+
+def _may_gossip(claim: Claim, point: Point, hyper: Point | None) -> bool:
+    method = get_method(claim.method)
+    return hyper is None or "gossip" in check_kinds(method, method.hypers(**hyper), int(point.get("N", 1)))
+
+
+def keep_defaults(claim: Claim, point: Point, hyper: Point) -> None:
+    """Raise Broken if a constant of the problem replaces the default of a hyper-parameter, which may differ."""
+    defaults = get_method(claim.method).hyper._field_defaults
+    for name in sorted(defaults.keys() & hyper.keys() & _of_the_problem(claim, point, hyper)):
+        if hyper[name] != defaults[name]:
+            raise Broken(
+                f"{name} is a constant of the problem, and also a parameter of {claim.method} with the default "
+                f"{defaults[name]}; rename the parameter, or remove its default if it means that constant"
+            )
+
+
+def shared(claim: Claim, checks: Iterable[Check]) -> str:
+    """A note on the hyper-parameters that are also constants of the problem; empty if there are none."""
+    names: set[str] = set()
+    for check in () if claim.check else checks:
+        if (hyper := check.parameters.get("hyper")) is not None:
+            names |= _of_the_problem(claim, check.parameters, hyper) & hyper.keys()
+    return f"the method and the problem share {' and '.join(sorted(names))}" if names else ""
+
+
+def without_start(claim: Claim) -> str:
+    """A note if nothing in a claim names the size of the start, which its worst cases and runs then limit."""
+    if claim.check or not claim.grid or claim.measure == CONTRACTION or claim.initial == "none":
+        return ""
+    if _names(claim.bound, *claim.when, *claim.lets.values()) & {"V0", "R2", "F0", "G0"}:
+        return ""
+    return "the bound has no V0, so the claim is about starts with V0 <= 1 (initial='none' covers every start)"
+
+
+def unused(claim: Claim, checks: Iterable[Check]) -> str:
+    """A warning about letters that the claim sets and nothing reads; empty if there are none."""
+    if claim.check or claim.not_checkable:
+        return ""
+    read = ALWAYS_READ | _names(claim.bound, *claim.when)
+    read.update(get_method(claim.method).hyper._fields, letters_in(claim.measure), letters_in(claim.initial))
+    for check in checks:
+        read |= _of_the_problem(claim, check.parameters, check.parameters.get("hyper"))
+    for name, text in reversed(list(claim.lets.items())):
+        if name in read:
+            read |= _names(text)
+    names = sorted({name for point in (*claim.grid, *claim.runs, claim.lets) for name in point} - read)
+    if not names:
+        return ""
+    return f"nothing uses {' or '.join(names)}, so the verdict says nothing about {'them' if names[1:] else 'it'}"
+
+
+def _names(*texts: str) -> set[str]:
+    """The parser would load SymPy, even for a stored result."""
+    return {name for text in texts for name in re.findall(r"\b[A-Za-z]\w*", text)}

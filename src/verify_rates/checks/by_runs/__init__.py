@@ -1,0 +1,1 @@
+"""Evidence from runs, exact moments and the checks that claims bring."""

@@ -1,0 +1,1 @@
+"""Evidence from worst cases and rates."""

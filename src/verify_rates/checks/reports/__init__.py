@@ -1,0 +1,1 @@
+"""Results and what is kept of them: reports, witnesses and the store."""

@@ -1,0 +1,79 @@
+"""The sentences under the table of a report: whom a refutation concerns, and how far a passing verdict reaches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from verify_rates.checks.base.meanings import without_start
+from verify_rates.checks.base.verdicts import PART, PASSES, Verdict
+from verify_rates.checks.reports.result import Result
+from verify_rates.checks.reports.standing import Standing, amounts_to, is_ours, standing
+from verify_rates.theory.symbolic.vectors.hints import Hint
+
+MOST_EXPLAINED = 5  # a longer list of claims is left to the JSON report
+
+
+def _ids(results: Sequence[Result]) -> str:
+    return ", ".join(result.claim.id for result in results)
+
+
+def counted(number: int, noun: str) -> str:
+    """A number with its noun.
+
+    >>> counted(1, "claim"), counted(2, "claim")
+    ('1 claim', '2 claims')
+    """
+    return f"1 {noun}" if number == 1 else f"{number} {noun}s"
+
+
+def on_refutations(results: Sequence[Result]) -> Iterator[str]:
+    for result in results:
+        if standing(result) and not is_ours(result) and (meaning := amounts_to(result)):
+            yield f"{result.claim.id} ({result.claim.source}): {meaning}"
+    if recalled := [result for result in results if standing(result) is Standing.RECALLED]:
+        yield f"Our recollection fails for {_ids(recalled)}. This says nothing against the paper."
+
+
+def on_answers(results: Sequence[Result]) -> Iterator[str]:
+    """Proofs for all parameters, least constants, and chosen points."""
+    if proved := [result for result in results if result.proof]:
+        yield f"Also {proved[0].proof}: {_ids(proved)}."
+    for result in results:
+        has_answer = result.claim.unknown_constants or result.claim.chooses_points
+        if has_answer and not needs_remark(result):
+            yield f"{result.claim.id}: {result.message}."
+
+
+def needs_remark(result: Result) -> bool:
+    return not result.as_expected or result.verdict is Verdict.INCONCLUSIVE
+
+
+def on_coverage(results: Sequence[Result], attacked: bool) -> Iterator[str]:
+    """What the passing verdicts do not cover."""
+    passed = [result for result in results if result.verdict in PASSES]
+    if small_starts := [result for result in passed if without_start(result.claim)]:
+        yield f"Without V0 in the bound, a claim covers only starts with V0 <= 1: {_ids(small_starts)}."
+    consistent = [result for result in passed if result.verdict is Verdict.CONSISTENT]
+    parts = {result.claim.id: check.message for result in consistent for check in result.checks if check.kind == PART}
+    if len(parts) <= MOST_EXPLAINED:
+        yield from (f"{claim_id} is covered in part: {reason}." for claim_id, reason in parts.items())
+    if fixed := sum(bool(result.claim.covers) for result in passed):
+        verb = "has" if fixed == 1 else "have"
+        yield f"{counted(fixed, 'claim')} {verb} no free argument, so an attack has nothing to vary."
+    if listed_only := sum(map(_at_listed_points_only, passed)):
+        advice = "" if attacked else f" An attack searches the {Hint.ATTACK}."
+        yield f"{counted(listed_only, 'claim')} passed at the listed points only.{advice}"
+
+
+def _at_listed_points_only(result: Result) -> bool:
+    return not (result.proof or result.claim.covers or (result.attack and result.attack.points))
+
+
+def on_attacks(results: Sequence[Result], most: int) -> Iterator[str]:
+    """All refutations, then the claims whose bounds are most nearly reached."""
+    attacks = {result.claim.id: result.attack for result in results if result.attack is not None}
+    ranked = sorted(attacks, key=lambda claim_id: (not attacks[claim_id].beaten, -attacks[claim_id].ratio))
+    most = max(most, sum(bool(attack.beaten) for attack in attacks.values()))
+    yield from (f"{claim_id}: {attacks[claim_id].sentence}" for claim_id in ranked[:most])
+    if len(ranked) > most:
+        yield f"{len(ranked) - most} more claims were attacked; {Hint.ALL_CLAIMS} all."

@@ -1,0 +1,149 @@
+"""A claim with its verdict and the evidence for it."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, replace
+
+from verify_rates.checks.attacks.attack_record import Attack
+from verify_rates.checks.base.records import Json
+from verify_rates.checks.base.verdicts import PASSES, Check, State, Verdict, outcome
+from verify_rates.errors import UsageError
+from verify_rates.support.later import later
+from verify_rates.support.plain import plain
+from verify_rates.support.views import Typeset
+from verify_rates.theory.claims import Claim, claims
+
+with later():
+    from verify_rates.checks.reports.witness import Replay, replay, stored
+    from verify_rates.proofs_check.lean import library
+
+
+@dataclass(frozen=True)
+class Result(Typeset):
+    """A claim with its verdict and the evidence for it."""
+
+    claim: Claim
+    verdict: Verdict
+    checks: list[Check]
+    message: str
+    seconds: float = 0.0
+    cached: bool = False
+    attack: Attack | None = None  # the search of the claim's whole domain, where one was asked for
+
+    @property
+    def tightness(self) -> float | None:
+        """Worst measured value over the bound (None where nothing is compared, as in an identity)."""
+        if self.claim.kind == "identity":
+            return None
+        ratios = [_ratio(check) for check in self.checks if check.state is State.OK]
+        return max((ratio for ratio in ratios if ratio is not None), default=None)
+
+    @property
+    def as_expected(self) -> bool:
+        """Whether the verdict does not contradict what the claim expects."""
+        if self.claim.expect == "holds":
+            return self.verdict is not Verdict.REFUTED
+        return self.verdict not in PASSES
+
+    @property
+    def proof(self) -> str:
+        """A note where the library has a proof of this very claim for all parameters."""
+        is_proved = self.claim.id in library.PROVED and claims().get(self.claim.id) == self.claim
+        return library.NOTE if is_proved and self.witness is None else ""
+
+    @property
+    def horizon(self) -> str:
+        """The end of the verdict's sentence, where every point of the grid is proved for every N."""
+        periods = {check.every_n for check in self.checks[: len(self.claim.grid)]}
+        if self.verdict is not Verdict.CERTIFIED or not periods or 0 in periods:
+            return ""
+        return ", for every N" if periods == {1} else ", for every N of whole rounds"
+
+    @property
+    def loose(self) -> str:
+        """A warning if the claim calls its bound exact and a worst case stays below it."""
+        check = next(filter(_has_room, self.checks), None) if self.claim.tight else None
+        if check is None:
+            return ""
+        letters = {name: value for name, value in check.parameters.items() if isinstance(value, (int, float))}
+        where = ", ".join(f"{name} = {value:.6g}" for name, value in letters.items())
+        reached = check.upper if self.claim.relation == "<=" else check.lower
+        return f"the bound is said to be exact, but it is {check.bound:.6g} where {reached:.6g} is reached ({where})"
+
+    @property
+    def refutation(self) -> Check | None:
+        """The check that misses its bound by most.
+
+        After an attack it is the attack's counterexample, which has round numbers.
+        """
+        if self.attack and self.attack.check and self.attack.check in self.checks:
+            return self.attack.check
+        return max((check for check in self.checks if outcome(check) is Verdict.REFUTED), key=_rank, default=None)
+
+    @property
+    def witness(self) -> Json | None:
+        return self.refutation.witness if self.refutation else None
+
+    def replay(self) -> Replay:
+        """Run the witness of a refuted claim again.  Raises UsageError if there is none."""
+        if self.witness is None:
+            raise UsageError(
+                f"{self.claim.id} was not refuted, so it has no witness to replay; "
+                f"its verdict is: {self.verdict.value}."
+            )
+        return replay(stored(self.claim.id, self.witness), self.claim)
+
+    def to_json(self) -> Json:
+        claim = self.claim
+        return {
+            "id": claim.id,
+            "statement": claim.statement,
+            "printed": claim.printed,
+            "method": claim.method,
+            "kind": claim.kind,
+            "verdict": self.verdict.value,
+            "expect": claim.expect,
+            "as_expected": self.as_expected,
+            "tight": claim.tight,
+            "tightness": plain(self.tightness),
+            "bound": claim.bound,
+            "relation": claim.relation,
+            "measure": claim.measure if isinstance(claim.measure, str) else claim.measure.__name__,
+            "source": claim.source,
+            "provenance": claim.provenance,
+            "message": self.message,
+            "proof": self.proof,
+            "seconds": round(self.seconds, 3),
+            "cached": self.cached,
+            "checks": [check.to_json() for check in self.checks],
+            "attack": self.attack and self.attack.to_json(),
+        }
+
+    to_dict = to_json
+
+
+def _has_room(check: Check) -> bool:
+    """Whether an exact worst case keeps its bound and does not reach it."""
+    keeps = check.proves and outcome(check) is not Verdict.REFUTED
+    return keeps and outcome(replace(check, relation="==")) is Verdict.REFUTED
+
+
+def _rank(refutation: Check) -> tuple[bool, bool, float, float]:
+    """A witness counts first, then a finite value, then the relative miss, then the absolute one."""
+    bound = refutation.bound or 0.0
+    measured = refutation.lower if refutation.lower > bound else refutation.upper
+    miss = abs(measured - bound)
+    smaller = min(abs(measured), abs(bound))
+    relative_miss = float(f"{miss / smaller:.6g}") if smaller else math.inf  # so that rounding breaks no tie
+    return bool(refutation.witness), math.isfinite(miss), relative_miss, miss
+
+
+def _ratio(check: Check) -> float | None:
+    if check.bound is None or not math.isfinite(check.lower):
+        return None
+    if check.bound == 0:
+        return 0.0 if check.lower <= 0 else math.inf
+    if check.relation == "<=":
+        return check.lower / check.bound
+    return check.bound / check.lower if check.lower else math.inf

@@ -1,0 +1,247 @@
+"""Store an instance that beats a bound, and run it again."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Callable
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from verify_rates.checks.base.records import Json
+from verify_rates.checks.base.trust import Broken
+from verify_rates.checks.base.verdicts import WORST_CASE, Check, Verdict, outcome
+from verify_rates.checks.by_runs.formula import check_formula
+from verify_rates.errors import UsageError
+from verify_rates.support.later import later
+from verify_rates.support.plain import plain
+from verify_rates.theory.claims import RELATIONS, Claim, Point, claims, collect
+
+with later():
+    from verify_rates.arguments.userfile import loaded_modules
+    from verify_rates.checks.attacks.attack_arenas import Formula
+    from verify_rates.checks.attacks.orders import require_large_constants
+    from verify_rates.checks.base import letters
+    from verify_rates.checks.by_runs.moments import check_moments
+    from verify_rates.checks.by_runs.parabolas import check_witness
+    from verify_rates.checks.by_runs.runs import measured, recipe
+    from verify_rates.checks.by_worst_case.exact import check_worst_case, replay_instance
+
+VERSION = 2  # of the content of a witness file
+# The release refuted these by misreading their sources.  Its witnesses are about the old readings.
+CORRECTED = (
+    "decoupled_diloco.7.table",
+    "decoupled_diloco.9.printed",
+    "lamy_poirier.half",
+    "lasgd.2.straggler",
+    "mergecomp.3.stop",
+    "rar_scheduling.9",
+    "rar_scheduling.14",
+    "tokenring.5.readme",
+)
+KEYS = {"schema_version", "claim", "kind", "value", "bound", "relation"}
+# A run repeats bit for bit on one machine; another processor may round otherwise over the steps of a run.
+RTOL_REPLAY = 1e-6
+
+Repeated = tuple[Check, float]  # the check that a witness records, done again, and the value that it reaches
+
+
+@dataclass(frozen=True)
+class Replay:
+    """The result of running a witness again."""
+
+    claim: str
+    kind: str
+    value: float
+    stored: float
+    bound: float
+    relation: str
+    refutes: bool
+    factor: float = 1.0
+
+    @property
+    def reproduced(self) -> bool:
+        """The stored value is reached again, and it still refutes the claim."""
+        return self.refutes and close(self.value, self.stored, self.bound)
+
+    @property
+    def sentence(self) -> str:
+        evidence = "run on parabolas" if self.kind == "parabolas" else self.kind
+        verb = "reproduced" if self.reproduced else "NOT reproduced"
+        scaled = ""
+        if self.factor != 1:
+            scaled = f" ({self.factor:g} times its bound: the claim itself is not refuted by this)"
+        return (
+            f"{self.claim}: {verb}; the {evidence} reaches {self.value:.10g} (stored {self.stored:.10g}), "
+            f"the claim says {self.relation} {self.bound:.10g}{scaled}."
+        )
+
+    def to_json(self) -> Json:
+        return {**asdict(self), "reproduced": self.reproduced, "sentence": self.sentence}
+
+    to_dict = to_json
+
+
+def stored(claim_id: str, witness: Point, source: str = "") -> Json:
+    """Return the content of a witness file.  ``source`` names the user's file that has the claim."""
+    return {"schema_version": VERSION, "claim": claim_id, "source": source, **plain(dict(witness))}
+
+
+def read(path: str | Path) -> Any:
+    """Read the file of a witness or an instance.  Raises UsageError if it is not JSON."""
+    try:
+        return json.loads(Path(path).read_text())
+    except OSError as error:
+        raise UsageError(f"cannot read the witness {path}: {error.strerror}.") from None
+    except (ValueError, RecursionError):
+        raise UsageError(f"{path} is not a witness: it is not valid JSON.") from None
+
+
+def close(a: float, b: float, scale: float) -> bool:
+    """Whether a run on another processor may reach a in place of b."""
+    return a == b or abs(a - b) <= RTOL_REPLAY * max(abs(b), abs(scale))
+
+
+def replay(witness: Point | str | Path, claim: Claim | None = None) -> Replay:
+    """Run a witness again.
+
+    A witness is data and names nothing that is run: method, measure, bound and assumptions are the claim's, taken at
+    the witness's parameter point, and what it records has to agree with them.
+
+    Parameters
+    ----------
+    witness : the content of a witness file, or its path.
+    claim : the claim it refutes, as in a notebook.
+        By default it is the one of that id in the package and in the files read so far.
+
+    Raises
+    ------
+    UsageError : the file is no witness, its claim is not known here, or it is about something else than the claim.
+    """
+    if isinstance(witness, (str, Path)):
+        content = _validated(read(witness), str(witness))
+    else:
+        content = _validated(witness, "this")
+    claim = claim or _claim_of(content)
+    try:
+        return _replayed(content, claim)
+    except UsageError:
+        if claim.id not in CORRECTED:
+            raise
+        raise UsageError(
+            f"{claim.id} was corrected after this witness was written; 'verify-rates show {claim.id}' says what holds."
+        ) from None
+
+
+def _validated(content: object, name: str) -> Json:
+    if not isinstance(content, dict) or not content.keys() >= KEYS:
+        raise UsageError(f"{name} is not a witness: it needs the keys {', '.join(sorted(KEYS))}.")
+    if content["schema_version"] != VERSION:
+        raise UsageError(f"{name} has schema_version {content['schema_version']!r}; this version reads {VERSION}.")
+    if content["kind"] not in KINDS:
+        raise UsageError(f"{name} is a witness of unknown kind {content['kind']!r}; known are {', '.join(KINDS)}.")
+    if any(not isinstance(content[key], (int, float)) and content[key] != "inf" for key in ("value", "bound")):
+        raise UsageError(f"{name} is not a witness: value and bound must be numbers.")
+    if content["relation"] not in RELATIONS:
+        raise UsageError(f"{name} is not a witness: relation must be <=, >= or ==.")
+    factor = content.get("factor", 1.0)
+    if not isinstance(factor, (int, float)) or not 0 < factor < math.inf:
+        raise UsageError(f"{name} is not a witness: factor must be a positive number.")
+    return content
+
+
+def _claim_of(witness: Json) -> Claim:
+    known = claims() | {claim.id: claim for module in loaded_modules() for claim in collect(module)}
+    if witness["claim"] not in known:
+        source = f" ({witness['source']})" if witness.get("source") else ""
+        raise UsageError(
+            f"the witness is of claim {witness['claim']!r}, which no file read here has; "
+            f"give its file{source} by --from."
+        )
+    return known[witness["claim"]]
+
+
+def _replayed(witness: Json, claim: Claim) -> Replay:
+    if witness["relation"] != claim.relation and not claim.check:
+        raise UsageError(f"the witness has another relation than {claim.id}, which says {claim.relation}.")
+    check, value = _repeated(witness, claim)
+    assert check.bound is not None
+    factor = float(witness.get("factor", 1.0))
+    bound = factor * check.bound
+    stored_bound = float(witness["bound"])
+    if not close(bound, stored_bound, bound):
+        raise UsageError(
+            f"the witness of {claim.id} has another bound, {stored_bound:.10g}, than the claim has there, {bound:.10g}."
+        )
+    refutes = outcome(check, factor) is Verdict.REFUTED
+    return Replay(claim.id, witness["kind"], value, float(witness["value"]), bound, check.relation, refutes, factor)
+
+
+def _repeated(witness: Json, claim: Claim) -> Repeated:
+    try:
+        if claim.unknown_constants:
+            require_large_constants(claim, witness["point"])
+        return _REPEATERS[witness["kind"]](claim, witness)
+    except UsageError:
+        raise
+    except (letters.NotApplicable, Broken) as reason:
+        raise UsageError(f"the witness of {claim.id} lies outside of the claim: {reason}.") from None
+    except (KeyError, TypeError, ValueError, AttributeError, ImportError) as error:
+        raise UsageError(f"the witness of {witness['claim']} is damaged: {type(error).__name__} {error}.") from None
+
+
+def _run(claim: Claim, witness: Json) -> Repeated:
+    point, seed, trials = witness["point"], witness["seed"], witness["trials"]
+    if not (isinstance(seed, int) and isinstance(trials, int) and seed >= 0 and trials >= 1):
+        raise UsageError(f"the witness of {claim.id} is damaged: seed and trials must be whole numbers.")
+    plan, values = recipe(claim, point, seed, trials)
+    check = measured(claim, "run", point, plan | {"trials": trials if plan["stochastic"] else 1}, values)
+    assert check.witness is not None
+    return check, float(check.witness["value"])
+
+
+def _moments(claim: Claim, witness: Json) -> Repeated:
+    check = check_moments(claim, witness["point"], seed=0)
+    if check is None:
+        raise UsageError(f"the witness of {claim.id} lies outside of the claim: no exact expectation is known there.")
+    return check, check.lower
+
+
+def _parabolas(claim: Claim, witness: Json) -> Repeated:
+    check = check_witness(claim, witness)
+    return check, check.lower
+
+
+def _worst_case(claim: Claim, witness: Json) -> Repeated:
+    """Replay the instance.  If the witness says that the worst case is below a bound, solve it again."""
+    is_below = float(witness["value"]) < float(witness["bound"])
+    if claim.relation == ">=" or (claim.relation == "==" and is_below):
+        check = check_worst_case(claim, witness["point"])
+        return check, check.upper
+    reached, bound = replay_instance(claim, witness["point"], witness["instance"])
+    return Check(WORST_CASE, dict(witness["point"]), bound, reached, math.inf, claim.relation), reached
+
+
+def _formula(claim: Claim, witness: Json) -> Repeated:
+    if witness["check"].partition(":")[2] != claim.check.partition(":")[2]:  # the module may have moved since
+        raise UsageError(
+            f"the witness of {claim.id} names the check {witness['check']!r}, which is not that of the claim."
+        )
+    point = next((listed for listed in claim.grid if plain(dict(listed)) == witness["parameters"]), None)
+    if point is None:
+        point = Formula(claim).arguments(witness["parameters"])
+    if point is None:
+        raise UsageError(f"the witness of {claim.id} is at parameters at which the claim is not checked.")
+    check = check_formula(claim, point)
+    return check, check.upper if check.relation == ">=" else check.lower
+
+
+_REPEATERS: dict[str, Callable[[Claim, Json], Repeated]] = {
+    "run": _run,
+    "moments": _moments,
+    WORST_CASE: _worst_case,
+    "formula": _formula,
+    "parabolas": _parabolas,
+}
+KINDS = tuple(_REPEATERS)

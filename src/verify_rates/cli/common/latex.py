@@ -1,0 +1,101 @@
+"""``--latex``, ``--proof`` and ``--formula``: an answer in a form fit for a paper."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+import click
+
+from verify_rates.cli.common.options import NUMBER, OUTPUT
+from verify_rates.cli.common.output import say
+from verify_rates.cli.common.waiting import doing
+from verify_rates.errors import Unsupported, UsageError
+
+if TYPE_CHECKING:
+    from verify_rates.theory.formulas.formula import Formula
+    from verify_rates.theory.typeset.text import Latex
+
+Command = TypeVar("Command", bound=Callable[..., object])
+OPTIONS = (
+    click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorem as a LaTeX file."),
+    click.option("--proof", is_flag=True, help="Add a short proof in LaTeX. Without --latex it is printed."),
+    click.option("--formula", is_flag=True, help="Find the answer in letters, and the region in which it holds."),
+    click.option("--formula-seconds", type=NUMBER, metavar="S", help="CPU time for --formula (default: 30)."),
+)
+
+
+def for_a_paper(command: Command) -> Command:
+    """Add the options."""
+    for option in reversed(OPTIONS):
+        command = option(command)
+    return command
+
+
+class Answer(Protocol):
+    """What the commands find."""
+
+    @property
+    def ok(self) -> bool: ...
+
+    @property
+    def latex(self) -> Callable[..., Latex]: ...
+
+    def formula(self, seconds: float | None = None) -> Formula: ...
+
+
+@dataclass(frozen=True)
+class PaperOptions:
+    """The values of the options.  With ``as_json``, nothing but the answer goes to the standard output."""
+
+    path: str | None
+    proof: bool
+    formula: bool
+    seconds: float | None
+    as_json: bool
+
+    @staticmethod
+    def taken_from(options: dict, as_json: bool, has_proof: bool = False) -> PaperOptions:
+        """Take them out of a command's options.  ``has_proof``: the answer has a proof without a formula."""
+        path, proof, formula, seconds = map(options.pop, ("latex", "proof", "formula", "formula_seconds"))
+        paper = PaperOptions(path, proof, formula, seconds, as_json)
+        if paper.proof and not (paper.formula or has_proof):
+            raise UsageError("--proof needs --formula here; the command rate has a proof at numbers.")
+        if paper.seconds is not None and not (paper.formula and paper.seconds > 0):
+            raise UsageError("--formula-seconds needs --formula, and a positive number.")
+        if as_json and paper.proof and paper.path is None:
+            raise UsageError("--proof with --json needs a file; give --latex FILE.")
+        return paper
+
+    def __bool__(self) -> bool:
+        return self.path is not None or self.proof or self.formula
+
+    def deliver(self, answer: Answer) -> bool:
+        """Print and write what was asked for.  If some of it does not exist, say why and return False."""
+        if not (self and answer.ok):
+            return not self
+        try:
+            return self._deliver(answer)
+        except Unsupported as why:
+            say(f"not supported: {str(why).rstrip('.')}.")
+            return False
+
+    def _deliver(self, answer: Answer) -> bool:
+        if not self.formula:
+            doing("writing the theorem")
+            self._put(answer.latex(proof=True) if self.proof else answer.latex())
+            return True
+        doing("searching for a formula")
+        formula = answer.formula(self.seconds)
+        click.echo(f"\n{formula}", err=self.as_json)
+        if formula.ok:
+            self._put(formula.latex(self.proof))
+        return formula.ok and (formula.theorem is not None or not self.proof)
+
+    def _put(self, latex: Latex) -> None:
+        if self.path is not None:
+            latex.save(self.path)
+            say(f"wrote {self.path}; pdflatex compiles it.")
+        elif self.proof:
+            click.echo(f"\n{latex}", nl=False)

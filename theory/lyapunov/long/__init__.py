@@ -1,0 +1,1 @@
+"""Rates of rounds with very many local steps."""

@@ -1,0 +1,1 @@
+"""Searches for a Lyapunov function that are verified in doubles."""

@@ -1,0 +1,1 @@
+"""The program that proves a rate, and the choice among its bounds."""

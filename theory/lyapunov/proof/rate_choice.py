@@ -1,0 +1,310 @@
+"""Choose among the bounds of a method: the factor, the shape of the proof, and the step size.
+
+All searches here are local.  They propose; the exact check of the proof decides.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from decimal import ROUND_FLOOR, Context
+from fractions import Fraction
+from functools import cache, cached_property
+from typing import ClassVar, NamedTuple
+
+from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
+from verify_rates.theory.lyapunov.proof.rate_on_quadratics import Quadratics
+from verify_rates.theory.lyapunov.proof.rate_program import ACCURACY, Proof, RateProgram, Shape, Take
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.sdp.backends import DEFAULT_SOLVER
+from verify_rates.theory.sdp.interior_choice import ROUGH
+from verify_rates.theory.symbolic.vectors.algebra import ONE
+
+# 1 - q is tried at these shares of its value on the slowest quadratic.  A strictly feasible proof needs less than 1.
+PROGRESS_SHARES = (1 - 1e-6, 0.99, 0.9, 0.75, 0.6, 0.45, 0.3, 0.15, 0.05, 0.01)
+MAX_BISECTIONS = 10
+LEAST_GAIN = 1e-3  # a bisection ends when it can gain less than this share of the progress
+LEAST_GAIN_WITH_FLOOR = 1e-2
+START_EXPONENT = 0.02  # without a goal, the bound has the least floor * start^START_EXPONENT / (1 - q)
+LEAST_START_WEIGHT = 1e-9  # keeps the start finite where only the floor counts
+ROOMY_START_WEIGHT = 1e-2  # where the floor can vanish; a smaller one leaves less room than the rounding needs
+NEGLIGIBLE_FLOOR = 1e-7  # over D
+NEAR_LOWER_END = 1.01  # a floor within this factor of its lower end ends the search
+MODEST_START = 10  # over D; a larger start lets the search go on
+WEIGHT_TOLERANCE = 3  # a guess at the weight of the start that is off by this factor is mended
+LEAST_ROUGH_WEIGHT = 1e-6  # doubles do not resolve a smaller one
+ROUGH_WEIGHT_TOLERANCE = 30
+FALL = 1e-6  # a step size without a goal makes the first term fall soonest to this share of D
+FEWEST_ROUNDS = 1.0  # fewer are no gain
+TUNING_ACCURACY = 1e-3
+LEAST_STEP_SIZE = 1e-7  # times L
+FINEST_LOG_STEP = 0.02  # of the step size
+LARGEST_LOGIT = 7.0  # of the share of the progress, while tuning
+
+
+def rounds_to(target: float, factor: float, start: float, floor: float) -> float:
+    """When ``start * factor^k + floor``, or ``start/k + floor`` for the factor 1, reaches the target.
+
+    It is not rounded.
+    """
+    if not floor < target:
+        return math.inf
+    if factor == 1:
+        return start / (target - floor)
+    return math.log((target - floor) / start) / math.log(factor) if start else 0.0
+
+
+def _decay(factor: float, rounds: float) -> float:
+    """What is left of the start of a bound."""
+    return 1 / rounds if factor == 1 else factor**rounds
+
+
+@dataclass(frozen=True)
+class Goal:
+    """What makes a bound the best: its value after some rounds, the rounds to a target, or else a small floor soon."""
+
+    rounds: float | None = None
+    target: float | None = None
+
+    @property
+    def purpose(self) -> str:
+        """In words."""
+        if self.target is not None:
+            return f"the fewest rounds to {self.target:g}"
+        if self.rounds is not None:
+            return f"the least bound at k = {self.rounds}"
+        return "the quickest fall of the first term"
+
+    def solve(self, program: RateProgram, start_weight: float, accuracy: float) -> Proof | None:
+        """The best bound of one shape.  ``start_weight`` is a guess at the weight that balances start and floor."""
+        q = float(program.shape.factors[0])
+        if self.target is not None:
+            return program.soonest(self.target, accuracy)
+        if self.rounds is not None:
+            return program.least(max(LEAST_START_WEIGHT, _decay(q, self.rounds)), accuracy)
+        if accuracy >= ROUGH:
+            return _roughly_balanced(program, start_weight, accuracy)
+        proof = program.least(start_weight, accuracy)
+        if proof and proof.floor < LEAST_START_WEIGHT * proof.start and not proof.holds:
+            return program.least(ROOMY_START_WEIGHT, accuracy)
+        if (
+            proof
+            and proof.floor
+            and not 1 / WEIGHT_TOLERANCE < balancing_weight(proof) / start_weight < WEIGHT_TOLERANCE
+        ):
+            return program.least(balancing_weight(proof), accuracy) or proof
+        return proof
+
+    def cost(self, proof: Proof | None) -> float:
+        """Less is better."""
+        if proof is None:
+            return math.inf
+        D = float(proof.program.round.question.initial_value)
+        return self.cost_of(float(proof.factor), float(proof.start), float(proof.floor), D)
+
+    def cost_of(self, q: float, start: float, floor: float, D: float) -> float:
+        """The same for the numbers of a bound."""
+        if self.target is not None:
+            return max(FEWEST_ROUNDS, rounds_to(self.target, q, start, floor))
+        if self.rounds is not None:
+            return floor + start * _decay(q, self.rounds)
+        return (floor + NEGLIGIBLE_FLOOR * D) * start**START_EXPONENT / (1 - q or 1)
+
+
+class Fastest(Goal):
+    """The goal of a step size where the user has none: the first term falls soonest, whatever the floor."""
+
+    def solve(self, program: RateProgram, start_weight: float, accuracy: float) -> Proof | None:
+        return program.least_start(accuracy)
+
+    def cost_of(self, q: float, start: float, floor: float, D: float) -> float:
+        return max(FEWEST_ROUNDS, rounds_to(FALL * D, q, start, 0.0))
+
+
+def balancing_weight(proof: Proof) -> float:
+    """The weight of the start at which ``floor + weight * start`` falls like ``floor * start^START_EXPONENT``."""
+    return max(LEAST_START_WEIGHT, START_EXPONENT * float(proof.floor / (proof.start or 1)))
+
+
+def _roughly_balanced(program: RateProgram, start_weight: float, accuracy: float) -> Proof | None:
+    """Good enough to compare factors: the cost hardly depends on the weight."""
+    weight = max(LEAST_ROUGH_WEIGHT, start_weight)
+    proof = program.least(weight, accuracy)
+    better = max(LEAST_ROUGH_WEIGHT, balancing_weight(proof)) if proof else weight
+    if 1 / ROUGH_WEIGHT_TOLERANCE < better / weight < ROUGH_WEIGHT_TOLERANCE:
+        return proof
+    return program.least(better, accuracy) or proof
+
+
+@dataclass(frozen=True)
+class Bounds:
+    """The bounds of a method at fixed hyper-parameters."""
+
+    round: ScriptedRound
+    take: Take
+    goal: Goal = Goal()
+    starts_roughly: ClassVar[bool] = True
+
+    @cached_property
+    def quadratics(self) -> Quadratics:
+        """They give the lower ends."""
+        return Quadratics(self.round)
+
+    @cached_property
+    def floor_lower(self) -> float | None:
+        """A floor that a quadratic reaches."""
+        return self.quadratics.floor(self.take) if self.quadratics.give_lower_ends else None
+
+    def shape(self, factor: Fraction) -> Shape:
+        """A second function is never worse than none, and a lag suits a delay."""
+        least_lag = int(self.round.measure_needs_a_step)
+        if self.take is not Take.LAST:
+            return Shape(self.take, (factor,), least_lag)
+        settling = [1 - _rounded_down(1 - r, 2) for r in self.quadratics.settling if r < 1]
+        faster = [r for r in settling if r < factor]
+        outlasts_delay = (self.goal.rounds or math.inf) >= self.round.delay
+        lag = max(least_lag, self.round.delay if outlasts_delay else 0)
+        if self.round.setting.consensus:  # the matrices of a second round may depend on the draws of the first
+            lag = min(lag, 1)
+        return Shape(self.take, (factor, max(faster)) if faster else (factor,), lag)
+
+    def program(self, shape: Shape) -> RateProgram:
+        """The inequalities of a shape."""
+        return self._programs.setdefault(shape, RateProgram(self.round, shape, shared=self._shared))
+
+    @cached_property
+    def _programs(self) -> dict[Shape, RateProgram]:
+        return {}
+
+    @cached_property
+    def _shared(self) -> dict[Shape, list[RateInequality]]:
+        return {}
+
+    def at(self, factor: Fraction, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
+        """The best bound with this factor.  ``near`` is a bound with another one."""
+        guess = START_EXPONENT * (self.floor_lower or 0) / float(self.round.question.initial_value)
+        weight = balancing_weight(near) if near else max(LEAST_START_WEIGHT, guess)
+        return self.goal.solve(self.program(self.shape(factor)), weight, accuracy)
+
+    def at_share(self, share: float, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
+        """The best bound that makes this share of the progress of the slowest quadratic."""
+        if self.take is not Take.LAST:
+            return self.at(ONE, near, accuracy)
+        progress = share * (1 - self.quadratics.likely_factor)
+        if progress <= 0:
+            return None
+        digits = 2 + math.ceil(-math.log10(1 - share))
+        return self.at(1 - _rounded_down(progress, digits), near, accuracy)
+
+    def candidates(self) -> list[Proof]:
+        """Bounds with different factors, the best first.  Rough solves choose the factor, and a fine one follows."""
+        if self.starts_roughly and self.take is Take.LAST and self.round.question.solver == DEFAULT_SOLVER:
+            rough = self._walk(ROUGH)
+            if rough:
+                share, best = next(iter(rough.items()))
+                return list(filter(None, [self.at_share(share, best), *rough.values()]))
+            if self.goal.target is None and self.at_share(PROGRESS_SHARES[-1]) is None:
+                return []
+        return list(self._walk(ACCURACY).values())
+
+    def _walk(self, accuracy: float) -> dict[float, Proof]:
+        """The bounds by their shares, the best first."""
+        tried: dict[float, Proof | None] = {}
+        latest = None
+        for share in self._shares(tried):
+            tried[share] = self.at_share(share, latest, accuracy)
+            latest = tried[share] or latest
+        found = [(share, proof) for share, proof in tried.items() if proof]
+        return dict(sorted(found, key=lambda item: self.goal.cost(item[1])))
+
+    def _shares(self, tried: dict[float, Proof | None]) -> Iterator[float]:
+        """Walk down until the bounds get worse.  The caller enters the bound of each share before it asks again."""
+        first, second, *_, last = PROGRESS_SHARES
+        yield first
+        if self.take is not Take.LAST or self._meets_lower_ends(tried[first]):
+            return
+        yield second
+        if tried[second] is None:
+            yield last
+            if tried[last] is None and self.goal.target is None:
+                return
+        for above, share in itertools.pairwise(PROGRESS_SHARES[1:]):
+            least_so_far = min(self.goal.cost(tried[higher]) for higher in tried if higher >= above)
+            if self.goal.cost(tried[above]) > least_so_far:
+                break
+            if share not in tried:
+                yield share
+        yield from self._towards_border(tried)
+
+    def _towards_border(self, tried: dict[float, Proof | None]) -> Iterator[float]:
+        """Bisect between the best share and a larger one that has no bound."""
+        for _ in range(MAX_BISECTIONS):
+            best = min(tried, key=lambda share: self.goal.cost(tried[share]))
+            border = min((share for share in tried if share > best), default=best)
+            proof = tried[best]
+            if proof is None or tried[border] is not None:
+                return
+            least_gain = LEAST_GAIN_WITH_FLOOR if proof.floor else LEAST_GAIN
+            if border / best - 1 < least_gain:
+                return
+            yield (best + border) / 2
+
+    def _meets_lower_ends(self, proof: Proof | None) -> bool:
+        if proof is None or self.goal != Goal():
+            return False
+        D = float(self.round.question.initial_value)
+        has_least_floor = proof.floor <= NEAR_LOWER_END * (self.floor_lower or 0) + NEGLIGIBLE_FLOOR * D
+        return has_least_floor and proof.start <= MODEST_START * D
+
+
+def _rounded_down(value: float, digits: int) -> Fraction:
+    return Fraction(Context(digits, ROUND_FLOOR).create_decimal(value))
+
+
+class _Trial(NamedTuple):
+    """A point of the search for a step size, or a move of it."""
+
+    log_step_size: float
+    logit_share: float
+
+    @property
+    def parameters(self) -> tuple[float, float]:
+        """The step size, with three digits, and the share of the progress."""
+        return float(f"{math.exp(self.log_step_size):.3g}"), 1 / (1 + math.exp(-self.logit_share))
+
+    def moved(self, move: _Trial, length: float) -> _Trial:
+        logit_share = min(LARGEST_LOGIT, self.logit_share + length * move.logit_share)
+        return _Trial(self.log_step_size + length * move.log_step_size, logit_share)
+
+
+def best_step_size(
+    cost: Callable[[float, float], float], first: float, L: float, shares: bool
+) -> tuple[float, float] | None:
+    """A step size and a share of the progress with a locally least cost, by a compass search."""
+
+    @cache
+    def cost_at(gamma: float, share: float) -> float:
+        return cost(gamma, share) if LEAST_STEP_SIZE <= gamma * L <= 1 / LEAST_STEP_SIZE else math.inf
+
+    best = _Trial(math.log(first), 1.0)
+    while math.isinf(cost_at(*best.parameters)):
+        best = best.moved(_Trial(-1, 0), 1)
+        if best.log_step_size < math.log(LEAST_STEP_SIZE / L):
+            return None
+    moves = [_Trial(1, 0), _Trial(-1, 0)]
+    if shares:
+        moves += [_Trial(0, 4), _Trial(0, -4), _Trial(1, -4), _Trial(-1, 4)]
+    length = 0.5
+    while length > FINEST_LOG_STEP:
+        for move in moves:
+            trial = best.moved(move, length)
+            if cost_at(*trial.parameters) < (1 - 2 * TUNING_ACCURACY) * cost_at(*best.parameters):
+                best = trial
+                moves.remove(move)
+                moves.insert(0, move)  # it is tried first from now on
+                break
+        else:
+            length /= 2
+    return best.parameters

@@ -1,0 +1,307 @@
+"""One inequality of the proof of a rate: in doubles for the search, and in fractions for the check."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+import scipy.sparse as sp
+from flint import fmpq, fmpq_mat, fmpz_mat
+
+from verify_rates.errors import Unsupported
+from verify_rates.theory.lyapunov.rounds.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
+from verify_rates.theory.sdp.cones import products, smat, triangle
+from verify_rates.theory.sdp.conic import Conic
+from verify_rates.theory.sdp.search import Inequality
+from verify_rates.theory.symbolic.interpreters.blocks import ABSENT, Block, gram_blocks, with_twins
+from verify_rates.theory.symbolic.interpreters.past import MEAN
+from verify_rates.theory.symbolic.vectors.algebra import Coefficients, Vec
+
+EVERY_BLOCK = -1
+SETTLED_MEANS = 0  # the number of their Gram block
+
+
+class _Terms(NamedTuple):
+    """All products: their row, the numbers of their two vectors, the block in which they count, and their factor."""
+
+    vectors: list[Vec]
+    rows: np.ndarray
+    left: np.ndarray
+    right: np.ndarray
+    blocks: np.ndarray
+    factors: list[Fraction]
+
+
+class _Triangle(NamedTuple):
+    """A matrix that must be semidefinite: its order, and what each row adds to its upper triangle."""
+
+    order: int
+    rows: np.ndarray
+
+
+@dataclass(frozen=True)
+class RateInequality:
+    """``sum_k u_k forms[k] >= 0`` under the conditions, where u are the numbers to choose.
+
+    Its rows are the forms, and then the conditions.  Conditions whose multipliers have a sign must come first.
+
+    Attributes
+    ----------
+    flat : an unknown mean whose square cancels for all u, so that all its products must cancel too.
+    blocks : for each form, the one Gram block in which it counts, or None for all.  By default all count in all.
+    outcomes_apart : no product joins two outcomes of the coins, and no condition belongs to one block.
+    """
+
+    world: RandomRound
+    forms: Sequence[Products]
+    conditions: Sequence[Condition]
+    flat: int | None = None
+    blocks: Sequence[int | None] = ()
+    outcomes_apart: bool = False
+
+    @cached_property
+    def rows(self) -> list[Products]:
+        """Everything that gets a weight."""
+        return [*self.forms, *(condition.form for condition in self.conditions)]
+
+    @cached_property
+    def _flats(self) -> set[int]:
+        """In a sum nothing bounds the slopes at x*, so they are flat too."""
+        slopes = {k for slope in self.world.slopes for k in slope.mean}
+        return slopes if self.flat is None else slopes | {self.flat}
+
+    @cached_property
+    def _terms(self) -> _Terms:
+        blocks = [*(self.blocks or [None] * len(self.forms)), *(condition.block for condition in self.conditions)]
+        numbers: dict[int, int] = {}  # of the vectors, by their identity
+        vectors: list[Vec] = []
+
+        def number_of(vector: Vec) -> int:
+            if id(vector) not in numbers:
+                numbers[id(vector)] = len(vectors)
+                vectors.append(vector)
+            return numbers[id(vector)]
+
+        table = []
+        factors = []
+        for row, (form, block) in enumerate(zip(self.rows, blocks, strict=True)):
+            for c, u, v in form.terms:
+                if (u.mean and v.mean) or (u.dev and v.dev):
+                    table.append((row, number_of(u), number_of(v), EVERY_BLOCK if block is None else block))
+                    factors.append(c)
+        if any(self.world.origin.mean.keys() & v.mean.keys() for v in vectors):
+            raise Unsupported("the rate of a step or a measure that depends on where the origin is: x* may be anywhere")
+        rows, left, right, counted_in = np.array(table, int).reshape(-1, 4).T
+        return _Terms(vectors, rows, left, right, counted_in, factors)
+
+    @cached_property
+    def _kept(self) -> list[list[int]]:
+        """The unknown means and the unknown deviations that occur."""
+        vectors = self._terms.vectors
+        used = [{k for v in vectors for k in v.mean}, {k for v in vectors for k in v.dev}]
+        return [sorted(side) for side in with_twins(self.world.past, used)]
+
+    @cached_property
+    def _blocks(self) -> list[Block]:
+        return gram_blocks(self.world.past, self.world.setting.n or 1, self._kept)
+
+    def _counted(self, block: int, present: np.ndarray) -> np.ndarray:
+        """The terms that count in a block, where only some vectors are present."""
+        terms = self._terms
+        return np.flatnonzero(np.isin(terms.blocks, (EVERY_BLOCK, block)) & present[terms.left] & present[terms.right])
+
+    @cached_property
+    def _matrix_conditions(self) -> list[np.ndarray]:
+        """For each matrix condition, the symmetric table of the rows of its entries."""
+        by_block: dict[object, dict[tuple[int, int], int]] = defaultdict(dict)
+        for row, condition in enumerate(self.conditions, len(self.forms)):
+            if condition.entry:
+                by_block[condition.matrix, condition.block][condition.entry] = row
+        tables = []
+        for entries in by_block.values():
+            order = 1 + max(j for _, j in entries)
+            table = np.zeros((order, order), int)
+            for (i, j), row in entries.items():
+                table[i, j] = table[j, i] = row
+            tables.append(table)
+        return tables
+
+    # --- for the search ----------------------------------------------------------------------------------------------
+
+    def _over_kept(self, side: int) -> np.ndarray:
+        """(vectors, kept unknowns): the means or the deviations of the vectors."""
+        columns = {k: column for column, k in enumerate(self._kept[side])}
+        coordinates = np.zeros((len(self._terms.vectors), len(columns)))
+        for row, v in enumerate(self._terms.vectors):
+            for k, c in (v.dev if side else v.mean).items():
+                coordinates[row, columns[k]] = c.numerator / c.denominator
+        return coordinates
+
+    def _gram_triangles(self) -> Iterator[_Triangle]:
+        """One for each block.  Columns that no row uses are left out, and so are the flat ones."""
+        terms = self._terms
+        factors = np.array([float(c) for c in terms.factors])
+        over_kept = [self._over_kept(side) for side in range(2)]
+        flat_places = [place for place, k in enumerate(self._kept[MEAN]) if k in self._flats]
+        for number, block in enumerate(self._blocks):
+            i, j = triangle(block.order)
+            rows = np.zeros((len(self.rows), len(i)))
+            for weight, X in zip(block.weights, block.coordinates(over_kept), strict=True):
+                counted = self._counted(number, X.any(axis=1))
+                entries = (float(weight) * factors[counted], (terms.rows[counted], np.arange(len(counted))))
+                summing = sp.csr_array(entries, shape=(len(self.rows), len(counted)))
+                rows += summing @ products(X[terms.left[counted]], X[terms.right[counted]])
+            used = rows.any(axis=0)
+            columns = np.union1d(i[used], j[used])
+            if number == SETTLED_MEANS:
+                columns = columns[~np.isin(block.places[MEAN][columns], flat_places)]
+            if number > SETTLED_DEVIATIONS and self.outcomes_apart:
+                columns = np.intersect1d(columns, self._joined_to_draw(block, smat(used, block.order)))
+            if columns.size:
+                yield _Triangle(columns.size, rows[:, np.isin(i, columns) & np.isin(j, columns)])
+
+    def _joined_to_draw(self, block: Block, meets: np.ndarray) -> np.ndarray:
+        """The columns that products join to the draw, or to a column of both sides.
+
+        The others are those of later outcomes.  Their form is a part of the settled ones, so the search needs no copy.
+        """
+        origins = self.world.past.origins
+        is_joined = (block.places != ABSENT).all(axis=0)
+        for side, places in enumerate(block.places):
+            is_joined |= [k != ABSENT and origins[side][self._kept[side][k]].draw is not None for k in places]
+        for _ in range(block.order):
+            is_joined |= meets[is_joined].any(axis=0)
+        return np.flatnonzero(is_joined)
+
+    def _multiplier_triangles(self) -> Iterator[_Triangle]:
+        """One for each matrix condition."""
+        for table in self._matrix_conditions:
+            i, j = triangle(len(table))
+            rows = np.zeros((len(self.rows), len(i)))
+            rows[table[i, j], np.arange(len(i))] = np.where(i == j, 1, 2)
+            yield _Triangle(len(table), rows)
+
+    @cached_property
+    def arrays(self) -> Inequality:
+        """The matrices that must be semidefinite.  What must cancel exactly is in :attr:`equations`."""
+        triangles = [*self._gram_triangles(), *self._multiplier_triangles()]
+        rows = np.hstack([np.zeros((len(self.rows), 0)), *(one.rows for one in triangles)])
+        width = rows.shape[1]
+        signed = [condition for condition in self.conditions if condition.signed]
+        of_forms, of_signed, of_free = np.split(rows, [len(self.forms), len(self.forms) + len(signed)])
+        conic = Conic(
+            c=np.zeros(width),
+            A=sp.csr_array(of_signed),
+            b=np.zeros(len(signed)),
+            E=sp.csr_array(of_free),
+            P=sp.csr_array((0, width)),
+            orders=tuple(one.order for one in triangles),
+            mixed=0,
+            unit=1.0,
+            offset=0.0,
+            radius2=1.0,
+            names=tuple(" ".join(map(str, condition.name)) for condition in signed),
+            positions=(None,) * len(triangles),
+            scales=np.ones(len(signed)),
+        )
+        return Inequality(conic, of_forms, np.zeros(width))
+
+    @cached_property
+    def equations(self) -> list[Coefficients]:
+        """Over the rows: function values cancel, and so do the products with flat unknowns."""
+        flat_products = [equation for flat in sorted(self._flats) for equation in self._products_with(flat)]
+        return [*self._values(), *flat_products]
+
+    def _values(self) -> list[Coefficients]:
+        """For each point, its value in every row.  The values at x* are 0."""
+        by_point: dict[int, Coefficients] = defaultdict(lambda: defaultdict(Fraction))
+        for row, form in enumerate(self.rows):
+            for c, point in form.values:
+                by_point[point][row] += c
+        at_minimiser = len(self.world.curvatures) if self.world.setting.minimiser else 0
+        return [equation for point, equation in by_point.items() if point >= at_minimiser]
+
+    def _products_with(self, flat: int) -> list[Coefficients]:
+        """For each unknown mean, its product with a flat one in every row.  A draw is orthogonal to it anyway."""
+        origins = self.world.past.origins[MEAN]
+        by_unknown: dict[int, Coefficients] = defaultdict(lambda: defaultdict(Fraction))
+        for row, form in enumerate(self.rows):
+            for c, left, right in form.terms:
+                for u, v in ((left, right), (right, left)):
+                    if flat not in u.mean:
+                        continue
+                    for k, share in v.mean.items():
+                        by_unknown[k][row] += c * u.mean[flat] * share
+        return [equation for k, equation in by_unknown.items() if origins[k].draw is None]
+
+    # --- the check ---------------------------------------------------------------------------------------------------
+
+    def holds(self, u: Sequence[Fraction], multipliers: Sequence[Fraction]) -> bool:
+        """Whether these numbers prove the inequality, in fractions."""
+        weights = [*u, *multipliers]
+        if any(c < 0 and condition.signed for c, condition in zip(multipliers, self.conditions, strict=True)):
+            return False
+        if any(sum(c * weights[row] for row, c in equation.items()) for equation in self.equations):
+            return False
+        for table in self._matrix_conditions:
+            if not _semidefinite([[_exact(weights[row]) for row in rows] for rows in table]):
+                return False
+        terms = self._terms
+        factors = [_exact(weights[row]) * _exact(c) for row, c in zip(terms.rows, terms.factors, strict=True)]
+        matrices = (self._matrix(number, factors) for number in range(len(self._blocks)))
+        return all(_definite(matrix) or _semidefinite(matrix.tolist()) for matrix in matrices)
+
+    def _matrix(self, number: int, factors: Sequence[fmpq]) -> fmpq_mat:
+        """Twice the Gram form of a block, where the terms have these factors."""
+        terms = self._terms
+        block = self._blocks[number]
+        total = fmpq_mat(block.order, block.order)
+        for side, (weight, places) in enumerate(zip(block.weights, block.places, strict=True)):
+            columns = {self._kept[side][place]: j for j, place in enumerate(places) if place != ABSENT}
+            parts = (v.dev if side else v.mean for v in terms.vectors)
+            entries = [[(columns[k], _exact(c)) for k, c in part.items() if k in columns] for part in parts]
+            pairs: dict[tuple[int, int], fmpq] = defaultdict(fmpq)
+            for k in self._counted(number, np.array([bool(v) for v in entries], bool)):
+                pairs[terms.left[k], terms.right[k]] += factors[k]
+            left = fmpq_mat(block.order, len(pairs))
+            right = fmpq_mat(len(pairs), block.order)
+            for k, ((u, v), factor) in enumerate(pairs.items()):
+                for j, c in entries[u]:
+                    left[j, k] = factor * c
+                for j, c in entries[v]:
+                    right[k, j] = c
+            total += left * right * _exact(weight)
+        return total + total.transpose()
+
+
+def _exact(number: Fraction) -> fmpq:
+    return fmpq(number.numerator, number.denominator)
+
+
+def _definite(matrix: fmpq_mat) -> bool:
+    """Whether it is positive definite apart from its rows of zeros: by its leading minors, in integers."""
+    entries = matrix.numer_denom()[0].tolist()
+    used = [k for k, row in enumerate(entries) if any(row)]
+    if not used:
+        return True
+    exchanges, _, _, upper = fmpz_mat([[entries[i][j] for j in used] for i in used]).fflu()
+    return exchanges.is_one() and all(upper[k, k] > 0 for k in range(len(used)))
+
+
+def _semidefinite(matrix: list[list[fmpq]]) -> bool:
+    """By Schur complements."""
+    while matrix:
+        pivot, *first_row = matrix[0]
+        if pivot < 0 or (pivot == 0 and any(first_row)):
+            return False
+        complement = []
+        for first, *rest in matrix[1:]:
+            ratio = first / pivot if pivot else first
+            complement.append([a - ratio * b for a, b in zip(rest, first_row, strict=True)])
+        matrix = complement
+    return True

@@ -1,0 +1,442 @@
+"""The program that finds the proof of a rate with a floor.
+
+Three inequalities make the proof.  *Above*: V is at least the measure.  *Start*: V is at most ``A D + B`` at the start.
+*Descent*: ``E V+ <= q V + C`` in every round.  For a mean over the rounds, V is at least 0 and
+``E V+ + measure <= V + C``.  B and C are linear in the constants of noise and heterogeneity.
+
+All outcomes of a coin run side by side, each with its own draws, and count with their probabilities.  Where an
+adversary picks the outcome, each has its own descent, with the same V and C.  A first round that differs is part of
+the start.
+
+With a second, faster factor r there is a second function U, and ``E (V + U)+ <= q V + r U + C'``.  The measure is then
+below V + U.  This keeps fields that settle quickly, such as an error memory, out of the first order of the floor.
+"""
+
+from __future__ import annotations
+
+import enum
+import itertools
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from fractions import Fraction
+from functools import cached_property
+from typing import NamedTuple, cast
+
+import numpy as np
+
+from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
+from verify_rates.theory.lyapunov.rounds.random_round import (
+    NOTHING,
+    Condition,
+    Letter,
+    Name,
+    Products,
+    RandomRound,
+    product,
+    square,
+)
+from verify_rates.theory.lyapunov.rounds.script import Script
+from verify_rates.theory.lyapunov.rounds.scripted_round import Outcome, ScriptedRound
+from verify_rates.theory.sdp.interior_choice import interior_choice
+from verify_rates.theory.sdp.search import Search
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, echelon, transposed
+
+ACCURACY = 1e-6  # relative, of what a search minimises
+
+
+class Take(enum.StrEnum):
+    """What a rate bounds: the state after k rounds, the mean over the starts of k rounds, or over all their steps."""
+
+    LAST = "last"
+    MEAN = "mean"
+    MEAN_OF_STEPS = "mean_of_steps"
+
+
+class Shape(NamedTuple):
+    """The form of a proof.
+
+    Attributes
+    ----------
+    factors : q, and perhaps a faster one.  It is 1 for a mean.
+    lag : V bounds the measure so many rounds later, and the bound holds from then on.  This suits a delay.
+        A mean with the lag 1 is taken after the steps, not before them.
+    band : a point is compared with so many neighbours.
+    """
+
+    take: Take
+    factors: tuple[Fraction, ...] = (ONE,)
+    lag: int = 0
+    band: int = 1
+
+
+class Claimed(NamedTuple):
+    """The bound ``start * factor^k + floor`` after k rounds, or ``start/k + floor`` if the factor is 1."""
+
+    start: float | Fraction
+    floor: float | Fraction
+    factor: float | Fraction = 1
+
+
+@dataclass(frozen=True)
+class Proof:
+    """A bound and the numbers that prove it.
+
+    Attributes
+    ----------
+    weights : for each function, those of the products of features and then of the values.
+    multipliers : for each inequality (above, the starts, the descents), by the names of the conditions.
+    of_start, of_floor : the bound's two terms, as multiples of the letters.
+    """
+
+    program: RateProgram = field(repr=False)
+    weights: list[list[Fraction]] = field(repr=False)
+    multipliers: list[dict[Name, Fraction]] = field(repr=False)
+    of_start: dict[Letter, Fraction]
+    of_floor: dict[Letter, Fraction]
+
+    @property
+    def factor(self) -> Fraction:
+        """q."""
+        return self.program.shape.factors[0]
+
+    @property
+    def start(self) -> Fraction:
+        """``A D + B``."""
+        return sum((c * self.program.letters[letter] for letter, c in self.of_start.items()), ZERO)
+
+    @property
+    def floor(self) -> Fraction:
+        """The term that stays."""
+        return sum((c * self.program.letters[letter] for letter, c in self.of_floor.items()), ZERO)
+
+    @cached_property
+    def holds(self) -> bool:
+        """Whether all inequalities hold, in fractions."""
+        u = list(itertools.chain(*self.weights))
+        pairs = zip(self.program.inequalities, self.multipliers, strict=True)
+        numbers = [*u, ONE, *(c for named in self.multipliers for c in named.values())]
+        if any(sum(c * numbers[k] for k, c in equation.items()) for equation in self.program.equal_constants):
+            return False
+        return all(inequality.holds([*u, ONE], list(named.values())) for inequality, named in pairs)
+
+
+class _Shares(NamedTuple):
+    """How often the constant of each inequality counts in the start of the bound, and in its floor."""
+
+    start: list[Fraction]
+    floor: list[Fraction]
+
+
+@dataclass(frozen=True)
+class RateProgram:
+    """The inequalities of one shape.
+
+    The numbers to choose are the weights of each function, and that of the measure.  ``shared`` keeps the
+    inequalities that do not depend on the factors, for other programs of this round.
+    """
+
+    round: ScriptedRound
+    shape: Shape
+    shared: dict[Shape, list[RateInequality]] = field(default_factory=dict, kw_only=True, repr=False, compare=False)
+
+    @cached_property
+    def letters(self) -> dict[Letter, Fraction]:
+        """The value of every letter."""
+        setting = self.round.setting
+        D = Fraction(cast(float, self.round.question.initial_value))
+        given = {Letter.D: D, Letter.UNIT: ONE}
+        return {letter: given[letter] if letter in given else getattr(setting, letter) or ZERO for letter in Letter}
+
+    @cached_property
+    def pairs(self) -> list[tuple[int, int]]:
+        """The products of features in V: of two means, or of two deviations."""
+        vectors = self.round.features.vectors
+        knots_first = dict.fromkeys([*self.round.knots, *range(self.round.tau)])  # their weights stay free
+        items = [queue[j] for queue in self.round.squared for j in knots_first]
+        first_sum = len(vectors) - len(items) - len(self.round.sums)
+        pairs = itertools.combinations_with_replacement(range(len(vectors) - len(items)), 2)
+        alike = [(i, j) for i, j in pairs if i < first_sum and bool(vectors[i].mean) == bool(vectors[j].mean)]
+        return [*(self._without_mirror_images(alike) if self.round.one_matrix else alike), *((k, k) for k in items)]
+
+    def _without_mirror_images(self, pairs: list[tuple[int, int]]) -> list[tuple[int, int]]:
+        """``<W u, v>`` is ``<u, W v>``.  With both in V, their weights could grow without limit and lose all digits."""
+        world = self.round.world()
+        places, _ = self.round.any_state(world)
+        vectors, _ = world.read(self.round.features, places)
+        symmetries = [condition.form for condition in world.matrix_conditions if condition.entry is None]
+        forms = [*symmetries, *(product(vectors[i], vectors[j]) for i, j in pairs)]
+        independent = echelon(transposed([form.entries for form in forms]))
+        return [pair for k, pair in enumerate(pairs, len(symmetries)) if k in independent]
+
+    def _parts(self, world: RandomRound, places: Sequence[Vec]) -> list[Products]:
+        """What gets a weight in V."""
+        vectors, values = world.read(self.round.features, places, anchored=True)
+        return [product(vectors[i], vectors[j]) for i, j in self.pairs] + values
+
+    def _measure(self, world: RandomRound, places: Sequence[Vec]) -> Products:
+        _, (measure,) = world.read(self.round.measure, places)
+        return measure
+
+    def _measure_after(self, world: RandomRound, places: Sequence[Vec], rounds: int) -> Products:
+        if not rounds:
+            return self._measure(world, places)
+        expected = Products()
+        for probability, steps in self.round.outcomes:
+            end = places
+            for step in steps:
+                end = world.run(step, end)
+            world.end_round()
+            expected += probability * self._measure_after(world, end, rounds - 1)
+        return expected
+
+    def _measure_in_the_state(self) -> Products | None:
+        """The measure after the lag, if the state fixes it, as a queue fixes the next models.
+
+        The calls of the rounds between then need neither unknowns nor conditions.
+        """
+        if not self.shape.lag:
+            return None
+        world = self.round.world()
+        places, _ = self.round.any_state(world)
+        first_new = next(world.unknowns)
+        measure = self._measure_after(world, places, self.shape.lag)
+        read = {k for _, u, v in measure.terms for side in (*u.sides, *v.sides) for k in side}
+        return None if measure.values or max(read, default=0) >= first_new else measure
+
+    def _above(self) -> RateInequality:
+        world = self.round.world()
+        of_last_state = self.shape.take is Take.LAST
+        places, _ = self.round.any_state(world)
+        parts = self._parts(world, places)
+        measure = Products()
+        if of_last_state:
+            measure = self._measure_in_the_state() or self._measure_after(world, places, self.shape.lag)
+        conditions = [*world.conditions, *world.interpolation(self.shape.band), *world.infimum()]
+        if of_last_state:
+            conditions += world.gradient_bounds()
+        forms = [*parts * len(self.shape.factors), -1 * measure]
+        return RateInequality(world, forms, [*conditions, *world.matrix_conditions])
+
+    def _starts(self) -> list[RateInequality]:
+        world = self.round.world()
+        convex = self.round.setting.minimiser
+        distance = world.unknown(deviation=False) if convex else NOTHING
+        places = self.round.first_state(world.origin + distance)
+        for step in self.round.first_steps:
+            places = world.run(step, places)
+        world.end_round()
+        parts = self._parts(world, places)
+        D = square(distance) if convex else world.value(world.point(world.origin))
+        conditions = [
+            Condition(("initial",), D, Letter.D),
+            *world.conditions,
+            *world.gradient_bounds(),
+            *world.interpolation(self.shape.band),
+            *world.infimum(),
+            *world.matrix_conditions,
+        ]
+        count = len(self.shape.factors)
+        inequalities = []
+        for function in range(count):
+            forms = [Products()] * (count * len(parts) + 1)
+            forms[function * len(parts) : (function + 1) * len(parts)] = [-1 * part for part in parts]
+            inequalities.append(RateInequality(world, forms, conditions))
+        return inequalities
+
+    def _run(self, world: RandomRound, places: Sequence[Vec], steps: Sequence[Script]) -> tuple[list[Vec], Products]:
+        """The places after a round, and what it adds to a mean."""
+        measured = {Take.LAST: 0, Take.MEAN: 1, Take.MEAN_OF_STEPS: len(steps)}[self.shape.take]
+        first = len(steps) + 1 - measured if self.shape.lag else 0
+        gain = Products()
+        for t in range(len(steps) + 1):
+            if first <= t < first + measured:
+                gain += Fraction(1, measured) * self._measure(world, places)
+            if t < len(steps):
+                places = world.run(steps[t], places)
+        world.end_round()
+        return list(places), gain
+
+    def _descents(self, outcomes: Sequence[Outcome]) -> list[RateInequality]:
+        world = self.round.world()
+        places, distance = self.round.any_state(world)
+        before = self._parts(world, places)
+        after = [Products()] * len(before)
+        expected_gain = Products()
+        for probability, steps in outcomes:
+            if self.round.keeps_outcomes_apart:
+                world.firsts.append(len(world.points))
+            end, gain = self._run(world, places, steps)
+            after = [total + probability * part for total, part in zip(after, self._parts(world, end), strict=True)]
+            expected_gain += probability * gain
+        conditions = [
+            *(Condition(("spare", letter), Products(), letter) for letter in self._tied_letters),
+            *world.conditions,
+            *world.gradient_bounds(),
+            *world.interpolation(self.shape.band),
+            *world.matrix_conditions,
+        ]
+        is_flat = self.shape.take is not Take.LAST and not any(mu for mu, _ in world.curvatures)
+        flat = next(iter(distance.mean)) if is_flat else None
+        if self.round.steady is not None:
+            (flat,) = world.points[0].g.mean
+        apart = self.round.keeps_outcomes_apart and all(condition.block is None for condition in conditions)
+        falls = [q * old - new for q in self.shape.factors for old, new in zip(before, after, strict=True)]
+        inequalities = []
+        for count in range(len(before), len(falls) + 1, len(before)):
+            forms = [*falls[:count], *[Products()] * (len(falls) - count), -1 * expected_gain]
+            inequalities.append(RateInequality(world, forms, conditions, flat, outcomes_apart=apart))
+        return inequalities
+
+    @cached_property
+    def inequalities(self) -> list[RateInequality]:
+        """Above, the start of each function, and the descents of V and of V + U for each choice of an adversary."""
+        key = self.shape._replace(factors=(ONE,) * len(self.shape.factors))
+        if key not in self.shared:
+            self.shared[key] = [self._above(), *self._starts()]
+        return [*self.shared[key], *(one for law in self.round.choices for one in self._descents(law))]
+
+    @property
+    def _tied_letters(self) -> list[Letter]:
+        """Those that the descents of all choices must charge alike.  One that needs less has some to spare."""
+        letters = [letter for letter, value in self.letters.items() if value and letter is not Letter.D]
+        return letters if len(self.round.choices) > 1 else []
+
+    @cached_property
+    def equal_constants(self) -> list[dict[int, Fraction]]:
+        """The equations that say so, over the entries of a row."""
+        if not self._tied_letters:
+            return []
+        entries = itertools.count(self._count)
+        conditions = [{next(entries): one for one in inequality.conditions} for inequality in self.inequalities]
+        functions = len(self.shape.factors)
+        descents = conditions[1 + functions :]
+        equations = []
+        for k, letter in itertools.product(range(functions, len(descents)), self._tied_letters):
+            sides = ((ONE, descents[k]), (-ONE, descents[k % functions]))
+            charged = ((entry, sign, one) for sign, side in sides for entry, one in side.items())
+            equations.append({entry: sign * one.size for entry, sign, one in charged if one.letter is letter})
+        return equations
+
+    @cached_property
+    def _shares(self) -> _Shares:
+        tied = [ZERO] * ((len(self.round.choices) - 1) * len(self.shape.factors))
+        if self.shape.take is not Take.LAST:
+            return _Shares(start=[ONE, ONE, ZERO, *tied], floor=[ZERO, ZERO, ONE, *tied])
+        q, *faster = self.shape.factors
+        of_descents = [1 / (1 - q)]
+        for r in faster:
+            of_descents = [(q - r) / (1 - r) / (1 - q), 1 / (1 - r)]
+        of_starts = [q**-self.first_round] * len(of_descents)
+        none = [ZERO] * len(of_descents)
+        return _Shares(start=[ZERO, *of_starts, *none, *tied], floor=[ONE, *none, *of_descents, *tied])
+
+    @property
+    def first_round(self) -> int:
+        """Of a bound on the last state."""
+        return self.shape.lag + bool(self.round.first_steps)
+
+    def _charges(self, shares: Sequence[Fraction]) -> list[tuple[Letter | None, Fraction]]:
+        """For each multiplier, the letter that it charges and how often."""
+        pairs = zip(self.inequalities, shares, strict=True)
+        return [(one.letter, share * one.size) for inequality, share in pairs for one in inequality.conditions]
+
+    # --- searches ----------------------------------------------------------------------------------------------------
+    # Rows run over the weights of the functions, the weight of the measure, the multipliers, and a constant.
+
+    @property
+    def _count(self) -> int:
+        """The number of weights."""
+        return len(self.inequalities[0].forms)
+
+    def _row(self, shares: Sequence[Fraction]) -> np.ndarray:
+        charges = [float(share * self.letters[letter]) if letter else 0.0 for letter, share in self._charges(shares)]
+        return np.concatenate([np.zeros(self._count), charges, [0.0]])
+
+    @cached_property
+    def _rows(self) -> tuple[np.ndarray, np.ndarray, np.ndarray, np.ndarray]:
+        """The start, the floor, the weight of the measure, and the constant."""
+        start, floor = map(self._row, self._shares)
+        weight, constant = np.zeros((2, len(start)))
+        weight[self._count - 1] = 1
+        constant[-1] = 1
+        return start, floor, weight, constant
+
+    def least(self, start_weight: float, accuracy: float = ACCURACY) -> Proof | None:
+        """The bound with the least ``floor + start_weight * start``."""
+        start, floor, _, _ = self._rows
+        return self._solved(floor + start_weight * start, [], accuracy)
+
+    def least_start(self, accuracy: float = ACCURACY) -> Proof | None:
+        """The bound with the least start.  The floor counts just enough to stay finite."""
+        start, floor, _, _ = self._rows
+        return self._solved(start + accuracy * floor, [], accuracy)
+
+    def soonest(self, target: float, accuracy: float = ACCURACY) -> Proof | None:
+        """The bound that falls below the target first.  It has the least ``start / (target - floor)``."""
+        start, floor, weight, constant = self._rows
+        return self._solved(start, [weight - constant - floor / target], accuracy)
+
+    def furthest_below(self, claimed: Claimed, accuracy: float = ACCURACY) -> Proof | None:
+        """The bound that is the least multiple of a claimed one, after one round and in the limit."""
+        start, floor, weight, constant = self._rows
+        q = float(claimed.factor)
+        limits = [constant - (q * start + floor) / float(q * claimed.start + claimed.floor)]
+        if floor.any():
+            if not claimed.floor:
+                return None
+            limits.append(constant - floor / float(claimed.floor))
+        return self._solved(-weight, [*limits, weight], accuracy)
+
+    def _straight_pieces(self) -> Iterator[dict[int, Fraction]]:
+        """Between the knots of a queue, the second differences of the weights vanish."""
+        size = (self._count - 1) // len(self.shape.factors)
+        for queue in self.round.squared:
+            inner = [k for j, k in enumerate(queue) if j not in self.round.knots]
+            place = {k: self.pairs.index((k, k)) for k in queue}
+            for first, k in itertools.product(range(0, self._count - 1, size), inner):
+                yield {first + place[k - 1]: ONE, first + place[k]: -2 * ONE, first + place[k + 1]: ONE}
+
+    def _equations(self) -> list[Mapping[int, Fraction]]:
+        """Those of all inequalities, over the entries of a row."""
+        equations: list[Mapping[int, Fraction]] = [*self._straight_pieces()]
+        first = self._count
+        for inequality in self.inequalities:
+            entries = [*range(self._count), *range(first, first + len(inequality.conditions))]
+            equations += [{entries[row]: c for row, c in equation.items()} for equation in inequality.equations]
+            first += len(inequality.conditions)
+        return [*equations, *self.equal_constants]
+
+    def _solved(self, cost: np.ndarray, limits: list[np.ndarray], accuracy: float) -> Proof | None:
+        """Without limits the measure has the weight 1.
+
+        With them its weight is free, and the proof is divided by it.
+        """
+        weight = self._count - 1
+        constant = len(cost) - 1
+        equations = self._equations()
+        if not limits:
+            equations.insert(0, {weight: ONE, constant: -ONE})
+        arrays = [inequality.arrays for inequality in self.inequalities]
+        search = Search(np.zeros(self._count), arrays, solver=self.round.question.solver)
+        numbers = interior_choice(search, cost, equations, limits, accuracy, arrows=self.round.sums_queues)
+        if numbers is None or numbers[weight] <= 0:
+            return None
+        return self._proof([number / numbers[weight] for number in numbers])
+
+    def _proof(self, numbers: list[Fraction]) -> Proof:
+        size = (self._count - 1) // len(self.shape.factors)
+        weights = [numbers[first : first + size] for first in range(0, self._count - 1, size)]
+        multipliers = numbers[self._count :]
+        remaining = iter(multipliers)
+        named = [{condition.name: next(remaining) for condition in one.conditions} for one in self.inequalities]
+        of_start = self._by_letter(self._shares.start, multipliers)
+        of_floor = self._by_letter(self._shares.floor, multipliers)
+        return Proof(self, weights, named, of_start, of_floor)
+
+    def _by_letter(self, shares: Sequence[Fraction], multipliers: Sequence[Fraction]) -> dict[Letter, Fraction]:
+        multiples: dict[Letter, Fraction] = defaultdict(Fraction)
+        for (letter, share), multiplier in zip(self._charges(shares), multipliers, strict=True):
+            if letter and share:
+                multiples[letter] += share * multiplier
+        return dict(multiples)

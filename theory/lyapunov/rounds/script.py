@@ -1,0 +1,356 @@
+"""Steps and measures as scripts: straight lists of calls on linear combinations of registers.
+
+Register 0 is x*.  The places of the state follow, and every call adds one.  The search for a rate runs scripts, and a
+certificate states them.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Callable, Iterable, Sequence
+from fractions import Fraction
+from typing import NamedTuple
+
+from verify_rates.errors import UsageError, nearest
+from verify_rates.solvers.operators import OPERATORS, Operator, check_operator
+from verify_rates.solvers.words import World
+from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.vectors.algebra import (
+    KINDS_MEET,
+    ONE,
+    ZERO,
+    Coefficients,
+    Form,
+    Vec,
+    exact,
+    literal,
+    sqnorm,
+)
+from verify_rates.theory.symbolic.vectors.errors import NoCompressor, NoMixing
+
+OWN = 0  # the number of the workers' function; the further functions of a sum follow
+
+
+class Word(enum.StrEnum):
+    """What a call does.  Means, delays and sums are linear, so they need no call."""
+
+    GRAD = "grad"  # with noise
+    FULL_GRAD = "full_grad"
+    PROX = "prox"
+    VALUE = "value"  # names a point for a form; its register holds 0
+    COMPRESS = "compress"
+    COMPRESS_SHARED = "compress_shared"  # once, at the server
+    GOSSIP = "gossip"
+    NEW_GOSSIP = "new_gossip"  # where matrices change: the first call of a step; the later ones have its matrix
+    SAMPLE = "sample"  # ``(b_i - p) v_i``, where b_i is 1 with probability p, and else 0
+    SAME_SAMPLE = "same_sample"  # with the b of the last sample
+    OPERATE = "operate"
+
+
+GRADIENTS = (Word.GRAD, Word.FULL_GRAD)
+COMPRESSIONS = (Word.COMPRESS, Word.COMPRESS_SHARED)
+MIXINGS = (Word.GOSSIP, Word.NEW_GOSSIP)
+SAMPLES = (Word.SAMPLE, Word.SAME_SAMPLE)
+
+
+class Call(NamedTuple):
+    """A word and its argument.  Some words ask one function of a sum, a proximal step has a size, and a sample a p."""
+
+    word: Word
+    argument: Vec
+    function: int = OWN
+    step_size: Fraction = ZERO
+    p: Fraction = ZERO
+    operator: Operator | None = None
+    more: tuple[Vec, ...] = ()  # its further arguments
+
+
+Oracle = Callable[[Call, Vec], Vec]  # the result of a call, from the value of its argument
+
+
+class Curvatures(NamedTuple):
+    """The least and the largest curvature of a function.  L is None if it may have corners."""
+
+    mu: Fraction
+    L: Fraction | None
+
+
+def curvatures_of(setting: Setting) -> list[Curvatures]:
+    """For every function, by its number.  A set counts as any convex function."""
+    own = Curvatures(setting.mu if setting.minimiser else -setting.L, setting.L)
+    further = [Curvatures(term.mu, term.L if term.functions.takes_L else None) for term in setting.others]
+    return [own, *further]
+
+
+class Script(NamedTuple):
+    """Calls and their results.  In a form, the value k is that of the function which the call of register k asked."""
+
+    calls: tuple[Call, ...]
+    vectors: tuple[Vec, ...] = ()
+    forms: tuple[Form, ...] = ()
+
+    @property
+    def key(self) -> list[object]:
+        """Equal for scripts that are written alike."""
+        calls = [(call.word, call.argument.key, call.function, call.step_size, call.p) for call in self.calls]
+        operators = [(call.operator, [v.key for v in call.more]) for call in self.calls if call.operator]
+        return [calls, operators, [v.key for v in self.vectors]]
+
+    def registers(self, minimiser: Vec, places: Sequence[Vec], answer: Oracle) -> list[Vec]:
+        """Make the calls."""
+        registers = [minimiser, *places]
+        for call in self.calls:
+            filled = call._replace(more=tuple(substituted(v, registers) for v in call.more)) if call.more else call
+            registers.append(answer(filled, substituted(call.argument, registers)))
+        return registers
+
+    def run(self, minimiser: Vec, places: Sequence[Vec], answer: Oracle) -> list[Vec]:
+        """Make the calls, and return the vectors."""
+        registers = self.registers(minimiser, places, answer)
+        return [substituted(v, registers) for v in self.vectors]
+
+
+def combined(terms: Iterable[tuple[Fraction, Coefficients]]) -> Coefficients:
+    """A linear combination of coefficients, without zeros."""
+    total: Coefficients = {}
+    for factor, coefficients in terms:
+        for k, c in coefficients.items():
+            term = c if factor == 1 else factor * c
+            total[k] = total[k] + term if k in total else term
+    return {k: c for k, c in total.items() if c}
+
+
+def substituted(v: Vec, registers: Sequence[Vec]) -> Vec:
+    """The vector for these contents of the registers, as a per-worker one."""
+    mean = combined((c, registers[k].mean) for k, c in v.mean.items())
+    deviation = combined((c, registers[k].dev) for k, c in v.dev.items())
+    return Vec(mean, deviation, False)
+
+
+def means(v: Vec) -> Vec:
+    """The mean over the workers, as a per-worker vector."""
+    return Vec(v.mean, {}, False)
+
+
+def deviations(v: Vec) -> Vec:
+    """The deviations from the mean."""
+    return Vec({}, v.dev, False)
+
+
+class Writer(World):
+    """Writes down what a step or a measure does.
+
+    ``shared`` says for each place whether all workers hold one vector.  ``tosses`` says how the first coins fall; all
+    later ones show heads, and are appended.
+    """
+
+    reading = "the rate"
+    literal = staticmethod(literal)
+
+    def __init__(
+        self, setting: Setting, shared: Sequence[bool], noisy: bool = False, tosses: Sequence[bool] = ()
+    ) -> None:
+        self.setting = setting
+        self.noisy = noisy
+        self.places = [_register(k, is_shared) for k, is_shared in enumerate(shared, 1)]
+        self.calls: list[Call] = []
+        self.delays = 0
+        self.tosses = list(tosses)
+        self.probability = ONE  # of the tosses so far
+        self._coins = 0
+        self._sample: Fraction | None = None  # the p of the step's sample; -1 once ``each`` has followed it
+        self._first_mixed = 0  # the register of the step's first gossip
+
+    def script(self, vectors: Iterable[Vec] = (), forms: Iterable[Form] = ()) -> Script:
+        """The calls so far, with these results."""
+        return Script(tuple(self.calls), tuple(vectors), tuple(forms))
+
+    def _result(self, call: Call, shared: bool = False) -> Vec:
+        self.calls.append(call)
+        return _register(len(self.places) + len(self.calls), shared)
+
+    def _function(self, name: str) -> int:
+        names = [self.setting.name, *(term.name for term in self.setting.others)]
+        if name not in names:
+            raise nearest(str(name), names, "function")
+        return names.index(name)
+
+    @property
+    def delta(self) -> Fraction:
+        """The compressor's constant, for measures that need it."""
+        if self.setting.delta is None:
+            raise NoCompressor("this measure needs the compressor's delta", "give compressor={'delta': ...}.")
+        return self.setting.delta
+
+    def grad(self, x: Vec) -> Vec:
+        return self._result(Call(Word.GRAD if self.noisy else Word.FULL_GRAD, x))
+
+    def full_grad(self, x: Vec) -> Vec:
+        return self._result(Call(Word.FULL_GRAD, x))
+
+    def grad_of(self, x: Vec, of: str) -> Vec:
+        function = self._function(of)
+        if curvatures_of(self.setting)[function].L is None:
+            self.refuse("grad_of", f"nothing bounds the subgradients of {of}")
+        return self._result(Call(Word.FULL_GRAD, x, function), x.shared)
+
+    def prox(self, v: Vec, gamma: Fraction) -> Vec:
+        return self.prox_of(v, gamma, "", ZERO)
+
+    def prox_of(self, v: Vec, gamma: Fraction, of: str, error: Fraction) -> Vec:
+        function = self._function(of) if of else OWN
+        step_size = exact(gamma)
+        if step_size <= 0:
+            raise UsageError("a proximal step needs a positive step size.")
+        if error:
+            self.refuse("prox", "with noise or a certificate it must be exact")
+        if function == OWN and v.shared and self.setting.n != 1:
+            self.refuse("prox", "the workers' functions need a per-worker vector")
+        if step_size * curvatures_of(self.setting)[function].mu <= -1:
+            self.refuse("prox", "a nonconvex function needs a step size below 1/L")
+        return self._result(Call(Word.PROX, v, function, step_size), v.shared)
+
+    def mean(self, v: Vec) -> Vec:
+        return Vec(v.mean)
+
+    def consensus(self, x: Vec) -> Vec:
+        return Vec(x.mean)
+
+    def spread(self, v: Vec) -> Vec:
+        return means(v)
+
+    def delay(self, q: tuple[Vec, ...], v: Vec) -> tuple[tuple[Vec, ...], Vec]:
+        self.delays += 1
+        if not q:
+            return q, v
+        late = len(q)
+        while self.setting.any_delays and late and not self._toss():
+            late -= 1
+        arrived, *under_way = (item + v if k == late else item for k, item in enumerate((*q, 0 * v)))
+        return tuple(under_way), arrived
+
+    def part(self, v: Vec, k: int, count: int) -> Vec:
+        if count != 1:
+            self.refuse("part", "it depends on the coordinates, which a class of functions ignores; simulate takes it")
+        return v
+
+    def compress(self, v: Vec) -> Vec:
+        setting = self.setting
+        if setting.delta is None and setting.omega is None and setting.Delta2 is None:
+            raise NoCompressor("this method compresses", "give compressor={'delta': ...} or {'omega': ...}.")
+        if setting.delta == 1 or setting.omega == 0 or setting.Delta2 == 0:
+            return v
+        word = Word.COMPRESS_SHARED if v.shared else Word.COMPRESS
+        return self._result(Call(word, v), v.shared)
+
+    def _changing_gossip(self, v: Vec) -> Vec:
+        """What was known before the step's matrix is mixed by a call of its own, since only that contracts."""
+        if not self._first_mixed:
+            mixed = self._result(Call(Word.NEW_GOSSIP, deviations(v)))
+            self._first_mixed = min(mixed.dev)
+            return means(v) + deviations(mixed)
+        known = Vec({}, {k: c for k, c in v.dev.items() if k < self._first_mixed}, False)
+        parts = [part for part in (known, deviations(v) - known) if part.dev]
+        return sum((deviations(self._result(Call(Word.GOSSIP, part))) for part in parts), means(v))
+
+    def gossip(self, v: Vec) -> Vec:
+        if self.setting.consensus:
+            return self._changing_gossip(v)
+        if self.setting.mixing is None:
+            raise NoMixing(
+                "this method mixes with its neighbours; give mixing as a bound (0.5), a range or a topology."
+            )
+        low, high = self.setting.mixing
+        if low == high:
+            return means(v) + high * deviations(v)
+        return means(v) + deviations(self._result(Call(Word.GOSSIP, deviations(v))))
+
+    def operate(self, v: Vec, name: str, more: Sequence[Vec], numbers: Sequence[Fraction]) -> Vec:
+        operator = OPERATORS[name](*map(exact, numbers), d=self.setting.d)
+        if any(other.shared is not v.shared for other in more):
+            raise UsageError(KINDS_MEET)
+        if operator.draws and not (v.shared or operator.pools) and self.setting.n is None:
+            raise UsageError(f"the draws of {operator} leave a term that depends on the number n of workers; give it.")
+        check_operator(operator, 1 + len(more))
+        return self._result(Call(Word.OPERATE, v, operator=operator, more=tuple(more)), v.shared)
+
+    def sign(self, v: Vec) -> Vec:
+        return self.operate(v, "Sign", (), ())
+
+    def clip(self, v: Vec, c: Fraction) -> Vec:
+        return self.operate(v, "ClipEntries", (), (c,)) if c else 0 * v
+
+    def rescale(self, v: Vec, low: Fraction, high: Fraction) -> Vec:
+        if low == high:
+            return high * self.operate(v, "Normalise", (), ())
+        return self.operate(v, "Rescale", (), (low, high)) if low else self.operate(v, "Clip", (), (high,))
+
+    def orthogonalise(self, v: Vec, rows: int, eps: Fraction) -> Vec:
+        return self.operate(v, "Orthogonalise", (), (rows, eps))
+
+    def newton_schulz(self, v: Vec, rows: int) -> Vec:
+        return self.operate(v, "NewtonSchulz", (), (rows,))
+
+    def _toss(self) -> bool:
+        if self._coins == len(self.tosses):
+            self.tosses.append(True)
+        self._coins += 1
+        return self.tosses[self._coins - 1]
+
+    def chance(self, p: Fraction) -> bool:
+        p = _probability(p)
+        if p in (0, 1) and not self.setting.any_coins:
+            return p == 1
+        heads = self._toss()
+        self.probability *= p if heads else 1 - p
+        return heads
+
+    def _sampled(self, word: Word, v: Vec, p: Fraction) -> Vec:
+        n, drawn = self.setting.n, self.setting.sampled
+        if drawn and p * (n or 0) != drawn:
+            raise UsageError(f"sampled = {drawn} of {n} workers needs p = {Fraction(drawn, n or 1)}, not {p}.")
+        if p in (0, 1):
+            return p * v
+        if drawn and word is Word.SAMPLE and any(call.word is Word.SAMPLE for call in self.calls):
+            self.refuse("each", "with sampled, a step has one sample; sample(w, v, p) keeps it")
+        if n is None:
+            raise UsageError("a sample leaves a variance that depends on the number n of workers; give it.")
+        return p * v + self._result(Call(word, v, p=p))
+
+    def each(self, p: Fraction, a: Vec, b: Vec) -> Vec:
+        if self._sample is not None:
+            self._sample = -ONE
+        return b + self._sampled(Word.SAMPLE, a - b, _probability(p))
+
+    def sample(self, v: Vec, p: Fraction) -> Vec:
+        p = _probability(p)
+        word = Word.SAMPLE if self._sample is None else Word.SAME_SAMPLE
+        if self._sample not in (None, p):
+            self.refuse("sample", "the calls of a step need one p, and no call of each between them")
+        self._sample = p
+        return self._sampled(word, v, p)
+
+    def optimum(self) -> Vec:
+        if not self.setting.minimiser:
+            self.refuse("optimum", "a nonconvex function need not have a minimiser")
+        return _register(0, True)
+
+    def gap(self, x: Vec) -> Form:
+        gap = Form(f=self.full_grad(x).mean)
+        for function, _ in enumerate(self.setting.others, 1):
+            gap += Form(f=self._result(Call(Word.VALUE, x, function)).mean)
+        return gap
+
+    def sqnorm(self, v: Vec) -> Form:
+        return sqnorm(v)
+
+
+def _probability(p: object) -> Fraction:
+    number = exact(p)
+    if not 0 <= number <= 1:
+        raise UsageError(f"a probability lies between 0 and 1, not at {float(number):g}.")
+    return number
+
+
+def _register(k: int, shared: bool) -> Vec:
+    return Vec({k: ONE}, {} if shared else {k: ONE}, shared)

@@ -1,0 +1,1 @@
+"""Our own interior-point methods, in doubles and in more digits."""

@@ -1,0 +1,1 @@
+"""What a question assumes, and how that is printed."""

@@ -1,0 +1,1 @@
+"""The words of a step on unknown vectors."""

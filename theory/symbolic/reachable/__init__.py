@@ -1,0 +1,1 @@
+"""The states that a method reaches, and its fixed points."""

@@ -1,0 +1,1 @@
+"""Exact vectors, scalars and linear algebra."""

@@ -1,0 +1,93 @@
+"""The size of what workers send."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import NamedTuple
+
+from verify_rates.solvers.chunks import largest_divisor
+from verify_rates.support.later import later
+from verify_rates.theory.letters.units import FLOAT_BYTES
+from verify_rates.theory.symbolic.vectors.hints import Hint
+
+with later():
+    from verify_rates.solvers.compressors.base import BaseCompressor
+    from verify_rates.solvers.compressors.blocks import BlockTopK, DctTopK
+    from verify_rates.solvers.compressors.common import Identity, RandK, TopK
+
+FLOAT_BITS = 8 * FLOAT_BYTES
+
+
+class Load(NamedTuple):
+    """What a collective, an exchange or one of their transfers carries."""
+
+    messages: int
+    dense: bool
+    masked: int = 0  # messages on a shared mask, which need no indices
+    share: Fraction | None = None  # the share that one transfer carries; None if the load is one task
+    local: bool = False  # whether that transfer stays within a node
+    part: Fraction | None = None  # the bucket's share of the gradient
+    between: tuple[int, int] | None = None  # sender and receiver of a transfer
+    of: int = 1  # the vector is cut into this many parts, and this is one of them
+    factor: tuple[int, int, int] | None = (
+        None  # of a low-rank matrix: the rank, the most rows, and 0 for the left factor, 1 for the right
+    )
+    chance: float = 1.0  # probability that a worker sends it
+    summands: int = 1  # workers whose messages are added up in it
+
+    def bits(self, message: float, dense: float, values: float | None = None, width: int = 32) -> float:
+        """The size in bits.  A sum of several messages is sent as one dense vector if that is smaller.
+
+        ``values`` is the size of a message without indices, by default ``message``.
+        ``width`` is the size of one number.
+        """
+        bits = dense if self.of == 1 else dense / self.of
+        if self.factor:
+            (rank, most, side), d = self.factor, max(1, round(dense / width))
+            shape = (rows := largest_divisor(d, most)), d // rows
+            bits = dense * min(rank, *shape) / shape[1 - side]
+        if not self.dense:
+            bits = self.messages * message + self.masked * (message if values is None else values)
+            bits = bits if self.messages + self.masked == 1 else min(bits, dense)
+        bits = bits if self.part is None else self.part * bits
+        return bits if self.share is None else self.share * bits
+
+    @property
+    def whole(self) -> Load:
+        """The load of all transfers and buckets together."""
+        summands = self.summands if self.share is None else 1
+        return self._replace(share=None, local=False, part=None, between=None, summands=summands)
+
+    @property
+    def grows(self) -> bool:
+        """Whether a sum over workers is longer than one summand.  Whole vectors and those on one mask do not grow."""
+        return not self.dense and (self.messages > 0 or self.masked > 1)
+
+
+def mask_entries(compressor: BaseCompressor, d: int) -> int | None:
+    """The entries of a compressor's mask; None if no formula gives them."""
+    if isinstance(compressor, (DctTopK, Identity)):  # the decoded message is dense
+        return d
+    if isinstance(compressor, BlockTopK):
+        return d // compressor.size(d) * compressor.k
+    return getattr(compressor, "k", None)
+
+
+def kept_values(compressor: BaseCompressor, d: int) -> int:
+    """How many numbers a message carries as they are.  A quantiser and a user's compressor have their own format."""
+    if isinstance(compressor, Identity):
+        return d
+    if isinstance(compressor, BlockTopK):
+        return d // compressor.size(d) * compressor.k
+    return compressor.k if isinstance(compressor, (TopK, RandK)) else 0
+
+
+def message_bits(compressor: BaseCompressor, d: int, value_bits: int) -> float | None:
+    """The bits of one message whose kept numbers have ``value_bits`` each; None where they depend on the data."""
+    bits = compressor.bits(d)
+    return None if bits is None else bits - kept_values(compressor, d) * (FLOAT_BITS - value_bits)
+
+
+def format_note(value_bits: int) -> str:
+    """What to say if a message has the model's number format by default."""
+    return f"by default a message has {value_bits}-bit values, as the model has; {Hint.FULL_VALUES}."

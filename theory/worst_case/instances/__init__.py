@@ -1,0 +1,1 @@
+"""A worst case as data, and its replay."""
