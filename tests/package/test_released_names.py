@@ -1,0 +1,106 @@
+"""The names, arguments, commands and import paths of the releases d4890b8 and 99c607a keep working."""
+
+import gzip
+import importlib
+import inspect
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+from public_interface import arguments, interface
+
+import verify_rates as vr
+from verify_rates.cli import main
+from verify_rates.solvers.method import get_method
+from verify_rates.support.plain import Plain
+from verify_rates.theory.claims import claims
+
+pytestmark = pytest.mark.parametrize("release", ["d4890b8", "99c607a"])
+
+FOLDER = Path(__file__).parents[1] / "data" / "released"
+# Users hold objects of these classes, and of every subclass of Plain.
+HELD = {
+    "Check",
+    "Claim",
+    "History",
+    "Instance",
+    "Method",
+    "Replay",
+    "Report",
+    "Result",
+    "Setting",
+    "Theorem",
+    "Verdict",
+}
+
+
+def stored(release, name):
+    return json.loads(gzip.decompress((FOLDER / release / f"{name}.json.gz").read_bytes()))
+
+
+def located(path):
+    """The object under an import path; None if it is gone."""
+    module, _, name = path.rpartition(".")
+    try:
+        return getattr(importlib.import_module(f"verify_rates.{module}"), name, None)
+    except ModuleNotFoundError:
+        return None
+
+
+def takes_old_calls(value, before):
+    """Whether every call that the release took still binds."""
+    now = arguments(value)
+    try:
+        inspect.signature(value).bind_partial(**dict.fromkeys(before["by name"]))
+    except TypeError:
+        return False
+    except ValueError:  # an exception has no signature
+        return not before["by name"]
+    same_places = now["by place"][: len(before["by place"])] == before["by place"]
+    return same_places and set(now["needed"]) <= set(before["needed"])
+
+
+def members(cls):
+    return {name for base in cls.__mro__ for name in (*vars(base), *vars(base).get("__annotations__", ()))}
+
+
+def test_public_names_take_their_old_arguments(release):
+    old = stored(release, "interface")["names"]
+    assert old.keys() - set(vr.__all__) == set()
+    assert [name for name in old if old[name]["by name"] and not takes_old_calls(getattr(vr, name), old[name])] == []
+
+
+def test_methods_keep_their_hyper_parameters(release):
+    for name, before in stored(release, "interface")["methods"].items():
+        assert takes_old_calls(get_method(name).hyper, before), name
+
+
+def test_commands_keep_their_flags(release):
+    today = interface()["commands"]
+    for name, flags in stored(release, "interface")["commands"].items():
+        assert CliRunner().invoke(main, [name, "--help"]).exit_code == 0, name
+        for flag in set(flags) - set(today.get(name, ())):  # the help may hide an old spelling
+            assert CliRunner().invoke(main, [name, flag, "2", "--help"]).exit_code == 0, (name, flag)
+
+
+def test_claims_keep_their_ids(release):
+    assert set(stored(release, "interface")["claims"]) - claims().keys() == set()
+
+
+def test_functions_and_classes_keep_their_import_paths(release):
+    assert [path for path in stored(release, "paths") if located(path) is None] == []
+
+
+def test_functions_and_classes_take_their_old_arguments(release):
+    old = {path: before for path, before in stored(release, "paths").items() if before.get("by name")}
+    today = {path: getattr(value, "py_func", value) for path in old if (value := located(path))}
+    assert [path for path, value in today.items() if not takes_old_calls(value, old[path])] == []
+
+
+def test_results_keep_their_fields_and_methods(release):
+    old = stored(release, "paths")
+    classes = {path: cls for path in old if inspect.isclass(cls := located(path))}
+    held = {path: cls for path, cls in classes.items() if cls.__name__ in HELD or issubclass(cls, Plain)}
+    assert len(held) > len(HELD)
+    assert [f"{path}.{name}" for path, cls in held.items() for name in set(old[path]["members"]) - members(cls)] == []
