@@ -109,6 +109,8 @@ def get_measure(measure: str | Callable[..., Any]) -> Callable[..., Any]:
     A user's function is wrapped, so that exact analyses read its graph.
     """
     if callable(measure):
-        trusted = isinstance(measure, TracedMeasure) or is_ours(getattr(measure, "func", measure))
+        function = getattr(measure, "func", measure)  # of a partial
+        function = getattr(function, "__func__", function)  # of a bound method
+        trusted = isinstance(measure, TracedMeasure) or is_ours(function)
         return measure if trusted else TracedMeasure(measure)
     return MEASURES[found(measure, MEASURES, "measure")]

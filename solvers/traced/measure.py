@@ -8,13 +8,15 @@ from collections.abc import Callable, Sequence
 from typing import Any, get_args, get_type_hints
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers.traced.graph import MEASURED, Graph, Hyper, Path, State, Untraceable, interpret
+from verify_rates.solvers.traced.graph import MEASURED, Graph, Hyper, Node, Path, State, Untraceable, interpret
+from verify_rates.solvers.traced.outside import _current_line_is_ours
 from verify_rates.solvers.traced.program import Program, Script
 from verify_rates.solvers.traced.stand_ins import Vector, WrongKind, unboxed
 from verify_rates.solvers.traced.tracer import EITHER, Signature, Tracer
 from verify_rates.solvers.words import Kind
 
 OF_SHARED = ("gap", "spread")
+MEANT = "a Lyapunov function"  # in place of a line: it takes each worker's gap at that worker's point on purpose
 
 Measure = Callable[[Any, Any, Hyper], Any]  # (s, w, h) -> a number of the world w; s may be a list of states
 
@@ -30,6 +32,12 @@ class _MeasureTracer(Tracer):
         """Where all workers hold the same vector, its kind does not matter.  _guarded checks that they do."""
         takes, gives = super().signature(word)
         return Signature((EITHER,) if word in (*OF_SHARED, "mean") else takes, gives)
+
+    def _add(self, node: Node, number: object = None) -> int:
+        at = super()._add(node, number)
+        if node.op == "gap" and _current_line_is_ours():
+            self.lines[at] = MEANT
+        return at
 
 
 def _doubts(graph: Graph) -> list[str]:
@@ -156,7 +164,7 @@ class TracedMeasure:
         if not paths:
             return self.source(s, w, h)
         fields = program.state(*(value for one in states for value in one)) if states else s
-        doubts = _doubts(paths[0].graph)
+        doubts = ["" if doubt.startswith(MEANT) else doubt for doubt in _doubts(paths[0].graph)]
         return interpret(paths, fields, _guarded(w, doubts, program.name) if any(doubts) else w, h, 0)[0]
 
 
