@@ -71,3 +71,15 @@ def test_a_sweep_writes_the_same_table(tmp_path):
         assert now["status"] == before.pop("status")
         for column, text in before.items():
             assert float(now[column]) == pytest.approx(float(text), rel=SOLVED), column
+
+
+def test_constants_and_type_aliases_that_nothing_reads_are_kept():
+    from verify_rates.checks.processes import T
+    from verify_rates.theory.papers.khaled_2025 import ONE
+    from verify_rates.theory.worst_case.classes import Inequalities, Products, Rows
+    from verify_rates.theory.worst_case.interior import POSITIONS
+
+    assert (ONE.n, ONE.per_worker) == (1, True)
+    assert POSITIONS[[0, -1]].tolist() == [0.9, 0.003]
+    assert (Inequalities, Products) == (list[tuple[int, Products]], list[tuple[Rows, Rows]])
+    assert T.__name__ == "T"

@@ -104,11 +104,3 @@ def test_results_keep_their_fields_and_methods(release):
     held = {path: cls for path, cls in classes.items() if cls.__name__ in HELD or issubclass(cls, Plain)}
     assert len(held) > len(HELD)
     assert [f"{path}.{name}" for path, cls in held.items() for name in set(old[path]["members"]) - members(cls)] == []
-
-
-def test_constants_and_type_aliases_that_nothing_reads_are_kept():
-    assert located("theory.papers.khaled_2025.ONE") == vr.Setting(n=1, per_worker=True)
-    assert located("theory.worst_case.interior.POSITIONS")[[0, -1]].tolist() == [0.9, 0.003]
-    for alias in ("Rows", "Products", "Inequalities"):
-        assert located(f"theory.worst_case.classes.{alias}") is not None
-    assert located("checks.processes.T") is not None
