@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 from typing import TypeVar
 
-from verify_rates.theory.symbolic.vectors.rationals import ONE, ZERO
+from verify_rates.theory.symbolic.vectors.rationals import ONE, ZERO, exact
 
 Column = TypeVar("Column", bound=int | str | tuple[object, ...])
 
@@ -66,7 +66,7 @@ def echelon(rows: Iterable[Mapping[Column, Fraction]]) -> dict[Column, dict[Colu
         if not row:
             continue
         pivot = min(row)
-        pivot_row = scaled(row, 1 / Fraction(row[pivot]))
+        pivot_row = scaled(row, 1 / exact(row[pivot]))
         reduced = {k: _cleared(earlier, pivot, pivot_row) for k, earlier in reduced.items()}
         reduced[pivot] = pivot_row
     return dict(sorted(reduced.items()))

@@ -34,6 +34,13 @@ class Unknown:
     __slots__ = ()
 
 
+class _InParameters:
+    """The base of exact scalars that depend on parameters.  They stand wherever a fraction does."""
+
+    __array_ufunc__ = None
+    __slots__ = ()
+
+
 def exact(value: object) -> Fraction:
     """The number as a fraction.  A float keeps its binary value, and an irrational is rounded.
 
@@ -46,6 +53,8 @@ def exact(value: object) -> Fraction:
         return value
     if type(value) is int:
         return Fraction(value)
+    if isinstance(value, _InParameters):
+        return cast(Fraction, value)
     if isinstance(value, numbers.Rational):  # SymPy's and NumPy's too
         return Fraction(int(value.numerator), int(value.denominator))
     if isinstance(value, Unknown):

@@ -1,0 +1,112 @@
+"""A rate for all values of the parameters, as it is stated: the method, the region and the bound.  Here L = 1."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from typing import NamedTuple, TypeVar
+
+import sympy as sp
+
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.worst_case.question import Question
+
+STEP_SIZE = "gamma"
+Value = TypeVar("Value")
+
+
+class NoProof(Exception):
+    """The search found none, for this reason.  That refutes nothing."""
+
+
+class Range(enum.Enum):
+    """The values of a parameter.  It is a function of a variable u in (0, 1], and u near 0 is the hard case."""
+
+    SHARE = "(0, 1]"  # u, as delta and mu
+    COMPLEMENT = "[0, 1)"  # 1 - u, as a momentum
+    ODDS = "[0, inf)"  # 1/u - 1, as omega
+    RECIPROCAL = "[1, inf)"  # 1/u, as n
+
+
+class Parameter(NamedTuple):
+    """A name and its range.  With ``root`` the variable is the square root of u, so that a bound may hold that root."""
+
+    name: str
+    range: Range = Range.SHARE
+    root: bool = False
+
+    def value(self, variable: Value) -> Value:
+        """The parameter, where its variable has this value."""
+        u: sp.Expr = variable
+        u = u**2 if self.root else u
+        return {Range.SHARE: u, Range.COMPLEMENT: 1 - u, Range.ODDS: 1 / u - 1, Range.RECIPROCAL: 1 / u}[self.range]
+
+    @property
+    def symbol(self) -> sp.Symbol:
+        """The parameter in an expression."""
+        return symbol(self.name)
+
+    @property
+    def share(self) -> sp.Expr:
+        """u in terms of the parameter."""
+        p = self.symbol
+        return {Range.SHARE: p, Range.COMPLEMENT: 1 - p, Range.ODDS: 1 / (1 + p), Range.RECIPROCAL: 1 / p}[self.range]
+
+    @property
+    def variable(self) -> sp.Expr:
+        """The variable in terms of the parameter."""
+        return sp.sqrt(self.share) if self.root else self.share
+
+
+def symbol(name: str) -> sp.Symbol:
+    """A symbol of a statement.  Only its name counts."""
+    return sp.Symbol(name, positive=True)
+
+
+@dataclass(frozen=True)
+class RateStatement:
+    """For all parameters in their ranges, and ``0 < gamma <= min(limits)``, the measure is at most
+
+    ``factor^(k - lag) * start + floor`` after k rounds, or ``start/k + floor`` in the mean over k rounds.
+
+    Attributes
+    ----------
+    question : the same at some numbers, with L = 1.  What ``values`` does not replace stays as it is there.
+    values : of hyper-parameters, and of fields of the setting such as mu, n, delta, omega or the pair mixing.
+    limits : without any, the step size is that of ``values`` or of the question.
+    start, floor : the multiple of D, and of each constant of noise and heterogeneity.
+    constants : unknown ones, with a guess at each.  The start and the floor are affine in them.
+    """
+
+    question: Question
+    take: Take
+    parameters: tuple[Parameter, ...]
+    values: Mapping[str, sp.Expr | tuple[sp.Expr, sp.Expr]]
+    limits: tuple[sp.Expr, ...]
+    factor: sp.Expr
+    start: Mapping[Letter, sp.Expr]
+    floor: Mapping[Letter, sp.Expr]
+    constants: Mapping[str, float] = field(default_factory=dict)
+    lag: int = 0
+
+    def with_constants(self, numbers: Mapping[str, Fraction]) -> RateStatement:
+        """The statement in which the unknown constants are these."""
+
+        def filled(terms: Mapping[Letter, sp.Expr]) -> dict[Letter, sp.Expr]:
+            filled_terms = {letter: substituted(term, numbers) for letter, term in terms.items()}
+            return {letter: term for letter, term in filled_terms.items() if term != 0}
+
+        return replace(self, start=filled(self.start), floor=filled(self.floor), constants={})
+
+    def shortened(self, divisor: int) -> RateStatement:
+        """The same bound for shorter steps only."""
+        return replace(self, limits=tuple(limit / divisor for limit in self.limits))
+
+
+def substituted(expression: sp.Expr, values: Mapping[str, sp.Expr | Fraction | int]) -> sp.Expr:
+    """With these values for the symbols of their names."""
+    expression = sp.S.One * expression
+    return expression.xreplace({s: sp.S.One * values[s.name] for s in expression.free_symbols if s.name in values})
