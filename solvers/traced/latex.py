@@ -12,14 +12,14 @@ from typing import NamedTuple
 
 from verify_rates.solvers.traced.graph import DECISIONS, TIME, Graph, Hyper, Node
 from verify_rates.solvers.traced.program import Program
-from verify_rates.solvers.words import Kind
+from verify_rates.solvers.words import Kind, of_each_worker
 
 GREEK = frozenset(
     "alpha beta gamma delta epsilon zeta eta theta kappa lambda mu nu xi pi rho sigma tau phi chi psi omega "  # noqa: SIM905
     "Gamma Delta Theta Lambda Xi Pi Sigma Phi Psi Omega".split()
 )
 # The letters to which a rule or a theorem gives a meaning of its own.
-RESERVED = frozenset("i j k n t f F L D V W q r s w mu delta epsilon rho sigma zeta Delta".split())  # noqa: SIM905
+RESERVED = frozenset("i j k n t f F L D V W q r s w mu delta epsilon rho sigma zeta omega Delta".split())  # noqa: SIM905
 LINEAR = ("add", "sub", "mul", "truediv", "neg")
 PER_WORKER = (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE)
 RELATIONS = {"eq": "=", "ne": r"\ne", "lt": "<", "le": r"\le", "gt": ">", "ge": r"\ge"}
@@ -31,7 +31,6 @@ NOISY_GRADIENT = r"\tilde\nabla f_i"
 GRADIENT = r"\nabla f_i"
 # {0}, {1}, ... are the arguments.  They need no brackets.
 ENCLOSED = {
-    "full_grad": GRADIENT + "({0})",
     "compress": r"\mathcal C({0})",
     "sqrt": r"\sqrt{{{0}}}",
     "abs": r"\lvert {0} \rvert",
@@ -44,6 +43,10 @@ ENCLOSED = {
 MEANINGS = {
     "compress": r"$\mathcal C$ is the compressor",
     "chance": "all workers see the same coin, and its tosses are independent",
+    "each": r"$\mathrm{each}(p, a, b)$ is $a$ at the workers of a new sample, which has each with probability $p$, "
+    "and $b$ at the others",
+    "sample": r"$\mathrm{sample}(v, p)$ is $v$ at the workers of the step's sample, "
+    "which has each with probability $p$, and $0$ at the others",
     "gossip": "$W$ is the mixing matrix",
     "delay": r"$\operatorname{oldest}$ reads a queue of $\tau$ items, and $\operatorname{push}$ replaces that item "
     r"by a newest one (for $\tau = 0$ the new item is read at once)",
@@ -144,10 +147,11 @@ def _indexed(letter: str, kind: object, time: str) -> str:
 class _Path:
     """The conditions and the equations of one path.  A vector gets a name if it is a new field or is read twice."""
 
-    def __init__(self, graph: Graph, kinds: dict[str, Kind], hyper_names: Sequence[str], gradient: str) -> None:
+    def __init__(self, graph: Graph, kinds: dict[str, Kind], hyper_names: Sequence[str], noisy: bool, own: str) -> None:
         self.graph = graph
         self.kinds = kinds
-        self.gradient = gradient
+        self.noisy = noisy
+        self.own = own  # the name of the workers' function
         self.taken = {*kinds, *hyper_names}
         self.conditions: list[tuple[str, int]] = []  # with the place of the decision
         self.equations: list[str] = []
@@ -272,19 +276,18 @@ class _Path:
             return Term(rf"\mathcal C_i({whole[0]})")
         if op in ENCLOSED:
             return Term(ENCLOSED[op].format(*whole))
-        if op == "grad":
-            return Term(f"{self.gradient}({whole[0]})")
-        if op == "grad_of":
-            return Term(rf"\nabla {whole[1]}({whole[0]})")
+        if op in ("grad", "full_grad", "grad_of"):
+            name = self.graph.nodes[args[1]].value if op == "grad_of" else self.own
+            nabla = r"\tilde\nabla" if op == "grad" and self.noisy else r"\nabla"
+            return Term(f"{nabla} {self._function(name, node)}({whole[0]})")
         if op == "mean":
             return Term(rf"\tfrac1n \textstyle\sum_i {self.of(args[0], Binding.PRODUCT)}", Binding.PRODUCT)
         if op == "gossip":
             return self._mixed(args[0])
         if op in ("prox", "prox_of"):
-            function = "f_i" if op == "prox" else whole[2]
+            name = self.graph.nodes[args[2]].value if op == "prox_of" else ""
+            function = self._function(name or self.own, node)
             error = rf";\ \text{{relative error }} {whole[3]}" if op == "prox_of" and whole[3] != "0" else ""
-            if op == "prox_of" and not self.graph.nodes[args[2]].value:
-                function = "f_i"
             step = self.of(args[1], Binding.PRODUCT)
             return Term(rf"\operatorname{{prox}}_{{{step} {function}}}({whole[0]}{error})")
         if op == "sqnorm":
@@ -300,6 +303,11 @@ class _Path:
             pairs = (f"{symbol(str(key))}: {text}" for key, text in zip(node.value, whole, strict=True))
             return Term(rf"\{{{', '.join(pairs)}\}}")
         return Term(f"{_upright(getattr(node.value, '__name__', op))}({', '.join(whole)})")
+
+    def _function(self, name: str, node: Node) -> str:
+        """A worker asks its own function.  Without the index, the name stands for the workers' mean."""
+        is_own = of_each_worker(name) or (name == self.own and node.type in PER_WORKER)
+        return symbol(name.removesuffix("_i")) + "_i" * is_own
 
     def _mixed(self, i: int) -> Term:
         name = self.of(i)
@@ -328,14 +336,13 @@ def _tree(paths: Sequence[tuple[list[str], list[str]]]) -> Iterator[str]:
         yield from equations[len(shared) :]
 
 
-def update_rule(step: Program, h: Hyper, noisy: bool = False, moving: Iterable[str] = ()) -> Rule:
+def update_rule(step: Program, h: Hyper, noisy: bool = False, moving: Iterable[str] = (), own: str = "f") -> Rule:
     """The rule for all t.  Untraceable if the graphs do not show it.
 
-    Tests on hyper-parameters are decided by ``h``, unless they are ``moving``.
+    Tests on hyper-parameters are decided by ``h``, unless they are ``moving``.  ``own`` names the workers' function.
     """
     open_names = {TIME, *moving}
-    gradient = NOISY_GRADIENT if noisy else GRADIENT
-    paths = [_Path(graph, step.kinds, h._fields, gradient) for graph in step.every(h, open_names)]
+    paths = [_Path(graph, step.kinds, h._fields, noisy, own) for graph in step.every(h, open_names)]
     cases = []
     decided: dict[str, None] = {}
     for path in paths:
@@ -346,7 +353,7 @@ def update_rule(step: Program, h: Hyper, noisy: bool = False, moving: Iterable[s
     words = frozenset().union(*(path.graph.words for path in paths))
     meanings = [meaning for word, meaning in MEANINGS.items() if word in words]
     if noisy and "grad" in words:
-        meanings.insert(0, f"${NOISY_GRADIENT}$ is a stochastic gradient, which is drawn anew in every call")
+        meanings.insert(0, r"$\tilde\nabla$ marks a stochastic gradient, which is drawn anew in every call")
     if any(path.keeps_a_field for path in paths):
         meanings.append("a field without a new value keeps its old one")
     if decided:

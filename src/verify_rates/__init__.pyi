@@ -74,6 +74,7 @@ from verify_rates.solvers.words import prox as prox
 from verify_rates.solvers.words import require as require
 from verify_rates.solvers.words import require_in as require_in
 from verify_rates.solvers.words import rescale as rescale
+from verify_rates.solvers.words import sample as sample
 from verify_rates.solvers.words import sign as sign
 from verify_rates.solvers.words import spread as spread
 from verify_rates.solvers.words import sqnorm as sqnorm
@@ -81,7 +82,7 @@ from verify_rates.solvers.words import sqrt as sqrt
 from verify_rates.solvers.words import times as times
 from verify_rates.solvers.words import uneven_grad as uneven_grad
 from verify_rates.sweeps import sweep as sweep
-from verify_rates.theory.choose.decision import decide as decide
+from verify_rates.theory.choose.options import Decision
 from verify_rates.theory.choose.planner import plan as plan
 from verify_rates.theory.choose.tune import Tuned
 from verify_rates.theory.claims import Claim as Claim
@@ -109,7 +110,7 @@ from verify_rates.theory.sources import Reading as Reading
 from verify_rates.theory.sources import Source as Source
 from verify_rates.theory.symbolic.interpreters.initial import Fall as Fall
 from verify_rates.theory.timeline.coins import Expected
-from verify_rates.theory.timeline.collectives import collective as collective
+from verify_rates.theory.timeline.collectives import CollectiveTime
 from verify_rates.theory.timeline.collectives import collective_table as collective_table
 from verify_rates.theory.timeline.networks import AlongTrace
 from verify_rates.theory.timeline.pipelines import pipeline as pipeline
@@ -220,6 +221,7 @@ __all__ = [
     "rescale",
     "rule_latex",
     "run_along",
+    "sample",
     "show",
     "sign",
     "simulate",
@@ -298,6 +300,25 @@ def certify_rate(
 ) -> Any:
     """An accepted certificate of the bound of :func:`verify_rates.rate`, which takes the same arguments."""
 
+def collective(
+    kind: str = ...,
+    *,
+    size: object,
+    latency: object,
+    bandwidth: object,
+    n: int | None = ...,
+    link: str = ...,
+    chunks: int | None = ...,
+    servers: int | None = ...,
+    per_node: int | None = ...,
+    local_latency: object = ...,
+    local_bandwidth: object = ...,
+    topology: object = ...,
+    matchings: object = ...,
+    workers: object = ...,
+) -> CollectiveTime:
+    """The time of one collective among n workers, from a simulation of its transfers."""
+
 def conforms(
     code: object,
     method: str | Method,
@@ -338,6 +359,27 @@ def contraction(
 ) -> Contraction:
     """The fastest contraction that a quadratic-plus-function-value Lyapunov function proves, per communication
     round."""
+
+def decide(
+    *,
+    compute: object,
+    latency: object = ...,
+    bandwidth: object = ...,
+    size: object,
+    n: int | None = ...,
+    target: object = ...,
+    problem: object = ...,
+    over: object = ...,
+    collective: str | None = ...,
+    places: object = ...,
+    mu: object = ...,
+    sigma2: object = ...,
+    zeta2_star: object = ...,
+    methods: object = ...,
+    progress: object = ...,
+    workers: object = ...,
+) -> Decision:
+    """Compare gradient descent, local SGD, SCAFFOLD, DiLoCo and Streaming DiLoCo on a network."""
 
 def expected_time(
     method: str | Method,
@@ -439,6 +481,11 @@ def rate(
     initial_value: object = ...,
     ahead: int | None = ...,
     solver: str = ...,
+    pl: object = ...,
+    sampled: object = ...,
+    delays: object = ...,
+    coins: object = ...,
+    consensus: object = ...,
     workers: object = ...,
     delta: object = ...,
     Delta2: object = ...,

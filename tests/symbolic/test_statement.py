@@ -36,11 +36,12 @@ QUESTIONS = {
     Draw.COINS: COIN,
     Draw.NOISE: COIN | {"method": "gd", "sigma2": 1},
     Draw.COMPRESSORS: COIN | {"method": "cgd", "n": 2, "compressor": {"omega": 1}},
+    Draw.RANDOM_COMPRESSORS: COIN | {"method": "cgd", "compressor": "randk:1", "d": 2},
     Draw.WORKERS: COIN | {"method": "gd", "n": 3, "sampled": 1},
 }
 
 
-@pytest.mark.parametrize("draw", Draw)
+@pytest.mark.parametrize("draw", QUESTIONS)
 def test_a_worst_case_names_what_it_averages_over(draw):
     assert f"in expectation over {draw}" in str(vr.worst_case(**QUESTIONS[draw]))
 
@@ -49,7 +50,7 @@ def test_the_coins_of_single_workers_count_too():
     assert Statement(statement_of(**COIN | {"method": some_workers_skip, "n": 2})).draws == (Draw.COINS,)
 
 
-@pytest.mark.parametrize("draw", Draw)
+@pytest.mark.parametrize("draw", [draw for draw in QUESTIONS if draw is not Draw.RANDOM_COMPRESSORS])
 def test_the_independent_checker_says_in_expectation(draw):
     assert "in expectation" in check(vr.certify(**QUESTIONS[draw]))
 
@@ -89,9 +90,9 @@ def test_every_assumption_is_listed():
     stated = Statement(statement_of("choco_sgd", {"gamma": 0.1, "eta": 0.5}, steps=2, start="free", **problem))
     assert [assumption.text for assumption in stated.assumptions] == [
         "4 workers, each with its own function",
-        "f: curvature between mu and L (L = 1, mu = 0.1)",
+        "every f_i: curvature between mu and L (L = 1, mu = 0.1); f is their mean",
         "||C(v) - v||^2 <= (1 - 0.5) ||v||^2",
-        "mean ||grad f_i||^2 <= 3 along the run",
+        "mean ||grad f_i||^2 <= 3 wherever a run or a measure evaluates them, and at x*",
         "mean ||grad f_i(x*)||^2 <= 2",
         "one symmetric mixing matrix for all steps, with eigenvalues in [0, 0.75] on deviations",
         "the first state is arbitrary",

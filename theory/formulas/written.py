@@ -125,7 +125,8 @@ class Notation:
 def blocks_of(statement: Statement, notation: Notation, why: str, with_proof: bool) -> list[Block]:
     """The theorem or the conjecture, its proof on request, and what it rests on."""
     question, theorem = notation.question, notation.theorem
-    setting = Setting(without_initial(statement), question.box, question.problem.letters)
+    constants = {*question.box, "epsilon"} if "delta" in question.box else question.box
+    setting = Setting(without_initial(statement), constants, question.problem.letters)
     body = [*setting.blocks(), *_region(notation), *_claim(setting, notation)]
     blocks: list[Block] = [Environment("theorem" if theorem else "conjecture", body)]
     if theorem and with_proof:

@@ -95,7 +95,8 @@ class LyapunovAnswer(Answer):
 
     def to_dict(self) -> PlainData:
         """Plain data; infinities are None."""
-        return {name: _plain(value) for name, value in super().to_dict().items() if name != "checks"}
+        data = {name: _plain(value) for name, value in super().to_dict().items() if name != "checks"}
+        return data | {"assumptions": Statement(self.statement).lines} if self.ok else data
 
 
 def _plain(value: object) -> object:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.traced.graph import Untraceable
-from verify_rates.solvers.traced.latex import NOISY_GRADIENT, PER_WORKER, parameter_symbol, symbol, update_rule
+from verify_rates.solvers.traced.latex import PER_WORKER, parameter_symbol, symbol, update_rule
+from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Assumption, Statement
 from verify_rates.theory.symbolic.vectors.named import Named
 from verify_rates.theory.typeset.numbers import as_typed
@@ -22,12 +22,6 @@ QUANTITIES = {
     "grad_norm": r"\|\nabla f(@)\|^2",
 }
 GAP_OF_SUM = r"F(@) - F^\star"
-LIMITS = ("delta", "Delta2", "omega", "G2", "zeta2_sup", "zeta2_star")  # their LaTeX is one formula
-SCOPES = {
-    "zeta2_sup": " for every $x$",
-    "G2": " along the run",
-    "omega": ", given the past, and independently for all workers and all calls",
-}
 EXAMPLE_VALUES = {int: 2, float: 0.5}  # of hyper-parameters without a value; they decide only the tests on them
 Hyperparameters = Mapping[str, float | Sequence[float]]
 
@@ -64,17 +58,12 @@ def rule_latex(method: str | Method, hyper: Hyperparameters | None = None) -> La
         raise UsageError(f"{method.name} has no update rule in LaTeX: {reason}.") from None
 
 
-def _rule(method: Method, hyper: Hyperparameters, noisy: bool) -> list[Block]:
+def _rule(method: Method, hyper: Hyperparameters, noisy: bool, own: str = "f") -> list[Block]:
     schedules = {name: value for name, value in hyper.items() if isinstance(value, (list, tuple))}
     first = {name: value[0] if isinstance(value, (list, tuple)) else value for name, value in hyper.items()}
-    rule = update_rule(method.program, method.hypers(**first), noisy, schedules)
+    rule = update_rule(method.program, method.hypers(**first), noisy, schedules, own)
     legend = [Paragraph(f"Here {'; '.join(rule.meanings)}.")] if rule.meanings else []
     return [Display(rule.rows), *legend]
-
-
-def listed(texts: Sequence[str]) -> str:
-    """The texts with commas, and "and" before the last."""
-    return " and ".join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
 
 
 class Setting:
@@ -84,9 +73,9 @@ class Setting:
     """
 
     def __init__(self, statement: Statement, letters: Iterable[str] = (), parameters: Iterable[str] = ()) -> None:
-        self.statement = statement
+        self.letters = statement.letters | frozenset(letters)
+        self.statement = Statement(statement.data, self.letters)
         self.data = statement.data
-        self.letters = frozenset(letters)
         self.parameters = frozenset(parameters)
         self.method = method_of(statement)
 
@@ -115,13 +104,15 @@ class Setting:
     def blocks(self) -> Iterator[Block]:
         """The rule and the assumptions."""
         yield from self._rule()
-        yield Paragraph(self._start(), "Assume:")
-        yield Items([self._assumption(assumption) for assumption in self.statement.assumptions])
+        mean = r"Let $\bar x$ be the mean of the workers' models. " if self._has_own_models else ""
+        yield Paragraph(mean, "Assume:")
+        yield Items([_in_a_paper(assumption) for assumption in self.statement.assumptions])
 
     def _rule(self) -> Iterator[Block]:
         opening = ("Consider the method ", Verbatim(self.data["method"]), self._values())
+        noisy = bool(self.data.get("sigma2"))
         try:
-            rule = _rule(self.method, self.data["hyper"], bool(self.data.get("sigma2"))) if self.method else []
+            rule = _rule(self.method, self.data["hyper"], noisy, self.statement.own_function) if self.method else []
         except (Untraceable, UsageError):
             rule = []
         yield Paragraph(*opening, r". Its step $t = 0, 1, \dots$ is" if rule else ".")
@@ -137,57 +128,6 @@ class Setting:
         values = [equation(*pair) for pair in self.data["hyper"].items() if pair[0] not in self.parameters]
         return f" with {listed(values)}" if values else ""
 
-    def _start(self) -> str:
-        mean = r"Let $\bar x$ be the mean of the workers' models. " if self._has_own_models else ""
-        if self.method is None or self.data.get("start", "standard") != "standard":
-            return mean
-        at_model = [f"${symbol(name)}$" for name in self.method.start]
-        at_zero = [f"${symbol(name)}$" for name in self.method.kinds if name not in self.method.start]
-        if not at_zero and len(at_model) == 1 and not mean:
-            return ""
-        zeros = f", and {listed(at_zero)} at $0$" if at_zero else ""
-        return f"All workers start with {listed(at_model)} at one point ${self.model('0')}${zeros}. {mean}"
 
-    def _constant(self, name: str) -> str:
-        return symbol(name) if name in self.letters else f"{symbol(name)} = {as_typed(self.data[name])}"
-
-    def _assumption(self, assumption: Assumption) -> Paragraph:
-        sentence = self._in_symbols(assumption)
-        return Paragraph(sentence) if sentence else Paragraph(Verbatim(assumption.text))
-
-    def _in_symbols(self, assumption: Assumption) -> str | None:
-        """The common assumptions as a paper has them."""
-        name, data = assumption.name, self.data
-        is_plain = isinstance(data["functions"], str) and not data.get("groups")
-        if name == "n" and is_plain and not data.get("sampled"):
-            n = data.get("n", "any")
-            count = "any number $n$ of workers" if n == "any" else f"$n = {n}$ worker{'s' * (n != 1)}"
-            minimiser = r", with a minimiser $x^\star$ and the least value $f^\star$" * self.statement.has_minimiser
-            return rf"there {'is' if n in (1, 'any') else 'are'} {count}, and $f = \frac1n \sum_i f_i${minimiser}"
-        if name == "objective" and self.statement.has_minimiser:
-            objective = " + ".join(map(symbol, data["functions"]["objective"]))
-            return rf"$x^\star$ minimises $F = {objective}$, where the workers' own functions are averaged"
-        if name == "functions" and is_plain:
-            return self._functions()
-        if name == "sigma2":
-            variance = rf"\mathbb E\|{NOISY_GRADIENT}(x) - \nabla f_i(x)\|^2 \le \sigma^2 = {as_typed(data[name])}"
-            return f"given the past, the workers' gradients are independent and unbiased, with ${variance}$"
-        if name == "zeta2_star" and self.statement.shares_minimiser:
-            return r"$x^\star$ minimises every $f_i$" if is_plain else None
-        if name == "delta" and self.letters & {"delta", "epsilon"}:
-            return r"$\|\mathcal C(v) - v\|^2 \le \epsilon^2 \|v\|^2$, so that $\delta = 1 - \epsilon^2$"
-        if name == "mixing" and "s" in self.letters:
-            return "$W$ is symmetric and keeps the mean, and on deviations its eigenvalues lie in $[-s, s]$"
-        if name not in LIMITS:
-            return None
-        return re.sub(r"(\d)e([-+])0*(\d+)", r"\1 \\cdot 10^{\2\3}", assumption.latex) + SCOPES.get(name, "")
-
-    def _functions(self) -> str | None:
-        smooth = f"every $f_i$ is $L$-smooth with ${self._constant('L')}$"
-        if self.data["functions"] == "smooth":
-            return f"{smooth}, and $f$ is bounded below"
-        if self.data["functions"] != "smooth_strongly_convex":
-            return None
-        if not self.data["mu"]:
-            return f"{smooth}, and convex"
-        return rf"{smooth}, and $\mu$-strongly convex" + f" with ${self._constant('mu')}$" * ("mu" not in self.letters)
+def _in_a_paper(assumption: Assumption) -> Paragraph:
+    return Paragraph(Verbatim(assumption.text) if assumption.is_in_words else assumption.latex)

@@ -20,6 +20,7 @@ from verify_rates.solvers.words import UNBIASED
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.sdp.backends import DEFAULT_SOLVER, checked_solver
 from verify_rates.theory.sdp.verify import ALLOWANCE
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.inputs import whole
 from verify_rates.theory.symbolic.assumptions.mixing import is_matrix, spectrum_of
 from verify_rates.theory.symbolic.assumptions.setting import Setting
@@ -27,6 +28,7 @@ from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.interpreters.steps import Take
 from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov
 from verify_rates.theory.symbolic.vectors.algebra import exact
+from verify_rates.theory.symbolic.vectors.named import Named
 from verify_rates.theory.symbolic.vectors.records import Hyper, Measure, PlainData
 from verify_rates.theory.worst_case.chain_search import best_chain
 from verify_rates.theory.worst_case.links import Chain
@@ -93,6 +95,7 @@ class Potential(Told):
             "rigorous": self.rigorous,
             "status": self.status,
             "why": self.why,
+            "assumptions": Statement(self.statement).lines if self.ok else [],
             "seconds": self.seconds,
             "statement": self.statement,
             "potentials": [V.to_dict() for V in self.potentials],
@@ -167,7 +170,7 @@ def potential(
     )
     setting = question.setting
     statement: PlainData = {
-        "method": question.method.name,
+        "method": Named.of(question.method.name, question.method),
         "steps": steps,
         "functions": functions_told(setting),
         "L": float(setting.L),
@@ -180,6 +183,8 @@ def potential(
         "measure": _name(measure),
         "take": take,
     }
+    if setting.random_compressor:
+        statement[Key.RANDOM_COMPRESSOR] = True
     if setting.mixing is not None:
         statement["mixing"] = list(map(float, setting.mixing))
     return replace(potential_of(question), statement=statement, seconds=time.perf_counter() - began)

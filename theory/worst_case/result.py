@@ -144,6 +144,8 @@ class WorstCase(Told):
             if name not in ("instance", "growing"):
                 value = getattr(self, name)
                 plain[name] = None if isinstance(value, float) and not math.isfinite(value) else value
+        if self.ok:
+            plain["assumptions"] = Statement(self.statement).lines
         if self.growing:
             plain["growing"] = [instance.to_dict() for instance in self.growing]
         return plain | {"instance": self.instance.to_dict() if self.instance else None}

@@ -17,6 +17,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.solvers.specs import comma_parts, option
 from verify_rates.solvers.sums import SMOOTH_CONVEX, objective_of, require_names
 from verify_rates.support.later import later
+from verify_rates.theory.symbolic.assumptions._table import TABLE, Written
 
 with later():
     from verify_rates.problems import get_problem
@@ -29,6 +30,7 @@ with later():
 
 CLASSES = ("delta", "Delta2", "omega")  # constants of a compressor, each of which names its class
 NUMBERS = ("L", "mu", "sigma2", "zeta2_star", "initial_value")  # of a class of problems
+WRITTEN = {row.name: row.written for row in TABLE if row.takers} | {"initial_value": Written.NUMBER}
 OF_THE_PROBLEM = (
     "n",
     "d",
@@ -272,13 +274,11 @@ def over_a_class(given: dict[str, Any]) -> dict[str, Any]:
         given["mixing"] = mixing(given["mixing"])
     if isinstance(given.get("groups"), (list, tuple)):
         given["groups"] = [group(g) if isinstance(g, str) else g for g in given["groups"]]
-    if given.get("zeta2_star") == "any":
-        given["zeta2_star"] = None
-    for name in NUMBERS:
+    for name, written in WRITTEN.items():
         if isinstance(given.get(name), str):
-            given[name] = number(given[name], {}, name)
+            given[name] = _assumed(given[name], written, name)
     constants = {k: given.pop(k) for k in CLASSES if k in given}
-    constants = {k: number(v, {}, k) if isinstance(v, str) else v for k, v in constants.items() if v is not None}
+    constants = {k: v for k, v in constants.items() if v is not None}
     if constants:
         if given.get("compressor") is not None:
             raise UsageError(f"the compressor and {next(iter(constants))} say the same thing; give one of them.")
@@ -297,6 +297,19 @@ def over_a_class(given: dict[str, Any]) -> dict[str, Any]:
     if isinstance(given.get("over"), Mapping):
         given["over"] = {name: _range(ends, known, name) for name, ends in given["over"].items()}
     return known
+
+
+def _assumed(text: str, written: Written, name: str) -> object:
+    """The value of an assumption.  What is no number stays text."""
+    if written in (Written.TEXT, Written.TEXTS, Written.FLAG) or (written is Written.COUNT_OR_ANY and text == "any"):
+        return text
+    if written is Written.NUMBER_OR_ANY and text == "any":
+        return None
+    parts = comma_parts(text) if written is Written.NUMBERS else [text]
+    values = [number(part, {}, name) for part in parts]
+    if written in (Written.COUNT, Written.COUNT_OR_ANY, Written.NUMBERS):
+        values = [int(value) if value == int(value) else value for value in values]
+    return values[0] if len(values) == 1 else tuple(values)
 
 
 def _classes(given: Mapping[str, Any]) -> tuple[dict[str, tuple[str, Any, Any]], dict[str, Any]]:
@@ -425,10 +438,7 @@ def _members(classes: Mapping[str, Any]) -> str:
 
 
 def without_a_problem(given: dict[str, Any]) -> dict[str, Any]:
-    """Read the arguments of a comparison with real code.
-
-    Its gradients are random, so there are no letters such as L.
-    """
+    """Read the arguments of a question without constants such as L: a comparison with real code, or a network's."""
     return {}
 
 

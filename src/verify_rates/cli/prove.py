@@ -16,7 +16,7 @@ from verify_rates.arguments.values import split
 from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS
 from verify_rates.cli.common.output import print_json, print_rows, say
 from verify_rates.cli.front import main
-from verify_rates.cli.worst_cases import CASE_NAMES, _posed, of_one_case, over_problems
+from verify_rates.cli.worst_cases import CASE_NAMES, _posed, of_one_case
 from verify_rates.errors import UsageError
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
 from verify_rates.support.later import later
@@ -45,7 +45,6 @@ REJECTED, NO_CERTIFICATE = 1, 4
     "--lean", "path", type=OUTPUT, metavar="FILE", help="Write the theorem and its proof; 'lean FILE' checks them."
 )
 @click.option("--check", is_flag=True, help="Run Lean on the theorem now.")
-@over_problems
 @of_one_case
 @FROM
 @AS_JSON

@@ -21,6 +21,7 @@ from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import get_method
 from verify_rates.support.later import later
 from verify_rates.support.plain import answer_first
+from verify_rates.theory.symbolic.assumptions._table import Analysis, Written, taken_by
 
 with later():
     import pyarrow
@@ -48,7 +49,8 @@ KEYS_OF_NOISE = ("sigma2", "zeta2_sup", "omega", "target")
 
 
 def _keys_as_options(command: Any) -> Any:
-    for key in reversed(KEYS + KEYS_OF_NOISE):
+    numbers = [name for name, row in taken_by(Analysis.ALL).items() if row.written is Written.NUMBER]
+    for key in reversed(dict.fromkeys([*KEYS, *KEYS_OF_NOISE, *numbers, "sampled"])):
         command = click.option(f"--{key.replace('_', '-')}", key, metavar="VALUES", help=f"The same as {key}=VALUES.")(
             command
         )

@@ -21,6 +21,7 @@ from verify_rates.theory.sdp.cones import smat, triangle
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.search import Choice, Inequality, Search
 from verify_rates.theory.symbolic.assemble import assemble
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.classes import FunctionClass, get_class
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interior import interior_point
@@ -132,11 +133,10 @@ class Round:
         question = self.question
         whole = question.statement
         statement = {key: whole[key] for key in ("method", "hyper", "functions", "L", "mu", "n", "zeta2_star")}
-        statement |= {"steps per round": question.steps, "reached after rounds": self.reached.rounds}
+        statement |= {Key.STEPS_PER_ROUND: question.steps, Key.WARM_UP_ROUNDS: self.reached.rounds}
         if "chance" in check_kinds(question.method, question.hyper):
             statement["coins"] = True
-        if "read" in whole:
-            statement["read"] = whole["read"]
+        statement |= {key: whole[key] for key in ("read", "block_L", Key.RANDOM_COMPRESSOR) if key in whole}
         if self.ahead:
             statement["ahead"] = self.ahead
         return statement | (whole["compressor"] or {}) | told(question.setting) | {"mixing": whole["mixing"]}

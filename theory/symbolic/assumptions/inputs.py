@@ -137,6 +137,7 @@ def setting_of(
         unit=unit,
         omega=compressors.omega,
         block_L=block_L,
+        random_compressor=compressors.omega is None and _draws(compressor),
     )
 
 
@@ -247,6 +248,13 @@ def compressor_class(compressor: Compressors, d: int | None) -> CompressorClass:
             raise UsageError(f"delta must lie in (0, 1], not {float(number):g}.")
         at_least_zero(name, number)
     return CompressorClass(**numbers)
+
+
+def _draws(compressor: Compressors) -> bool:
+    """Whether a compressor that is given by its name, or as an object, is random."""
+    if compressor is None or isinstance(compressor, Mapping):
+        return False
+    return bool(getattr(get_compressor(compressor) if isinstance(compressor, str) else compressor, "random", True))
 
 
 def _constants_of(compressor: Compressor | Mapping[str, SupportsFloat | None], d: int | None) -> Mapping[str, object]:

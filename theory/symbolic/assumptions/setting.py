@@ -72,6 +72,7 @@ class Setting:
     any_coins: bool = False  # an adversary picks how the shared coins fall
     d: int | None = None  # the dimension, which bounds the length of a vector of signs
     pl: Fraction | None = None  # ||grad f||^2 >= 2 pl (f - inf f) for the nonconvex mean f; only rates use it
+    random_compressor: bool = False  # a named one that draws, so that it meets delta or Delta2 only in the mean
 
     def __post_init__(self) -> None:
         if self.others:  # a caller may write plain tuples

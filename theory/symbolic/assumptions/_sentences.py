@@ -1,0 +1,334 @@
+"""The sentences of the assumptions whose wording depends on the rest of the question.
+
+Each must be true when it is read literally: a problem that meets all of them must be one that the proof covers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from verify_rates.solvers.words import Kind, of_each_worker
+from verify_rates.support.later import later
+from verify_rates.theory.symbolic.assumptions._numbers import as_text, as_typed
+from verify_rates.theory.symbolic.assumptions._record import Key, Record
+from verify_rates.theory.symbolic.assumptions.classes import get_class
+
+with later():
+    from verify_rates.solvers.traced.latex import symbol
+
+AVERAGE = r"\frac1n \sum_i "
+ERROR = r"\|\mathcal C(v) - v\|^2"
+STARTS = {"free": "the first state is arbitrary", "reachable": "the first state has the linear relations of a run"}
+
+
+class Sentence(NamedTuple):
+    """Plain text, and LaTeX for a paragraph if that differs.  @ stands for the constant, and f for the workers'."""
+
+    text: str
+    latex: str = ""
+
+
+def listed(texts: Sequence[str]) -> str:
+    """The texts with commas, and "and" before the last."""
+    return " and ".join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
+
+
+def _pairs(constants: Mapping[str, float | None]) -> str:
+    return ", ".join(f"{name} = {as_text(value)}" for name, value in constants.items() if value is not None)
+
+
+# --- workers and functions -------------------------------------------------------------------------------------------
+
+
+def workers(record: Record) -> Iterator[Sentence]:
+    """Their number."""
+    if record.data.get("groups"):
+        return
+    n = "any" if "n" in record.letters else record.data.get("n", "any")
+    text = "one worker" if n == 1 else f"{'any number of' if n == 'any' else n} workers, each with its own function"
+    count = "any number $n$ of workers" if n == "any" else f"$n = {n}$ worker{'s' * (n != 1)}"
+    own = symbol(record.own_function.removesuffix("_i"))
+    latex = rf"there {'is' if n in (1, 'any') else 'are'} {count}, and ${own} = {AVERAGE}{own}_i$"
+    if isinstance(record.data["functions"], str) and record.has_minimiser:
+        has_values = get_class(record.data["functions"]).values
+        latex += (
+            r", with a minimiser $x^\star$ and the least value $f^\star$" if has_values else r", with a zero $x^\star$"
+        )
+    yield Sentence(text, latex)
+
+
+def groups(record: Record) -> Iterator[Sentence]:
+    """Kinds of workers."""
+    kinds = record.data.get("groups") or ()
+    if kinds:
+        yield Sentence("groups of workers with " + " and with ".join(map(_pairs, kinds)))
+    if any(kind.get("delta") for kind in kinds):
+        yield Sentence("||C(v) - v||^2 <= (1 - delta) ||v||^2, with the delta of the worker's group")
+
+
+def functions(record: Record) -> Iterator[Sentence]:
+    """The class of every function.  That of the workers' function is a class of each worker's, not of their mean."""
+    for name, term in record.terms.items():
+        is_own = name == record.own_function
+        mean = name.removesuffix("_i")
+        of_each = not record.one_worker and (is_own or of_each_worker(name))
+        constants = _constants(record, term, is_own)
+        meaning = get_class(term["class"]).meaning
+        if "dg" in meaning:
+            meaning += ", where dx and dg are the differences of any two points and of the values there"
+        text = f"every {mean}_i: {meaning}" if of_each else f"{name}: {meaning}"
+        text += f" ({constants})" if constants else ""
+        text += f"; {mean} is their mean" if of_each else ""
+        is_plain = isinstance(record.data["functions"], str) and not record.data.get("groups")
+        yield Sentence(text, _smooth_in_latex(record) if is_plain else "")
+
+
+def _constants(record: Record, term: Mapping[str, Any], is_own: bool) -> str:
+    if is_own and record.data.get("groups"):
+        return "with the constants of its group"
+    if is_own and "block_L" in record.data:
+        return f"L = [{', '.join(map(as_text, record.data['block_L']))}]"
+    kind = get_class(term["class"])
+    names = ["L"] * kind.takes_L + ["mu"] * kind.takes_mu
+    return _pairs({name: term.get(name) for name in names if not (is_own and name in record.letters)})
+
+
+def _smooth_in_latex(record: Record) -> str:
+    def value(name: str) -> str:
+        return "" if name in record.letters else f" with ${symbol(name)} = {as_typed(record.data[name])}$"
+
+    if record.data["functions"] not in ("smooth", "smooth_strongly_convex") or "L" not in record.data:
+        return ""
+    smooth = f"every $f_i$ is $L$-smooth{value('L')}"
+    if record.data["functions"] == "smooth":
+        return f"{smooth}, and $f$ is bounded below"
+    if record.data["mu"] or "mu" in record.letters:
+        return rf"{smooth}, and $\mu$-strongly convex{value('mu')}"
+    return f"{smooth}, and convex"
+
+
+def objective(record: Record) -> Iterator[Sentence]:
+    """What x* is, where the functions have names."""
+    if isinstance(record.data["functions"], str):
+        return
+    total = " + ".join(record.objective)
+    if not record.has_minimiser:
+        yield Sentence(f"the objective {total} need have no minimiser" if total else "there need be no minimiser")
+        return
+    classes = [get_class(record.terms[name]["class"]) for name in record.objective]
+    verb = "minimises" if all(kind.values or kind.indicator for kind in classes) else "is a zero of"
+    in_symbols = " + ".join(map(symbol, record.objective))
+    latex = rf"$x^\star$ {verb} $F = {in_symbols}$, where the workers' own functions are averaged"
+    yield Sentence(f"x* {verb} {total}", latex)
+
+
+def alike_at_minimiser(record: Record) -> str:
+    """What zeta2_star = 0 says.  At a corner of another term, a shared minimiser allows different gradients."""
+    return "the workers' gradients at x* are equal" if record.is_sum else "all workers share a minimiser"
+
+
+def at_minimiser(record: Record) -> Iterator[Sentence]:
+    """The heterogeneity at x*."""
+    if record.one_worker or record.data.get("zeta2_star") is None:
+        return
+    if record.shares_minimiser:
+        yield Sentence(alike_at_minimiser(record), "" if record.is_sum else r"$x^\star$ minimises every $f_i$")
+    elif record.is_sum:
+        yield Sentence(
+            "mean ||grad f_i(x*) - grad f(x*)||^2 <= @",
+            rf"${AVERAGE}\|\nabla f_i(x^\star) - \nabla f(x^\star)\|^2 \le @$",
+        )
+    else:
+        yield Sentence("mean ||grad f_i(x*)||^2 <= @", rf"${AVERAGE}\|\nabla f_i(x^\star)\|^2 \le @$")
+
+
+def everywhere(record: Record) -> Iterator[Sentence]:
+    """The heterogeneity at all points."""
+    if not record.one_worker and record.data.get("zeta2_sup") is not None:
+        yield Sentence(
+            "mean ||grad f_i(x) - grad f(x)||^2 <= @ for every x",
+            rf"${AVERAGE}\|\nabla f_i(x) - \nabla f(x)\|^2 \le @$ for every $x$",
+        )
+
+
+def gradients(record: Record) -> Iterator[Sentence]:
+    """Their size.  A worst case bounds it at more points than a rate does."""
+    if record.data.get("G2") is None:
+        return
+    where = "wherever a run asks for gradients" if record.is_rate else "wherever a run or a measure evaluates them"
+    star = not record.is_rate and record.has_minimiser
+    yield Sentence(
+        f"mean ||grad f_i||^2 <= @ {where}" + ", and at x*" * star,
+        rf"${AVERAGE}\|\nabla f_i\|^2 \le @$ {where}" + r", and at $x^\star$" * star,
+    )
+
+
+# --- compressors and draws -------------------------------------------------------------------------------------------
+
+
+def _error(record: Record, name: str, text: str, latex: str) -> Iterator[Sentence]:
+    """A limit on the compressor's error.  A random compressor meets it only in the mean."""
+    if record.constant(name) is None:
+        return
+    if record.data.get(Key.RANDOM_COMPRESSOR):
+        anew = ", over draws that every call makes anew"
+        yield Sentence(f"E||C(v) - v||^2 <= {text}{anew}", rf"$\mathbb E{ERROR} \le {latex}${anew}")
+    else:
+        yield Sentence(f"||C(v) - v||^2 <= {text}", rf"${ERROR} \le {latex}$")
+
+
+def contractive(record: Record) -> Iterator[Sentence]:
+    """The error relative to the vector."""
+    if "epsilon" in record.letters and record.constant("delta") is not None:
+        yield Sentence(
+            "||C(v) - v||^2 <= epsilon^2 ||v||^2, so that delta = 1 - epsilon^2",
+            rf"${ERROR} \le \epsilon^2 \|v\|^2$, so that $\delta = 1 - \epsilon^2$",
+        )
+    else:
+        yield from _error(record, "delta", "(1 - @) ||v||^2", r"(1 - @) \|v\|^2")
+
+
+def absolute(record: Record) -> Iterator[Sentence]:
+    """The error, whatever the vector."""
+    return _error(record, "Delta2", "@", "@")
+
+
+def unbiased(record: Record) -> Iterator[Sentence]:
+    """The mean and the variance."""
+    if record.constant("omega") is not None:
+        yield Sentence(
+            "given the past, E C(v) = v and E||C(v) - v||^2 <= @ ||v||^2",
+            rf"given the past, $\mathbb E\,\mathcal C(v) = v$ and $\mathbb E{ERROR} \le @ \|v\|^2$",
+        )
+
+
+def one_compressor(record: Record) -> Iterator[Sentence]:
+    """Several constants are several properties of the same compressor."""
+    names = [name for name in ("delta", "Delta2", "omega") if record.constant(name) is not None]
+    if len(names) > 1:
+        yield Sentence(f"C is one compressor that has {'both' if len(names) == 2 else 'all'} of these properties")
+
+
+def laws(record: Record) -> Iterator[Sentence]:
+    """Independence given the past is not enough: a law that follows the other workers' draws can beat the bound."""
+    if record.constant("sigma2") or record.constant("omega") or record.data.get("drawing"):
+        yield Sentence(
+            "workers and calls draw independently; a law depends only on the time, "
+            "and on that worker's own points and earlier draws"
+        )
+
+
+def exact_calls(record: Record) -> Iterator[Sentence]:
+    """Which calls escape the noise."""
+    if record.data.get(Key.EXACT_CALLS):
+        yield Sentence(
+            "only the workers' stochastic gradients have noise; proximal steps and all other gradients are exact"
+        )
+
+
+def sample(record: Record) -> Iterator[Sentence]:
+    """A rate reads the step's own samples.  A worst case takes the step's means over a sample."""
+    if not record.data.get("sampled"):
+        return
+    drawn = "@ of the workers, uniformly without replacement and independently of the past"
+    text = f"every sample draws {drawn}" if record.is_rate else f"every step draws {drawn}; its means are over them"
+    yield Sentence(text, text.replace("@", "$@$"))
+
+
+def operators(record: Record) -> Iterator[Sentence]:
+    """The nonlinear maps of the step."""
+    if names := record.data.get("operators"):
+        dimension = f", in dimension {record.data['d']}" if record.data.get("d") else ""
+        yield Sentence(f"the declared facts of {', '.join(names)} hold{dimension}")
+    for name in record.data.get("drawing", ()):
+        yield Sentence(f"given the past, {name} has the mean near(v)")
+
+
+# --- the network -----------------------------------------------------------------------------------------------------
+
+
+def mixing(record: Record) -> Iterator[Sentence]:
+    """The matrices of gossip."""
+    ends = record.data.get("mixing")
+    changes = "consensus" in record.data
+    if changes and not ends:
+        yield Sentence("every step that gossips has its own mixing matrix, which is doubly stochastic")
+    if not ends or record.one_worker:
+        return
+    if isinstance(ends[0], list):
+        rows = "; ".join(", ".join(map(as_text, row)) for row in ends)
+        yield Sentence(f"the mixing matrix of all steps has the rows {rows}")
+        return
+    is_open = "s" in record.letters
+    text, latex = ("-s, s" if is_open else ", ".join(map(written, ends)) for written in (as_text, as_typed))
+    which = "its own symmetric mixing matrix for every step" if changes else "one symmetric mixing matrix for all steps"
+    subject = "every step that gossips has its own $W$, which is" if changes else "$W$ is the same in all steps,"
+    yield Sentence(
+        f"{which}, with eigenvalues in [{text}] on deviations",
+        f"{subject} symmetric and keeps the mean; on deviations its eigenvalues lie in $[{latex}]$",
+    )
+
+
+def consensus(record: Record) -> Iterator[Sentence]:
+    """How much changing matrices mix."""
+    if "consensus" not in record.data:
+        return
+    steps = record.steps_per_round
+    matrix = (
+        "the matrix {} of a step" if steps == 1 else f"the product {{}} of the matrices of a round of {steps} steps"
+    )
+    independent = "no matrix depends on anything that is drawn in its round"
+    letter = "$W$" if steps == 1 else r"$\mathbf W$"
+    yield Sentence(
+        f"given the earlier rounds, {matrix.format('W')} has E||W v||^2 <= (1 - @) ||v||^2 on deviations; "
+        f"{independent}",
+        rf"given the earlier rounds, {matrix.format(letter)} has $\mathbb E\|{letter[1:-1]} v\|^2 \le (1 - @) \|v\|^2$ "
+        f"on deviations; {independent}",
+    )
+
+
+# --- the first state -------------------------------------------------------------------------------------------------
+
+
+def start(record: Record) -> Iterator[Sentence]:
+    """The states from which the bound holds."""
+    if record.data.get("start") in STARTS:
+        yield Sentence(STARTS[record.data["start"]])
+    elif "method" in record.data:
+        yield from _standard_start(record)
+    if record.warm_up_rounds:
+        yield Sentence(f"the first {record.warm_up_rounds} rounds do not count")
+
+
+def _standard_start(record: Record) -> Iterator[Sentence]:
+    method = record.method
+    if method is None:
+        yield Sentence("the first state is the method's standard start")
+        return
+    if list(method.kinds.values()) == [Kind.SHARED]:
+        return
+    at_zero = [name for name in method.kinds if name not in method.start]
+
+    def sentence(at_model: Iterable[str], point: str, others: Iterable[str], zero: str) -> str:
+        zeros = f", and {listed(list(others))} at {zero}" if at_zero else ""
+        return f"all workers start with {listed(list(at_model))} at one point {point}{zeros}"
+
+    in_symbols = [[f"${symbol(name)}$" for name in names] for names in (method.start, at_zero)]
+    yield Sentence(sentence(method.start, "x_0", at_zero, "0"), sentence(in_symbols[0], "$x^0$", in_symbols[1], "$0$"))
+
+
+def initial(record: Record) -> Iterator[Sentence]:
+    """The conditions of a worst case on its first state."""
+    conditions = record.data.get("initial", "none")
+    for condition in conditions if isinstance(conditions, list) else [conditions]:
+        match condition:
+            case "none" | ["none", _]:
+                continue
+            case [measure, "==", value]:
+                text = f"{measure} = {as_text(value)}"
+            case [measure, limit]:
+                text = f"{measure} <= {as_text(limit)}"
+            case measure:
+                text = f"{measure} <= {as_text(record.data['initial_value'])}"
+        yield Sentence(f"{text} at the start")
