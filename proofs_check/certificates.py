@@ -21,7 +21,7 @@ from verify_rates.proofs_check.checker import FORMAT, Refused, Statement, Sum, r
 from verify_rates.proofs_check.checker import check as check_settled
 from verify_rates.proofs_check.exactly import multipliers
 from verify_rates.proofs_check.flat import all_cancelled, on_flattest_quadratic
-from verify_rates.proofs_check.long_checker import FORMAT as LONG_RATE
+from verify_rates.proofs_check.long_checker import FORMATS as LONG_RATES
 from verify_rates.proofs_check.long_checker import check_long_rate
 from verify_rates.proofs_check.lyapunov import Stated
 from verify_rates.proofs_check.multipliers import (
@@ -38,7 +38,7 @@ from verify_rates.proofs_check.multipliers import (
 )
 from verify_rates.proofs_check.random_checker import FORMAT as RANDOM_FORMAT
 from verify_rates.proofs_check.random_checker import Expectation, check_random
-from verify_rates.proofs_check.rate_checker import FORMAT as RATE
+from verify_rates.proofs_check.rate_checker import FORMATS as RATES
 from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, also_with_binary_literals
 from verify_rates.proofs_check.trace import arguments, conditions, read_number, trace
 from verify_rates.solvers.method import Method, get_method
@@ -62,7 +62,7 @@ def check(certificate: Any, expected: Mapping[str, Any] | None = None) -> str:
     """The sentence that a certificate of a worst case proves, by the independent checker of its format;
     Refused otherwise.
     """
-    if isinstance(certificate, dict) and certificate.get("format") == LONG_RATE:  # as certify_contraction may return
+    if isinstance(certificate, dict) and certificate.get("format") in LONG_RATES:  # as certify_contraction may return
         return check_long_rate(certificate, None if expected is None else dict(expected))
     random = isinstance(certificate, dict) and certificate.get("format") == RANDOM_FORMAT
     return (check_random if random else check_settled)(certificate, expected)
@@ -231,7 +231,7 @@ def confirm(made: Mapping[str, Any], method: str | Method | None = None, **probl
     """
     if isinstance(made, dict) and made.get("format") == CHAIN:
         return confirm_chain(made, method, **problem)
-    if isinstance(made, dict) and made.get("format") in (RATE, LONG_RATE):
+    if isinstance(made, dict) and made.get("format") in (*RATES, *LONG_RATES):
         return confirm_rate(made, method, problem.get("measure"))
     sentence = check(made)
     about = made["about"]

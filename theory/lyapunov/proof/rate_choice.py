@@ -8,7 +8,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import ROUND_FLOOR, Context
 from fractions import Fraction
 from functools import cache, cached_property
@@ -24,6 +24,8 @@ from verify_rates.theory.symbolic.vectors.algebra import ONE
 
 # 1 - q is tried at these shares of its value on the slowest quadratic.  A strictly feasible proof needs less than 1.
 PROGRESS_SHARES = (1 - 1e-6, 0.99, 0.9, 0.75, 0.6, 0.45, 0.3, 0.15, 0.05, 0.01)
+CLAIM_SHARES = (0.2, 0.5, 0.9)  # are tried for a claim with a slower factor
+MUCH_SLOWER = 0.8  # below this share, a factor that is asked for may be proved by a faster one
 MAX_BISECTIONS = 10
 LEAST_GAIN = 1e-3  # a bisection ends when it can gain less than this share of the progress
 LEAST_GAIN_WITH_FLOOR = 1e-2
@@ -162,13 +164,25 @@ class Bounds:
         least_lag = int(self.round.measure_needs_a_step)
         if self.take is not Take.LAST:
             return Shape(self.take, (factor,), least_lag)
-        settling = [1 - _rounded_down(1 - r, 2) for r in self.quadratics.settling if r < 1]
-        faster = [r for r in settling if r < factor]
+        faster = self._settling_before(min(factor, self.quadratics.likely_factor))
         outlasts_delay = (self.goal.rounds or math.inf) >= self.round.delay
         lag = max(least_lag, self.round.delay if outlasts_delay else 0)
         if self.round.setting.consensus:  # the matrices of a second round may depend on the draws of the first
             lag = min(lag, 1)
-        return Shape(self.take, (factor, max(faster)) if faster else (factor,), lag)
+        return Shape(self.take, (factor, *faster), lag)
+
+    def _settling_before(self, factor: Fraction | float) -> tuple[Fraction, ...]:
+        """The slowest of the fields that settle sooner than this, if there is one."""
+        settling = [1 - _rounded_down(1 - r, 2) for r in self.quadratics.settling if r < 1]
+        faster = [r for r in settling if r < factor]
+        return (max(faster),) if faster else ()
+
+    def shapes(self, factor: Fraction) -> list[Shape]:
+        """The usual shape first.  Far below the progress on quadratics, the model may count as a fast field too."""
+        usual = self.shape(factor)
+        if self.take is not Take.LAST:
+            return [usual]
+        return list(dict.fromkeys([usual, usual._replace(factors=(factor, *self._settling_before(factor)))]))
 
     def program(self, shape: Shape) -> RateProgram:
         """The inequalities of a shape."""
@@ -186,17 +200,37 @@ class Bounds:
         """The best bound with this factor.  ``near`` is a bound with another one."""
         guess = START_EXPONENT * (self.floor_lower or 0) / float(self.round.question.initial_value)
         weight = balancing_weight(near) if near else max(LEAST_START_WEIGHT, guess)
-        return self.goal.solve(self.program(self.shape(factor)), weight, accuracy)
+        proofs = [self.goal.solve(self.program(shape), weight, accuracy) for shape in self.shapes(factor)]
+        return min(proofs, key=self.goal.cost)
+
+    def stated_with(self, factor: Fraction) -> list[Proof]:
+        """Bounds with this factor, the best first.  A faster factor often has a smaller floor, and implies this one."""
+        proofs = [self.at(factor)]
+        if self._has_faster(factor) and not self._meets_lower_ends(proofs[0]):
+            proofs += [replace(proof, slower=factor) for proof in self.candidates() if proof.factor < factor]
+        return sorted(filter(None, proofs), key=self.goal.cost)
+
+    def faster_than(self, factor: Fraction) -> Iterator[Fraction]:
+        """Factors between this one and that of the quadratics, each with a few times the progress of the one before."""
+        for share in CLAIM_SHARES if self._has_faster(factor) else ():
+            faster = self._factor_at(share)
+            if faster < factor:
+                yield faster
+
+    def _has_faster(self, factor: Fraction) -> bool:
+        return self.take is Take.LAST and 1 - factor < MUCH_SLOWER * (1 - self.quadratics.likely_factor)
 
     def at_share(self, share: float, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
         """The best bound that makes this share of the progress of the slowest quadratic."""
         if self.take is not Take.LAST:
             return self.at(ONE, near, accuracy)
-        progress = share * (1 - self.quadratics.likely_factor)
-        if progress <= 0:
+        if self.quadratics.likely_factor >= 1:
             return None
+        return self.at(self._factor_at(share), near, accuracy)
+
+    def _factor_at(self, share: float) -> Fraction:
         digits = 2 + math.ceil(-math.log10(1 - share))
-        return self.at(1 - _rounded_down(progress, digits), near, accuracy)
+        return 1 - _rounded_down(share * (1 - self.quadratics.likely_factor), digits)
 
     def candidates(self) -> list[Proof]:
         """Bounds with different factors, the best first.  Rough solves choose the factor, and a fine one follows."""

@@ -19,8 +19,7 @@ from verify_rates.theory.sdp.cones import products, smat, triangle
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.search import Inequality
 from verify_rates.theory.symbolic.interpreters.blocks import ABSENT, Block, gram_blocks, with_twins
-from verify_rates.theory.symbolic.interpreters.past import MEAN
-from verify_rates.theory.symbolic.vectors.algebra import Coefficients, Vec
+from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, echelon
 
 EVERY_BLOCK = -1
 SETTLED_MEANS = 0  # the number of their Gram block
@@ -55,6 +54,7 @@ class RateInequality:
     flat : an unknown mean whose square cancels for all u, so that all its products must cancel too.
     blocks : for each form, the one Gram block in which it counts, or None for all.  By default all count in all.
     outcomes_apart : no product joins two outcomes of the coins, and no condition belongs to one block.
+    flats : more flat directions.  Each is a combination of settled means, or of settled deviations.
     """
 
     world: RandomRound
@@ -63,6 +63,7 @@ class RateInequality:
     flat: int | None = None
     blocks: Sequence[int | None] = ()
     outcomes_apart: bool = False
+    flats: Sequence[Vec] = ()
 
     @cached_property
     def rows(self) -> list[Products]:
@@ -70,10 +71,18 @@ class RateInequality:
         return [*self.forms, *(condition.form for condition in self.conditions)]
 
     @cached_property
-    def _flats(self) -> set[int]:
-        """In a sum nothing bounds the slopes at x*, so they are flat too."""
-        slopes = {k for slope in self.world.slopes for k in slope.mean}
-        return slopes if self.flat is None else slopes | {self.flat}
+    def _flats(self) -> list[dict[int, Coefficients]]:
+        """For each side, the flat directions by the unknown that each replaces.
+
+        In a sum nothing bounds the slopes at x*, so they are flat too.
+        """
+        directions = [*self.world.slopes, *self.flats]
+        if self.flat is not None:
+            directions.append(Vec({self.flat: ONE}))
+        sides = []
+        for side, kept in enumerate(self._kept):
+            sides.append(echelon([{k: v.sides[side][k] for k in kept if k in v.sides[side]} for v in directions]))
+        return sides
 
     @cached_property
     def _terms(self) -> _Terms:
@@ -147,7 +156,6 @@ class RateInequality:
         terms = self._terms
         factors = np.array([float(c) for c in terms.factors])
         over_kept = [self._over_kept(side) for side in range(2)]
-        flat_places = [place for place, k in enumerate(self._kept[MEAN]) if k in self._flats]
         for number, block in enumerate(self._blocks):
             i, j = triangle(block.order)
             rows = np.zeros((len(self.rows), len(i)))
@@ -158,8 +166,9 @@ class RateInequality:
                 rows += summing @ products(X[terms.left[counted]], X[terms.right[counted]])
             used = rows.any(axis=0)
             columns = np.union1d(i[used], j[used])
-            if number == SETTLED_MEANS:
-                columns = columns[~np.isin(block.places[MEAN][columns], flat_places)]
+            if number in (SETTLED_MEANS, SETTLED_DEVIATIONS):  # these two blocks have the numbers of their sides
+                flat_places = [place for place, k in enumerate(self._kept[number]) if k in self._flats[number]]
+                columns = columns[~np.isin(block.places[number][columns], flat_places)]
             if number > SETTLED_DEVIATIONS and self.outcomes_apart:
                 columns = np.intersect1d(columns, self._joined_to_draw(block, smat(used, block.order)))
             if columns.size:
@@ -214,8 +223,11 @@ class RateInequality:
     @cached_property
     def equations(self) -> list[Coefficients]:
         """Over the rows: function values cancel, and so do the products with flat unknowns."""
-        flat_products = [equation for flat in sorted(self._flats) for equation in self._products_with(flat)]
-        return [*self._values(), *flat_products]
+        equations = self._values()
+        for side, directions in enumerate(self._flats):
+            for direction in directions.values():
+                equations += self._products_with(side, direction)
+        return equations
 
     def _values(self) -> list[Coefficients]:
         """For each point, its value in every row.  The values at x* are 0."""
@@ -226,17 +238,20 @@ class RateInequality:
         at_minimiser = len(self.world.curvatures) if self.world.setting.minimiser else 0
         return [equation for point, equation in by_point.items() if point >= at_minimiser]
 
-    def _products_with(self, flat: int) -> list[Coefficients]:
-        """For each unknown mean, its product with a flat one in every row.  A draw is orthogonal to it anyway."""
-        origins = self.world.past.origins[MEAN]
+    def _products_with(self, side: int, direction: Coefficients) -> list[Coefficients]:
+        """For each unknown of a side, its product with a flat direction in every row.  A draw has none anyway."""
+        terms = self._terms
+        parts = [v.sides[side] for v in terms.vectors]
+        along = [sum(c * part[k] for k, c in direction.items() if k in part) for part in parts]
         by_unknown: dict[int, Coefficients] = defaultdict(lambda: defaultdict(Fraction))
-        for row, form in enumerate(self.rows):
-            for c, left, right in form.terms:
-                for u, v in ((left, right), (right, left)):
-                    if flat not in u.mean:
-                        continue
-                    for k, share in v.mean.items():
-                        by_unknown[k][row] += c * u.mean[flat] * share
+        for term in self._counted(side, np.array([bool(part) for part in parts], bool)):
+            row, left, right = int(terms.rows[term]), terms.left[term], terms.right[term]
+            for u, v in ((left, right), (right, left)):
+                if along[u]:
+                    factor = terms.factors[term] * along[u]
+                    for k, share in parts[v].items():
+                        by_unknown[k][row] += factor * share
+        origins = self.world.past.origins[side]
         return [equation for k, equation in by_unknown.items() if origins[k].draw is None]
 
     # --- the check ---------------------------------------------------------------------------------------------------

@@ -87,6 +87,7 @@ class Proof:
     weights : for each function, those of the products of features and then of the values.
     multipliers : for each inequality (above, the starts, the descents), by the names of the conditions.
     of_start, of_floor : the bound's two terms, as multiples of the letters.
+    slower : the bound is stated with this factor, which is above that of the inequalities.
     """
 
     program: RateProgram = field(repr=False)
@@ -94,11 +95,12 @@ class Proof:
     multipliers: list[dict[Name, Fraction]] = field(repr=False)
     of_start: dict[Letter, Fraction]
     of_floor: dict[Letter, Fraction]
+    slower: Fraction | None = field(default=None, kw_only=True)
 
     @property
     def factor(self) -> Fraction:
         """q."""
-        return self.program.shape.factors[0]
+        return self.slower or self.program.shape.factors[0]
 
     @property
     def start(self) -> Fraction:
@@ -378,10 +380,14 @@ class RateProgram:
         return self._solved(start, [weight - constant - floor / target], accuracy)
 
     def furthest_below(self, claimed: Claimed, accuracy: float = ACCURACY) -> Proof | None:
-        """The bound that is the least multiple of a claimed one, after one round and in the limit."""
+        """The bound that is the least multiple of a claimed one, after one round and in the limit.
+
+        The claimed factor may be slower than that of the shape.
+        """
         start, floor, weight, constant = self._rows
         q = float(claimed.factor)
-        limits = [constant - (q * start + floor) / float(q * claimed.start + claimed.floor)]
+        after_one_round = float(self.shape.factors[0]) * start + floor
+        limits = [constant - after_one_round / float(q * claimed.start + claimed.floor)]
         if floor.any():
             if not claimed.floor:
                 return None
