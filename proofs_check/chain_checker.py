@@ -151,6 +151,8 @@ def check_chain(made: object, expected: Expected = None) -> str:
     _need(about["steps"] == str(N), f"it states {about['steps']} steps, but has {N} links")
     _need(about["take"] in ("last", "mean"), "what it bounds is the last or the mean")
     agree(fields, expected)
+    for step in steps:
+        step._require_stated_differences()
     V = [None, *potentials, None]
     for k, link in enumerate(links):
         number, multipliers = _list(link, "a link", 2)

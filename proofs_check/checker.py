@@ -35,7 +35,7 @@ It is accepted if ``rate - measure + sum multiplier*(smaller side - larger side)
 function value left and positive semidefinite Gram forms, by exact LDL^T.  ``certificates.confirm`` also checks that the
 coordinates are the method's.
 
-Use: ``python -m verify_rates.proofs_check.checker FILE [key=value ...]``; one sentence, exit code 0 (accepted) or 1
+Use: ``python -m verify_rates.proofs_check.checker FILE [key=value ...]``; one line, exit code 0 (accepted) or 1
 (refused); the pairs (method, steps, measure, initial, L, mu, functions, n, mixing, rate) say what it has to state.
 """
 
@@ -63,6 +63,10 @@ FIELDS = ["format", "about", *PROBLEMS, *COLLECTED, "infimum", "initial", "measu
 ABOUT = ["method", "hyper", "steps", "measure", "initial", "initial_value", "take", "start", "V"]
 MAX_UNKNOWNS = 400
 MAX_CHARS = 20_000_000
+ALONE = (
+    "Not checked here: that the coordinates are those of the method, the measure and the start that it names, "
+    "and that they leave out no problem of the class; `verify-rates check-certificate` compares them."
+)
 
 # --- the classes of functions and operators ---------------------------------------------------------------------------
 
@@ -553,6 +557,23 @@ class Statement:
         deviation = {i: Fraction(sum(p.g[1].get(i, 0) for p in points)) for i in range(self.sizes[1])}
         return [(1, [{}, deviation])]
 
+    def _alike(self, kind: int) -> bool:
+        """Whether all workers have the same function of that kind."""
+        return self.workers[kind].n == 1
+
+    def _require_stated_differences(self) -> None:
+        """Refused if the coordinates make the workers more alike than the statement says."""
+        star = self.star or {}
+        for kind in self.first:
+            asked = [point for point in self.points if point.kind == kind and point is not star.get(kind)]
+            differ = all(any(point.g[1].values()) for point in asked)
+            _need(differ or self._alike(kind), "it lets the workers' functions differ, but their gradients are equal")
+            if kind not in star or self.zeta2 == 0:
+                continue
+            mean, deviation = (any(part.values()) for part in star[kind].g)
+            differ = (deviation or self._alike(kind)) and (mean or len(self.first) == 1)
+            _need(differ, "it lets the workers' minimisers differ, but their gradients at x* are equal")
+
     # --- the problems, in words ---
 
     def family(self) -> str:
@@ -804,6 +825,7 @@ def _proved(fields: Fields, statement: Statement, total: Sum, expected: Expected
     about = _about(fields["about"])
     rate = fraction(fields["rate"], "the rate")
     agree(fields, expected)
+    statement._require_stated_differences()
     total.const += rate
     total.form(-1, statement.measure)
     settle(statement, total, fields["multipliers"])
@@ -826,7 +848,7 @@ def main(arguments: Sequence[str], check: Callable[..., str] = check) -> int:
         with open(path, encoding="utf-8") as file:
             certificate = read(file.read(MAX_CHARS + 1))
         expected = dict(pair.split("=", 1) for pair in pairs)
-        print(f"accepted: {check(certificate, expected)}.")
+        print(f"accepted: {check(certificate, expected)}. {ALONE}")
         return 0
     except (Refused, OSError, UnicodeDecodeError, RecursionError) as error:
         print(f"refused: {str(error) or type(error).__name__}.")

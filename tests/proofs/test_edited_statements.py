@@ -1,0 +1,51 @@
+"""A checker that runs alone does not repeat as a fact what it did not check."""
+
+import json
+
+import pytest
+
+import verify_rates as vr
+from verify_rates.proofs_check import certificates, checker
+from verify_rates.proofs_check.chain_checker import check_chain
+from verify_rates.proofs_check.checker import Refused, seal
+
+LOCAL = ("local_sgd", {"gamma": 0.25, "H": 2})
+
+
+def sealed(certificate, **fields):
+    edited = certificate | fields
+    return edited | {"sha256": seal(edited)}
+
+
+@pytest.mark.parametrize("zeta2_star", ["10000", None])
+@pytest.mark.parametrize("noise", [0, 1])
+def test_a_common_minimiser_is_not_passed_off_as_heterogeneity(zeta2_star, noise):
+    certificate = vr.certify(*LOCAL, steps=2, n=4, sigma2=noise)
+    with pytest.raises(Refused, match=r"gradients at x\* are equal"):
+        certificates.check(sealed(certificate, zeta2_star=zeta2_star))
+
+
+def test_nor_in_a_chain():
+    chain = vr.certify_chain("gd", {"gamma": 1}, steps=3)
+    with pytest.raises(Refused, match=r"gradients at x\* are equal"):
+        check_chain(sealed(chain, zeta2_star="10000"))
+
+
+def test_one_worker_is_not_passed_off_as_many():
+    certificate = vr.certify(*LOCAL, steps=2, n=1)
+    workers = [certificate["workers"][0] | {"n": "any"}]
+    with pytest.raises(Refused, match="their gradients are equal"):
+        certificates.check(sealed(certificate, workers=workers, zeta2_star="0"))
+
+
+def test_one_function_is_not_passed_off_as_different_ones():
+    certificate = vr.certify(*LOCAL, steps=2, n=4, sigma2=1, zeta2_sup=0)
+    with pytest.raises(Refused):
+        certificates.check(sealed(certificate, expectation=certificate["expectation"] | {"zeta2_sup": "5"}))
+
+
+def test_the_program_says_what_it_has_not_checked(tmp_path, capsys):
+    path = tmp_path / "gd.json"
+    path.write_text(json.dumps(certificates.gd_certificate(2)))
+    assert checker.main([str(path)]) == 0
+    assert "Not checked here: that the coordinates are those of the method, the measure" in capsys.readouterr().out
