@@ -224,15 +224,24 @@ CLAIMS = [
     ),
     Claim(
         "lupa.2",
-        "The error is O(1/(n*T)) with O((n*T)^(1/3)) rounds, that is for H^3 <= T^2/n. We read it for long runs,"
-        " T >= n*H. For more workers it needs the drift to fall like 1/n, which fails (lupa.1.workers)."
-        " We fix kappa, and take the steps of lupa.1.",
+        "The error is O(1/(n*T)) with O((n*T)^(1/3)) rounds, that is for H^3 <= T^2/n."
+        " The steps are those of lupa.1, and so is kappa^3, the highest power that the order may hide."
+        " We doubt it for n > T/H, where the drift would have to fall like 1/n; short runs do not decide that.",
+        bound="O(kappa**3*(F0 + sigma2/mu)/(n*N))",
+        lets=STEPS,
+        when=("zeta2_sup == 0", "n*H**3 <= N**2"),
+        **LAST_GAP,
+        source=Source("LUPA-SGD", "poster", Reading.PAPER),
+        printed="tau = O(T^(2/3)/(p^(1/3)*(F(x0)-F*)^(1/3)))",
+    ),
+    Claim(
+        "lupa.2.long",
+        "Our narrower form of lupa.2: for long runs, T >= n*H, and kappa = 4.",
         bound="O((F0 + sigma2/mu)/(n*N))",
         lets=STEPS,
         when=("zeta2_sup == 0", "n*H**3 <= N**2", "n*H <= N", "mu == L/4"),
         **LAST_GAP,
-        source=Source("LUPA-SGD", "poster", Reading.PAPER),
-        printed="tau = O(T^(2/3)/(p^(1/3)*(F(x0)-F*)^(1/3)))",
+        source="derived",
     ),
     Claim(
         "lupa.3",

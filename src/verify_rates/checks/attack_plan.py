@@ -16,8 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from verify_rates.arguments.userfile import load_all
-from verify_rates.checks.attacks.attack import attack
-from verify_rates.checks.attacks.attack_arenas import arenas
+from verify_rates.checks.attacks.attack import attack, can_be_attacked
 from verify_rates.checks.attacks.attack_record import Attack
 from verify_rates.checks.base.records import Json, Progress
 from verify_rates.checks.base.verdicts import Verdict, judge, shown
@@ -97,7 +96,7 @@ class _Campaign:
         self.jobs = jobs
         self.seconds, self.points = budget(settings["attack"])
         self.timed = math.isfinite(self.seconds)
-        self.waiting = [name for name, result in results.items() if arenas(result.claim)]
+        self.waiting = [name for name, result in results.items() if can_be_attacked(result.claim)]
         self.files = {name: self._file(results[name].claim) for name in self.waiting if self.timed and name not in own}
         self.attacks: dict[str, Attack] = {}
 

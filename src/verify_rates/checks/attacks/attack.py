@@ -10,6 +10,7 @@ import math
 import time
 from collections.abc import Iterator
 
+from verify_rates.checks.attacks._stability import tested_stability
 from verify_rates.checks.attacks.attack_arenas import Arena, Exact, arenas
 from verify_rates.checks.attacks.attack_border import Inquiry
 from verify_rates.checks.attacks.attack_faces import Face
@@ -26,6 +27,7 @@ from verify_rates.checks.attacks.attack_terms import (
     take_turn,
     testable_faces,
 )
+from verify_rates.checks.attacks.orders import at_its_strictest, take_order_turn
 from verify_rates.checks.base.records import Values
 from verify_rates.theory.claims import Claim
 
@@ -57,9 +59,10 @@ def attack(
     so_far : an earlier attack on the same claim with the same seed, which continues.
     explain : shrink a counterexample and find its border.
     """
+    claim = at_its_strictest(claim)
     places = arenas(claim)
-    faces = testable_faces(claim) if has_errors(claim) else []
-    record = so_far or _begun(places, faces)
+    faces = testable_faces(claim) if has_errors(claim) or claim.unknown_constants else []
+    record = so_far or _begun(claim, places, faces, seed)
     timed = math.isfinite(seconds)
     until = time.perf_counter() + seconds
     searches: list[_InArena | _ByTerms] = [
@@ -74,11 +77,25 @@ def attack(
     return record
 
 
-def _begun(places: list[Arena], faces: list[Face]) -> Attack:
+def can_be_attacked(claim: Claim) -> bool:
+    """Whether the claim has a domain to search."""
+    return bool(claim.unknown_constants or arenas(claim))
+
+
+def _begun(claim: Claim, places: list[Arena], faces: list[Face], seed: int) -> Attack:
+    """The record after the test of stability.  The check of an order has made that test."""
     fronts = [Front(arena.name, str(arena.domain)) for arena in places]
     if faces:
         fronts.append(Front(NAME, domain_of(faces)))
-    return Attack(fronts)
+    record = Attack(fronts)
+    if claim.unknown_constants or not places or claim.check or claim.free:
+        return record
+    stability = tested_stability(faces or testable_faces(claim), seed)
+    if stability.refutation and stability.refutation.witness:
+        record.check = stability.refutation
+        record.beaten = stability.refutation.witness["point"]
+        record.border = stability.sentence
+    return record
 
 
 class _InArena:
@@ -145,7 +162,8 @@ class _ByTerms:
         face = self.faces[front.drawn % len(self.faces)]
         known = [front.peaks[face.name][1]] if face.name in front.peaks else []
         began = time.perf_counter()
-        turn = take_turn(face, self.seed, front.drawn, known, FIRST_TURN_WORK if self.in_first_round else TURN_WORK)
+        search = take_order_turn if face.claim.unknown_constants else take_turn
+        turn = search(face, self.seed, front.drawn, known, FIRST_TURN_WORK if self.in_first_round else TURN_WORK)
         front.spent += time.perf_counter() - began
         front.drawn += 1
         front.points += turn.points

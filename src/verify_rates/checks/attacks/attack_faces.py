@@ -17,6 +17,7 @@ from verify_rates.checks.base.meanings import without_start
 from verify_rates.checks.base.records import Numbers, Values
 from verify_rates.checks.base.verdicts import RTOL_RUN, Check
 from verify_rates.checks.by_runs.parabolas import (
+    LONG_DELAY,
     check_parabolas,
     constants_of,
     needs_start,
@@ -38,6 +39,7 @@ SOURCES = {"R2": "the start", "sigma2": "noise", "zeta2_star": "heterogeneity", 
 OF_THE_PROBLEM = {*Parabolas().constants(), "V0", "t"}
 OF_THE_SHAPE = ("ratio", "knee", "side", "form")  # side is the sign of x0, and form the kind of compressor or graph
 SEARCHED_STEPS, LONGEST_RUN = 256, 40_000  # of runs that are taken step by step: in a climb, and beyond it
+DELAYED_STEPS = 2000  # of a run with a long delay, in a climb
 SEARCHED_WORKERS = 500  # at a kink, in a climb
 SCHEDULED_STEPS = 48  # the most steps of exact moments with a schedule
 COIN_TRIALS, COIN_COST = 32, 1e7  # of an estimate in which every worker has to be run
@@ -101,6 +103,7 @@ class Face:
         self.ties = self._ties(free)
         self.choices = self._choices(free)
         self.axes = {name: self._axis(name) for name in sorted(free - self.choices.keys())}
+        self.most_delayed_steps = DELAYED_STEPS
         self.work = 0.0
         self.forget()
 
@@ -299,11 +302,16 @@ class Face:
 
     # --- estimates ---
 
+    def has_long_delay(self, values: Numbers) -> bool:
+        """Whether the delay is too long for exact moments."""
+        return "tau" in self.method.hyper._fields and values.get("tau", 0) >= LONG_DELAY
+
     def measured(self, run: Run) -> Expected:
         """An estimate of the expected measure.  Exact moments take the run to stay inside the problem's box."""
-        if run.steps > self.most_steps:
+        long_delay = getattr(run.hyper, "tau", 0) >= LONG_DELAY and not run.problem.is_random
+        if run.steps > (min(self.most_steps, self.most_delayed_steps) if long_delay else self.most_steps):
             return Expected(math.nan, None, math.inf)
-        expected = self._stepped(run) if self.stepwise else self._from_moments(run)
+        expected = self._stepped(run) if self.stepwise or long_delay else self._from_moments(run)
         if not self.confined:
             return expected
         self.work += RADIUS_WORK * run.steps

@@ -6,11 +6,13 @@ with up to a million workers and very many steps.  A turn searches one face, and
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from verify_rates.checks.attacks.attack_axes import Scale
 from verify_rates.checks.attacks.attack_climb import CLEAR, ENOUGH, Climb
-from verify_rates.checks.attacks.attack_faces import SEARCHED_STEPS, SOURCES, Face, faces_of
+from verify_rates.checks.attacks.attack_domain import Range
+from verify_rates.checks.attacks.attack_faces import OF_THE_SHAPE, SEARCHED_STEPS, SOURCES, Face, faces_of
 from verify_rates.checks.attacks.monomial import monomial
 from verify_rates.checks.attacks.summands import terms_of
 from verify_rates.checks.base.ignored import letters_in_texts
@@ -80,9 +82,17 @@ def has_errors(claim: Claim) -> bool:
 def domain_of(faces: list[Face]) -> str:
     """What the stage searches."""
     sources = dict.fromkeys(SOURCES[source] for face in faces for source in face.sources)
-    counts = [name for name in ("n", "H", "N") if name in faces[0].axes]
-    limits = [f"{name} <= {max(face.axes[name].high for face in faces):g}" for name in counts]
-    return ", ".join([*sources, "one at a time", "on parabolas", *limits])
+    return ", ".join([*sources, "one at a time", "on parabolas", *_ranges(faces)])
+
+
+def _ranges(faces: list[Face]) -> Iterator[str]:
+    """The ranges of the parameters, before the conditions cut them."""
+    for name, first in faces[0].axes.items():
+        if name in ("L", *SOURCES, *OF_THE_SHAPE, *faces[0].ties):
+            continue
+        axes = [face.axes[name] for face in faces if name in face.axes]
+        low, high = min(axis.low for axis in axes), max(axis.high for axis in axes)
+        yield f"{name} <= {high:g}" if first.scale is Scale.WHOLE else f"{name} in {Range(low, high, unit=first.unit)}"
 
 
 def confirmed(face: Face, point: Numbers, seed: int, constant: float = 1.0) -> tuple[Check | None, str]:

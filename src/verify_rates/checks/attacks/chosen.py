@@ -8,12 +8,21 @@ from dataclasses import replace
 
 import numpy as np
 
+from verify_rates.checks.attacks._stability import tested_stability
 from verify_rates.checks.attacks.attack_arenas import Exact, Ranges, natural_range
 from verify_rates.checks.attacks.attack_climb import STEP_SIZES
 from verify_rates.checks.attacks.attack_domain import START, Domain, Range, declared
 from verify_rates.checks.attacks.attack_points import candidates
 from verify_rates.checks.attacks.attack_record import Front
-from verify_rates.checks.attacks.attack_terms import Turn, has_errors, largest_terms, merged, take_turn, testable_faces
+from verify_rates.checks.attacks.attack_terms import (
+    Turn,
+    domain_of,
+    has_errors,
+    largest_terms,
+    merged,
+    take_turn,
+    testable_faces,
+)
 from verify_rates.checks.base.arithmetic import names_in
 from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.checks.base.records import Values
@@ -104,8 +113,12 @@ def _as_part_if_undecided(check: Check) -> Check:
 
 
 def _on_faces(claim: Claim, seed: int) -> list[Check]:
+    faces = testable_faces(claim)
+    stability = tested_stability(faces, seed)
+    if stability.refutation:
+        return [stability.refutation.with_remark(stability.sentence)]
     turns: list[Turn] = []
-    for number, face in enumerate(testable_faces(claim)):
+    for number, face in enumerate(faces):
         turn = take_turn(face, seed, number, [])
         if turn.refutation:
             return [replace(turn.refutation, message=f"{turn.refutation.message}; {turn.hint}")]
@@ -116,7 +129,7 @@ def _on_faces(claim: Claim, seed: int) -> list[Check]:
     best = max(turns, key=lambda turn: turn.ratio)
     searched = f"{points} estimates on parabolas, largest measured/bound {best.ratio:.3g} with {best.face.name}"
     tested = largest_terms(claim, merged(*(turn.terms for turn in turns)))
-    message = "; ".join(filter(None, (searched, tested)))
+    message = "; ".join(filter(None, (searched, tested, f"searched: {domain_of(faces)}", stability.sentence)))
     status = f"an estimate beats the bound, but the full check does not ({best.doubt})" if best.doubt else State.OK
     return [Check(KIND, best.face.where(best.point), None, best.ratio, math.inf, status=status, message=message)]
 

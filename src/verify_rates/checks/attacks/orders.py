@@ -11,20 +11,23 @@ from dataclasses import dataclass, replace
 
 import sympy as sp
 
+from verify_rates.checks.attacks._stability import tested_stability
 from verify_rates.checks.attacks.attack_climb import CLEAR, Climb, Ray
 from verify_rates.checks.attacks.attack_faces import NO_BOUND, Face
 from verify_rates.checks.attacks.attack_terms import (
     SHRINK_WORK,
     TURN_WORK,
+    Turn,
     confirmed,
+    domain_of,
     largest_terms,
     merged,
     searched,
     testable_faces,
 )
 from verify_rates.checks.attacks.monomial import monomial
-from verify_rates.checks.attacks.summands import least_constant, spelt_out
-from verify_rates.checks.base.arithmetic import names_in
+from verify_rates.checks.attacks.summands import least_constant, spelt_out, with_strict_conditions
+from verify_rates.checks.base.arithmetic import hides_a_constant, names_in
 from verify_rates.checks.base.records import Numbers, Values
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome, shown
 from verify_rates.errors import UsageError
@@ -38,6 +41,7 @@ SUSPECT = 100.0  # an order that needs a larger constant does not pass
 GROWTH = 3.0  # if the whole range has this much more ratio than its inner half, a ray is sought
 MAX_DECADES = 12
 RAY_WORK = 2000.0
+SMALL_SHARE, SMALLEST_SHARE = 0.01, 0.001  # the constant of O(...) in a condition: in a search, and in a refutation
 
 Evidence = Callable[[Claim], list[Check]]
 
@@ -57,10 +61,30 @@ def check_order(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
     ``evidence`` checks an ordinary claim.
     """
     _validate(claim)
+    if not any(map(hides_a_constant, claim.when)):
+        return _searched_order(claim, seed, evidence)
+    strict = with_strict_conditions(claim, SMALL_SHARE)
+    checks = _searched_order(strict, seed, evidence)
+    if outcome(checks[0]) is Verdict.REFUTED:
+        strict = at_its_strictest(claim)
+        checks = _searched_order(strict, seed, evidence, furthest=True)
+    return [*checks[:-1], checks[-1].with_remark(f"the conditions were read as {' and '.join(strict.when)}")]
+
+
+def at_its_strictest(claim: Claim) -> Claim:
+    """The claim whose conditions a witness has to meet."""
+    return with_strict_conditions(claim, SMALLEST_SHARE)
+
+
+def _searched_order(claim: Claim, seed: int, evidence: Evidence, furthest: bool = False) -> list[Check]:
+    faces = testable_faces(claim)
+    stability = tested_stability(faces, seed, TOO_LARGE, furthest)
+    if stability.refutation:
+        return _refuted(stability.refutation, stability.sentence)
     needs: list[Need] = []
     terms: Numbers = {}
     doubts: list[Check] = []
-    for number, face in enumerate(testable_faces(claim)):
+    for number, face in enumerate(faces):
         climb = Climb(face, f"{seed} {number}")
         turn = searched(climb, [], NO_BOUND)
         if not turn.ratio:
@@ -75,7 +99,27 @@ def check_order(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
         return doubts[:1]
     if claim.grid or claim.runs or not needs:
         needs += _at_points(claim, evidence)
-    return [_answer(claim, needs, terms)]
+    answer = _answer(claim, needs, terms)
+    if terms or stability.points:
+        answer = answer.with_remark(f"searched: {domain_of(faces)}").with_remark(stability.sentence)
+    return [answer]
+
+
+def take_order_turn(face: Face, seed: int, number: int, known: list[Numbers], work: float = TURN_WORK) -> Turn:
+    """One more search of a face in an attack.  Its ratio is the constant that the best point needs."""
+    climb = Climb(face, f"attack {seed} {number}")
+    turn = searched(climb, known, NO_BOUND, work)
+    growing = _without_constant(climb, turn.point, seed) if turn.ratio else []
+    if growing and outcome(growing[0]) is Verdict.REFUTED:
+        turn.check = growing[0].with_remark(growing[-1].message)
+    elif growing:
+        turn.doubt = growing[-1].message
+    return turn
+
+
+def _refuted(check: Check, reason: str) -> list[Check]:
+    answer = f"no C works: {reason}; the witness beats the bound with C = {TOO_LARGE:g}"
+    return [check, Check(KIND, {}, None, math.inf, math.inf, message=answer)]
 
 
 def _validate(claim: Claim) -> None:
@@ -84,7 +128,7 @@ def _validate(claim: Claim) -> None:
     if misplaced := sorted(elsewhere.intersection(claim.unknown_constants)):
         raise UsageError(
             f"claim {claim.id}: the unknown constant {misplaced[0]} may stand in the bound only; "
-            "in a condition, write a number."
+            "in a condition, write a number or O(...)."
         )
     if "O(" in claim.bound.replace(" ", "") and any("C" in point for point in (claim.lets, *claim.grid, *claim.runs)):
         raise UsageError(f"claim {claim.id}: O(...) hides the unknown constant C, so the claim must not set C.")
@@ -125,24 +169,37 @@ def _without_constant(climb: Climb, point: Numbers, seed: int) -> list[Check]:
     face = climb.face
     if ray := _growing_ray(climb, point):
         far_points = _far_points(climb, ray)
-        along = ", ".join(f"{name} ~ s**{power}".removesuffix("**1") for name, power in ray.powers.items())
-        growth = f"grows like s**{ray.exponent:.2g} along {along}{_missing(face, climb.along(ray, 3))}"
+        growth = f"{_growth(ray)}{_missing(face, climb.along(ray, 3))}"
     elif face.ratio(point) >= NO_BOUND:
         far_points = [climb.simplest(point, NO_BOUND, SHRINK_WORK)]
         growth = f"exceeds {NO_BOUND:g}{_missing(face, point)}"
     else:
         return []
-    reason = f"with {face.name}, the ratio {growth}"
-    beats = f"beats the bound with C = {TOO_LARGE:g}"
+    reason = f"with {face.name}, measured/bound {growth}"
     for far in far_points:
         check, _ = confirmed(face, far, seed, TOO_LARGE)
         if check is None:
             break
         if outcome(check) is Verdict.REFUTED:
-            answer = f"no C works: {reason}; the witness {beats}"
-            return [check, Check(KIND, {}, None, math.inf, math.inf, message=answer)]
-    doubt = f"no C seems to work: {reason}; this is an estimate, and no witness {beats}"
+            return _refuted(check, reason)
+    doubt = f"no C seems to work: {reason}; this is an estimate, and no witness beats it with C = {TOO_LARGE:g}"
     return [Check(KIND, {}, None, math.nan, math.nan, status=doubt, message=doubt)]
+
+
+def _growth(ray: Ray) -> str:
+    """How the ratio grows, in the first parameter of the ray.
+
+    >>> _growth(Ray({}, {"delta": -1, "gamma": -2, "N": 1}, 0.96))
+    'grows like delta**-0.96 as delta falls, with gamma ~ delta**2 and N ~ 1/delta'
+    """
+    (first, pace), *others = ray.powers.items()
+
+    def power_of_first(power: float) -> str:
+        return {1: first, -1: f"1/{first}"}.get(float(f"{power:.2g}"), f"{first}**{power:.2g}")
+
+    tied = " and ".join(f"{name} ~ {power_of_first(power / pace)}" for name, power in others)
+    moves = "grows" if pace > 0 else "falls"
+    return f"grows like {power_of_first(ray.exponent / pace)} as {first} {moves}" + (tied and f", with {tied}")
 
 
 def _far_points(climb: Climb, ray: Ray) -> list[Numbers]:
@@ -184,7 +241,7 @@ def _answer(claim: Claim, needs: list[Need], terms: Numbers) -> Check:
     if sure:
         parts.append(f"{subject} must be at least {_floor(sure.constant):g}, as at {shown(sure.where)}")
     if sure is None or most.constant > 1.05 * sure.constant:
-        parts.append(f"by an estimate, {subject} must be at least {most.constant:.2g}, as at {shown(most.where)}")
+        parts.insert(0, f"by an estimate, {subject} must be at least {most.constant:.2g}, as at {shown(most.where)}")
     message = "; ".join(filter(None, (*parts, largest_terms(claim, terms, "C"))))
     status = State.OK if most.constant < SUSPECT else message
     return Check(KIND, dict(most.where), None, sure.constant if sure else 0.0, math.inf, status=status, message=message)

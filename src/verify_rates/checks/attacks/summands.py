@@ -5,11 +5,13 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import cache
 
 from verify_rates.checks.attacks.attack_domain import START
-from verify_rates.checks.base.arithmetic import NO_VALUE, formula, names_in, tree
+from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, hides_a_constant, names_in, tree
 from verify_rates.checks.by_worst_case.scope import SQUARES
+from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
 
 MAX_TERMS = 24
@@ -36,6 +38,41 @@ def spelt_out(bound: str) -> str:
     """
     tree(bound)  # refuses what is no formula
     return ast.unparse(_Order().visit(ast.parse(bound.strip(), mode="eval")))
+
+
+def with_strict_conditions(claim: Claim, share: float) -> Claim:
+    """The claim with a number for each ``O(...)`` of a condition: ``share`` in an upper limit, else its inverse.
+
+    >>> claim = Claim("a.1", "A bound.", "gd", measure="grad_norm", bound="O(1/N)", source="derived")
+    >>> with_strict_conditions(replace(claim, when=("gamma <= O(1/L)", "N >= O(n)")), 0.01).when
+    ('gamma <= 0.01 * (1 / L)', 'N >= 100.0 * n')
+    """
+    if not any(map(hides_a_constant, claim.when)):
+        return claim
+    return replace(claim, when=tuple(_strict(claim, condition, share) for condition in comparisons(claim.when)))
+
+
+def _strict(claim: Claim, condition: str, share: float) -> str:
+    if not hides_a_constant(condition):
+        return condition
+    match ast.parse(condition, mode="eval").body:
+        case ast.Compare(left, [ast.Lt() | ast.LtE() as relation], [right]):
+            sides = _scaled(left, 1 / share), _scaled(right, share)
+        case ast.Compare(left, [ast.Gt() | ast.GtE() as relation], [right]):
+            sides = _scaled(left, share), _scaled(right, 1 / share)
+        case _:
+            raise UsageError(f"claim {claim.id}: O(...) in a condition needs <= or >=, as in gamma <= O(1/L).")
+    strict = ast.unparse(ast.Compare(sides[0], [relation], [sides[1]]))
+    if hides_a_constant(strict):
+        raise UsageError(f"claim {claim.id}: O(...) must be a whole side of its condition, as in gamma <= O(1/L).")
+    return strict
+
+
+def _scaled(side: ast.expr, factor: float) -> ast.expr:
+    match side:
+        case ast.Call(ast.Name("O"), [hidden]):
+            return ast.BinOp(ast.Constant(factor), ast.Mult(), hidden)
+    return side
 
 
 def terms_of(claim: Claim) -> list[str]:

@@ -6,6 +6,7 @@ import ast
 import itertools
 import math
 import operator
+import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache, partial
 from typing import TypeGuard
@@ -78,6 +79,11 @@ def names_in(text: str) -> frozenset[str]:
     nodes = list(ast.walk(tree(text)))
     called = [node.func for node in nodes if isinstance(node, ast.Call)]
     return frozenset(node.id for node in nodes if isinstance(node, ast.Name) and node not in called) - {"pi"}
+
+
+def hides_a_constant(text: str) -> bool:
+    """Whether a text has ``O(...)``."""
+    return bool(re.search(r"\bO\s*\(", text))
 
 
 def comparisons(conditions: Iterable[str]) -> list[str]:

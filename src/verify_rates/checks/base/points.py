@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from types import FunctionType
 from typing import TypeGuard
 
+from verify_rates.checks.base.arithmetic import hides_a_constant
 from verify_rates.errors import UsageError, nearest, real
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import RECIPE_KEYS, Claim, Name, Point
@@ -40,11 +41,21 @@ def _is_shadowed(function: FunctionType) -> bool:
 
 def check_points(claim: Claim) -> None:
     """Raise UsageError if a point sets an unknown name, a name that the claim defines, or no finite number."""
+    _check_orders(claim)
     for point in claim.grid:
         _check_letters(claim, point, "grid", UNLIKE)
     for run in claim.runs:
         _check_letters(claim, run, "run", RECIPE_KEYS)
         _check_recipe(claim, run)
+
+
+def _check_orders(claim: Claim) -> None:
+    if any(hides_a_constant(str(text)) for text in claim.lets.values()):
+        raise UsageError(
+            f"claim {claim.id}: a definition cannot have O(...); write c in its place, and when=('c <= O(1)',)."
+        )
+    if any(map(hides_a_constant, claim.when)) and not claim.unknown_constants:
+        raise UsageError(f"claim {claim.id}: a condition may have O(...) only if the bound has it; write a number.")
 
 
 def _check_letters(claim: Claim, point: Point, where: str, further: Iterable[str]) -> None:

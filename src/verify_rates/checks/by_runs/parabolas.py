@@ -38,6 +38,7 @@ TELLING_TRIALS = 32  # a mean of fewer trials may be below the bound by chance
 MANY_WORKERS = 100  # for more, the smallest sample says how large the next one must be
 MAX_COST = 1e9  # of a sample, in steps of single workers: about 4 s
 MAX_SCHEDULE = 20_000  # steps
+LONG_DELAY = 20  # from here on a state has too many second moments, and a run goes step by step
 LOOKS = 1000  # an attack draws fewer samples than this, so together they keep the level of one
 NEGLIGIBLE = 1e-18  # a share of the squared size of a problem that the rounding of a step size can cause
 
@@ -165,7 +166,8 @@ def check_parabolas(
     parameters = where | {"method": claim.method, "hyper": hyper, "steps": steps}
     blank = Check(KIND, parameters, None, math.nan, math.nan, rtol=RTOL_SDP)
     long_schedule = run.constant_hyper != run.hyper and steps > MAX_READINGS
-    if problem.linear and claim.take != "run" and not long_schedule:
+    long_delay = getattr(run.hyper, "tau", 0) >= LONG_DELAY and not problem.is_random
+    if problem.linear and claim.take != "run" and not (long_schedule or long_delay):
         check = _exact(claim, run, values, blank)
     elif trials is None:
         check = _sampled_until_decided(claim, run, values, blank, seed)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
 from verify_rates.checks.base.meanings import without_start
 from verify_rates.checks.base.verdicts import PART, PASSES, Verdict
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.standing import Standing, amounts_to, is_ours, standing
+from verify_rates.solvers.method import methods
 from verify_rates.theory.symbolic.vectors.hints import Hint
 
 MOST_EXPLAINED = 5  # a longer list of claims is left to the JSON report
@@ -36,6 +38,7 @@ def on_refutations(results: Sequence[Result]) -> Iterator[str]:
 
 def on_answers(results: Sequence[Result]) -> Iterator[str]:
     """Proofs for all parameters, least constants, and chosen points."""
+    yield from on_open_step_sizes(results)
     if proved := [result for result in results if result.proof]:
         yield f"Also {proved[0].proof}: {_ids(proved)}."
     for result in results:
@@ -66,7 +69,20 @@ def on_coverage(results: Sequence[Result], attacked: bool) -> Iterator[str]:
 
 
 def _at_listed_points_only(result: Result) -> bool:
-    return not (result.proof or result.claim.covers or (result.attack and result.attack.points))
+    is_searched = result.claim.unknown_constants or (result.attack and result.attack.points)
+    return not (result.proof or result.claim.covers or is_searched)
+
+
+def on_open_step_sizes(results: Sequence[Result]) -> Iterator[str]:
+    """A theorem that names no step size mostly means that there is one, and a claim means all of them."""
+    for claim in (result.claim for result in results if result.claim.chooses_points):
+        texts = " ".join((*claim.when, *claim.lets, *claim.domain))
+        method = methods().get(claim.method)
+        if method and "gamma" in method.hyper._fields and not re.search(r"\bgamma\b", texts):
+            yield (
+                f"No condition of {claim.id} limits gamma, so it was checked for every step size. "
+                "If the theorem says that there is one, give it, as in lets={'gamma': 'Min(1/L, 1/sqrt(N))'}."
+            )
 
 
 def on_attacks(results: Sequence[Result], most: int) -> Iterator[str]:

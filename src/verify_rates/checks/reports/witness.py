@@ -21,7 +21,7 @@ from verify_rates.theory.claims import RELATIONS, Claim, Point, claims, collect
 with later():
     from verify_rates.arguments.userfile import loaded_modules
     from verify_rates.checks.attacks.attack_arenas import Formula
-    from verify_rates.checks.attacks.orders import require_large_constants
+    from verify_rates.checks.attacks.orders import at_its_strictest, require_large_constants
     from verify_rates.checks.base import letters
     from verify_rates.checks.by_runs.moments import check_moments
     from verify_rates.checks.by_runs.parabolas import check_witness
@@ -182,6 +182,7 @@ def _repeated(witness: Json, claim: Claim) -> Repeated:
     try:
         if claim.unknown_constants:
             require_large_constants(claim, witness["point"])
+            claim = at_its_strictest(claim)
         return _REPEATERS[witness["kind"]](claim, witness)
     except UsageError:
         raise
