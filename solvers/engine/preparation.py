@@ -11,11 +11,12 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
+from verify_rates.solvers._sampling import sample_size, with_sampled_means
 from verify_rates.solvers.engine.arrays import measure, state_of, world_of
 from verify_rates.solvers.engine.named import WORDS_OF_SUMS
 from verify_rates.solvers.engine.plan import Measure, Plan, generators
 from verify_rates.solvers.engine.streamed import MIN_TOTAL_ENTRIES, streamed_world, streams
-from verify_rates.solvers.kinds import check_kinds, words_at
+from verify_rates.solvers.kinds import check_kinds, every_word, words_at
 from verify_rates.solvers.measures import MEASURES, get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -53,6 +54,8 @@ def make_plan(
     every: int | None = None,
     track: Iterable[str] = (),
     keep_states: bool = False,
+    sampled: int | None = None,
+    delays: str | Sequence[int] | None = None,
 ) -> Plan:
     """Check everything that :func:`simulate` is given and put it in plain arrays."""
     method = get_method(method)
@@ -64,6 +67,9 @@ def make_plan(
     words = _words_used(method, h, steps)
     problem = _with_names(method, words, problem)
     _require_parts(method, words, problem, compressor, topology)
+    size = None if sampled is None else sample_size(sampled, problem.n)
+    if size:
+        method = with_sampled_means(method, h, size, problem.n, each_too=True)
     plan = Plan(
         method=method,
         problem=problem,
@@ -77,6 +83,8 @@ def make_plan(
         steps=steps,
         measures=_by_function_name(measures),
         keep_states=keep_states,
+        sampled=size,
+        delays=None if delays is None else _varying_delays(delays, method, h, steps),
     )
     _try_own(plan)
     _try_measures(plan)
@@ -170,6 +178,22 @@ def _by_name(hyper: HyperValues) -> dict[str, object]:
 
 def _delay(h: NamedTuple) -> int:
     return int(getattr(h, "tau", 0))
+
+
+def _varying_delays(delays: str | Sequence[int], method: Method, h: NamedTuple, steps: int) -> np.ndarray | str:
+    if "delay" not in every_word(method, h):
+        raise UsageError(f"delays needs a step that calls delay; here {method.name} does not.")
+    if isinstance(delays, str) and delays == "any":
+        require_memory(_BYTES_AN_ENTRY * steps, f"the delays of {steps} steps", "take fewer steps")
+        return delays
+    if isinstance(delays, str) or not isinstance(delays, (Sequence, np.ndarray)) or np.ndim(delays) != 1:
+        raise UsageError("delays is 'any', a list with the delay of every step, or a time line.")
+    if len(delays) < steps:
+        raise UsageError(f"delays has {len(delays)} values but the run has {steps} steps.")
+    listed = [whole(delay, "every delay", 0) for delay in delays[:steps]]
+    if max(listed) > _delay(h):
+        raise UsageError(f"a delay of {max(listed)} steps exceeds tau = {_delay(h)}; make tau as large.")
+    return np.array(listed, np.int64)
 
 
 def _table(method: Method, h: NamedTuple, steps: int) -> np.ndarray:

@@ -41,6 +41,8 @@ def simulate(
     dtype: DTypeLike = "float64",
     jobs: int | None = None,
     progress: Progress = None,
+    sampled: int | None = None,
+    delays: str | Sequence[int] | None = None,
 ) -> History:
     """Run a method on a problem, once per seed, and return what it measured on the way.
 
@@ -72,6 +74,9 @@ def simulate(
     dtype : "float64", or "float32" on the array engines.  ``settings["dtype"]`` records it.
     jobs : threads of the compiled engine, one trial each; by default all processors.
     progress : called with the finished share of the work, from 0 to 1; it is 0 while code is compiled.
+    sampled : every step draws so many workers.  ``sample`` and ``each`` see them; without these words, ``mean`` does.
+    delays : by default every message arrives after tau steps.  "any" draws each step's delay uniformly from 0 to tau.
+        A list gives it for every step; ``timeline(...).delays`` is such a list.
 
     Raises
     ------
@@ -89,7 +94,9 @@ def simulate(
     (50, True)
     """
     with blamed():
-        plan = make_plan(method, problem, hyper, steps, compressor, topology, x0, measures, every, track, keep_states)
+        plan = make_plan(
+            method, problem, hyper, steps, compressor, topology, x0, measures, every, track, keep_states, sampled, delays
+        )
     trial_count = len(seeds) if isinstance(seeds, (Sequence, np.ndarray)) else whole(seeds, "seeds", 1)
     require_room_for_results(plan, trial_count)
     trial_numbers = _trial_numbers(seeds)

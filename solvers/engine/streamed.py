@@ -87,8 +87,8 @@ class StreamedWorld(ArrayWorld):
 
     # These words avoid BLAS, whose sums depend on its threads, and loops of the interpreter.
 
-    def mixing(self) -> np.ndarray:
-        return sparse.csr_array(super().mixing())
+    def mixing(self, pushed: bool = False) -> np.ndarray:
+        return sparse.csr_array(super().mixing(pushed))
 
     def dct(self, v: np.ndarray, chunk: int, inverse: bool = False) -> np.ndarray:
         return self._by_rows(compiled_words.by_chunks, v, chunk, inverse)
@@ -137,6 +137,7 @@ class Recorder(World):
         self.n = w.problem.n
         self.d = w.problem.d
         self.delta = w.delta
+        self._taking_part: Value | None = None
         for word in _WORDS_WITHOUT_OTHER_WORKERS:
             setattr(self, word, partial(tape.apply, getattr(w, word)))
 
@@ -201,6 +202,9 @@ class Recorder(World):
     def gossip(self, v: Value) -> Value:
         return self.tape.mix(self.w.mixing(), self._of_kind(v, per_worker=True))
 
+    def push(self, v: Value) -> Value:
+        return self.tape.mix(self.w.mixing(pushed=True), self._of_kind(v, per_worker=True))
+
     def group_mean(self, v: Value, size: int) -> Value:
         group = np.arange(self.n) // int(size)
         members = sparse.csr_array((np.ones(self.n), (group, np.arange(self.n))))
@@ -212,7 +216,7 @@ class Recorder(World):
     def delay(self, q: Value, v: Value) -> tuple[Value, Value]:
         queue = self.tape.apply(lambda q, v: self.w.delay(q, v)[0], q, v)
         self.tape.queues.add(queue)
-        oldest = self.tape.apply(lambda q, v: q[0] if len(q) else v, q, v)
+        oldest = self.tape.apply(lambda q, v: self.w.delay(q, v)[1], q, v)
         return queue, oldest
 
     def _at_once(self) -> ArrayWorld:
@@ -230,6 +234,14 @@ class Recorder(World):
 
     def each(self, p: float, a: Value, b: Value) -> Value:
         return self.tape.apply(lambda i, a, b: a if self.w.gens[i].random() < p else b, WORKER, a, b, draws=True)
+
+    def sample(self, v: Value, p: float) -> Value:
+        if self._taking_part is None and self.w.sampled is None:
+            self._taking_part = self.tape.apply(lambda i: np.array(self.w.gens[i].random() < p), WORKER, draws=True)
+        elif self._taking_part is None:
+            drawn = self._at_once().drawn_workers(p)
+            self._taking_part = self.tape.apply(lambda i: np.array(drawn[i]), WORKER)
+        return self.tape.apply(np.where, self._taking_part, self._of_kind(v, per_worker=True), 0.0)
 
     def flip(self, v: Value, count: int, p: float) -> Value:
         def flipped(i: int, v: np.ndarray) -> np.ndarray:

@@ -73,7 +73,9 @@ def _rounds(plan: Plan) -> np.ndarray:
 def _settings(plan: Plan) -> dict[str, object]:
     columns = zip(plan.method.hyper._fields, plan.table.T, strict=True)
     versions = {package: _version(package) for package in ("numpy", "numba", "verify-rates")}
+    delays = plan.delays.tolist() if isinstance(plan.delays, np.ndarray) else plan.delays
     return {
+        **{name: value for name, value in (("sampled", plan.sampled), ("delays", delays)) if value},
         "method": plan.method.name,
         "hyper": {name: column.tolist() if name in plan.moving else float(column[0]) for name, column in columns},
         "problem": _name(plan.problem),

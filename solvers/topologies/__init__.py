@@ -8,9 +8,12 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+import networkx as nx
+
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.solvers.method import home
 from verify_rates.solvers.specs import split_spec
+from verify_rates.solvers.topologies._directed import DIRECTED, directed
 from verify_rates.solvers.topologies.edge_files import read_edges
 from verify_rates.solvers.topologies.fixed_graphs import GRAPHS, MOST_WORKERS, OWN_GRAPHS, fixed
 from verify_rates.solvers.topologies.switching import SWITCHING, named
@@ -58,7 +61,7 @@ def _names_a_file(spec: object) -> bool:
     """Whether a topology is given as a path.  A known name is never one."""
     if not isinstance(spec, str):
         return isinstance(spec, os.PathLike)
-    if spec in GRAPHS or spec in SWITCHING:
+    if spec in GRAPHS or spec in SWITCHING or spec in DIRECTED:
         return False
     return os.path.isfile(spec) or re.fullmatch(r"[^(=]*\.[A-Za-z]+", spec) is not None
 
@@ -73,7 +76,7 @@ def get_topology(spec: Any, n: int | None = None, *, mixing: str | None = None) 
     spec : text such as ``ring``, ``torus(rows=2)``, ``erdos_renyi(p=0.4, seed=1)`` or ``star(mixing=best)``, or of a
         changing one, ``one_peer``, ``alternating(graph=ring)``, ``random_matchings(graph=torus, p=0.5)``; a file with
         one edge a line; a networkx graph; edges ``[(0, 1), (1, 2)]``; an (n, n) mixing matrix, taken as it is;
-        or a topology made before.
+        or a topology made before.  ``directed_ring(chords=3)`` and a networkx DiGraph are directed; see ``push``.
     n : number of workers; may be left out where ``spec`` fixes it.
     mixing : ``metropolis`` (default), ``max_degree`` or ``best`` (best constant weight).
 
@@ -94,10 +97,12 @@ def get_topology(spec: Any, n: int | None = None, *, mixing: str | None = None) 
     if _names_a_file(spec):
         spec = read_edges(os.fspath(spec))
     if isinstance(spec, str):
-        name = found(split_spec(spec, "topology")[0], [*GRAPHS, *SWITCHING], "topology")
+        name = found(split_spec(spec, "topology")[0], [*GRAPHS, *SWITCHING, *DIRECTED], "topology")
         spec = name + spec.strip()[len(name) :]
     if hasattr(spec, "members"):
         made = spec
+    elif isinstance(spec, nx.DiGraph) or (isinstance(spec, str) and name in DIRECTED.keys() - GRAPHS.keys()):
+        made = directed(spec, n, mixing)
     elif isinstance(spec, str) and name not in GRAPHS:
         if n is None:
             raise UsageError(f"topology {name} needs the number of workers n.")

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._sampling import with_sampled_means
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine import run
@@ -29,7 +30,7 @@ with later():
     from verify_rates.problems import data
     from verify_rates.problems.sharded import Sharded
 
-REPEATED = ("seeds", "seed", "dtype", "jobs")  # arguments that a repeated run keeps
+REPEATED = ("seeds", "seed", "dtype", "jobs", "sampled", "delays")  # arguments that a repeated run keeps
 
 
 def simulate(
@@ -137,6 +138,8 @@ def _bits(history: History, method: Method, compressor: Compressor | None, topol
     """
     hyper, n, d = (history.settings[k] for k in ("hyper", "n", "d"))
     given = method.hypers(**hyper)
+    if sampled := history.settings.get("sampled"):
+        method = with_sampled_means(method, given, sampled, n)
     h, dense = constants(method, at(given, 0)), FLOAT_BITS * d
     if max(period_of(method, h)[0], method.rounds(h)) > LONGEST:
         raise Unsupported(f"a round has more than {LONGEST} steps")
@@ -146,7 +149,7 @@ def _bits(history: History, method: Method, compressor: Compressor | None, topol
     except Unsteady:
         sent = None
     counted = "all that a worker sends"
-    if {"chance", "each"} & set(words):
+    if {"chance", "each", "sample"} & set(words):
         counted += ", in expectation"
     if sent is None or not rounds_repeat(method, given, h, sent.steps_per_round, int(history.steps[-1])):
         if "chance" in words:
@@ -163,7 +166,7 @@ def _bits(history: History, method: Method, compressor: Compressor | None, topol
         rounds = finished + shares[step] / (shares[-1] or 1.0)
     if sent.up_per_round is not None:
         return np.tile(sent.up_per_round * rounds, (len(history.bits), 1)), counted
-    if "each" in words and any(c.load.chance < 1 for c in sent_by(method, h, words)):
+    if {"each", "sample"} & set(words) and any(c.load.chance < 1 for c in sent_by(method, h, words)):
         raise Unsupported("coins decide who sends, and the length of a message depends on the data")
     copies = topology.mean_degree if "gossip" in words else 1
     return copies * history.bits + sent.dense_per_round * dense * rounds, counted

@@ -18,6 +18,7 @@ from verify_rates.solvers.traced.graph import Hyper
 from verify_rates.support import views
 from verify_rates.support.later import later
 from verify_rates.theory.letters.told import Told
+from verify_rates.theory.timeline._delays import delays_in
 from verify_rates.theory.timeline.exchange import Exchange, Link, too_long
 from verify_rates.theory.timeline.graph import EventGraph, steps_shown
 from verify_rates.theory.timeline.question import LINKS, Question, asked, takes
@@ -109,6 +110,11 @@ class TimeLine(Told):
     def formula_reason(self) -> str:
         return self._formula[1]
 
+    @property
+    def delays(self) -> list[int]:
+        """For each step of the events, by how many steps its message is late.  ``simulate`` takes this list."""
+        return delays_in(self.events)
+
     def _told(self) -> str:
         """The formula and its remark, as text."""
         parts = self._formula if self.question.carried else self.graph.formula(self.steps_per_round, as_text=True)
@@ -191,6 +197,7 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     backward : the last share of a gradient's time, in which the buckets become ready in proportion to their bytes.
     link : "fifo"; "blocking" (the latency also holds the link); or "fair" (transfers share the link). "fair" gives a
         simulated :class:`.shared.SharedTimeLine` without cycle or formula.
+    sampled : every step draws so many of the n workers.  If the workers are alike, an average involves only these.
     steps : the number of steps that the events show, or that a simulated run has.
 
     Errors: UsageError for bad input, Unsupported for random branches.
@@ -324,7 +331,8 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
         "a gradient over all samples is assumed to last as long as any other.": "full_grad" in q.words,
         "an average is timed as if all workers take part, so the time is an upper bound.": any(
             task.load and task.load.chance < 1 for task in q.tasks
-        ),
+        )
+        and "waits for" not in q.inputs,
         "a proximal step is assumed to last as long as a gradient.": "prox" in q.words,
         (
             "an average within a group is one transfer; "

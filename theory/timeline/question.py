@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Any, NamedTuple, TypeVar
 
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
+from verify_rates.solvers._sampling import sample_size, with_sampled_means
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.traced.graph import Hyper
 from verify_rates.support.later import later
@@ -234,6 +235,7 @@ def asked(
     value_bits: int | None = None,
     exact: bool = False,
     apart: bool = False,
+    sampled: int | None = None,
 ) -> Question:
     """Check and convert the arguments of :func:`verify_rates.timeline`.  Bad input raises UsageError.
 
@@ -247,8 +249,18 @@ def asked(
     """
     method = get_method(method)
     h = constants(method, hyper)
-    words = words_used(method, h)
     links = unlike_links(latency, bandwidth, exact)
+    drawn: dict[str, int] = {}
+    if sampled is not None:
+        everyone = len(links) if links else _number(compute, topology, n)
+        if everyone is None:
+            raise UsageError("sampled draws some of the workers; give their number n.")
+        drawn["sampled"] = sample_size(sampled, whole(everyone, "n"))
+        method = with_sampled_means(method, h, drawn["sampled"], everyone)
+    words = words_used(method, h)
+    if drawn and not (links or isinstance(compute, (list, tuple)) or "gossip" in words):
+        n = drawn["sampled"]  # the workers are alike, so it does not matter which of them are drawn
+        drawn["waits for"] = n
     if links:
         if n is not None and n != len(links):
             raise UsageError(f"the table of links is of {len(links)} workers, but n = {n}.")
@@ -264,6 +276,7 @@ def asked(
         costs, inputs = _costs(times, latency, bandwidth, links, size, message, encode, link, exact)
         shares = _buckets(buckets, size)
         workers = Workers(neighbours, costs.encode > 0, parts=_parts(shares, backward), shares=shares)
+        inputs |= drawn
         if workers.parts:
             inputs |= {"buckets": buckets, "backward": backward}
         q = Question(method, h, words, workers, costs, inputs, notes=message.notes if SENDS & set(words) else ())
@@ -367,6 +380,8 @@ def _matched(
             f"{found.name} carries out the mixing with neighbours, and {q.method.name} does not mix; "
             "name one that averages."
         )
+    if topology is not None and hasattr(get_topology(topology, n), "pushes"):
+        raise Unsupported("matchings of a directed topology: its links carry one way; leave the collective out")
     changing = _changing(topology, n)
     if changing:
         drawn = [(share, matchings_of(graph)) for share, graph in changing.graphs]

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, whole
+from verify_rates.solvers._sampling import sample_size, with_sampled_means
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.own import is_own
@@ -95,6 +96,7 @@ def traffic(
     topology: TopologySpec = None,
     dtype_bits: int = 32,
     value_bits: int | None = None,
+    sampled: int | None = None,
 ) -> Traffic:
     """Bits that one worker sends and receives per step and per communication round.
 
@@ -103,8 +105,8 @@ def traffic(
     A sum of several messages costs at most a dense vector.  A message on a shared mask needs no indices.  A gossip
     sends and receives once for each neighbour.  The result's ``rule`` says how received bits are counted.
 
-    With coins, the result is an expectation.  A worker sends nothing if ``each`` gives it a vector that all know,
-    such as 0.
+    With coins, the result is an expectation.  A worker sends nothing if ``sample`` leaves it out,
+    or if ``each`` gives it a vector that all know, such as 0.
     That saving counts only if the vector is sent alone and is at most scaled after ``each``;
     otherwise the count is an upper bound.
 
@@ -118,6 +120,7 @@ def traffic(
     topology : needed for gossip.
     dtype_bits : bits of one number of a dense vector.
     value_bits : bits of a number that a compressor keeps; by default ``dtype_bits``.
+    sampled : every step draws so many workers, as in :func:`verify_rates.simulate`.  All workers receive the result.
 
     Errors: UsageError for bad input, Unsupported where random branches lead to very many states.
 
@@ -129,6 +132,9 @@ def traffic(
     d, n, dtype_bits = whole(d, "d"), whole(n, "n"), whole(dtype_bits, "dtype_bits")
     h = constants(method, hyper)
     check_kinds(method, h)
+    if sampled is not None:
+        sampled = sample_size(sampled, n)
+        method = with_sampled_means(method, h, sampled, n)
     words = words_used(method, h)
     width = dtype_bits if value_bits is None else whole(value_bits, "value_bits")
     message, values, made = message_of(compressor, d, words, dtype_bits, width)
@@ -137,7 +143,7 @@ def traffic(
     notes = _notes(words, compressor, topology, made) + ((CHANGING,) if changing and made else ())
     if made and value_bits is None and message != made.bits(d):
         notes += (format_note(width),)
-    return _summed(method, steps, sent, message, values, dtype_bits, d, degree, n, made, notes)
+    return _summed(method, steps, sent, message, values, dtype_bits, d, degree, n, made, notes, sampled)
 
 
 class Sent(NamedTuple):
@@ -226,6 +232,7 @@ def _summed(
     n: int,
     made: BaseCompressor | None,
     notes: tuple[str, ...],
+    sampled: int | None,
 ) -> Traffic:
     dense = width * d
     compressed = [c.load for c in sent if not c.load.dense]
@@ -236,7 +243,7 @@ def _summed(
     if not varies:
         sizes = [c.load.bits(dense if message is None else message, dense, values, width) for c in sent]
         up = sum(bits * c.copies(degree) for c, bits in zip(sent, sizes, strict=True))
-        down = sum(_down(c, bits, dense, degree, n) for c, bits in zip(sent, sizes, strict=True))
+        down = sum(_down(c, bits, dense, degree, n, sampled) for c, bits in zip(sent, sizes, strict=True))
     one = values if compressed and not any(load.messages for load in compressed) else message
     each = "(length depends on the data)" if one is None else f"of {one:.10g} bits, with any indices"
     parts = [f"{_many(messages, 'message')} of {made or 'identity'} {each}"] if messages else []
@@ -264,7 +271,7 @@ def _many(count: float, thing: str) -> str:
     return f"{count:g} {thing}{'' if count == 1 else 's'}"
 
 
-def _down(c: Sent, bits: float, dense: float, degree: float, n: int) -> float:
+def _down(c: Sent, bits: float, dense: float, degree: float, n: int, sampled: int | None) -> float:
     """The expected bits that a worker receives in a collective."""
     if c.word == "broadcast":
         return bits * c.times
@@ -272,7 +279,9 @@ def _down(c: Sent, bits: float, dense: float, degree: float, n: int) -> float:
         return bits * c.copies(degree)
     on_mask = c.load.dense or (c.load.masked == 1 and not c.load.messages)  # then the average is as long as one message
     senders, chances = np.array([n - 1]), np.ones(1)
-    if c.load.chance != 1:
+    if c.load.chance != 1 and sampled:  # the worker itself is one of the senders, or it is not
+        senders, chances = np.array([sampled - 1, sampled]), np.array([sampled, n - sampled]) / n
+    elif c.load.chance != 1:
         senders, chances = np.arange(n), binom.pmf(np.arange(n), n - 1, c.load.chance)
     return float(chances @ np.minimum((senders > 0 if on_mask else senders) * bits, dense)) * c.times * c.down
 
@@ -281,7 +290,7 @@ def _notes(
     words: tuple[str, ...], compressor: CompressorSpec, topology: TopologySpec, made: BaseCompressor | None
 ) -> tuple[str, ...]:
     notes = []
-    if {"chance", "each"} & set(words):
+    if {"chance", "each", "sample"} & set(words):
         notes.append("these are expected bits: a message that depends on a coin is counted with its probability.")
     if compressor is not None and made is None:
         notes.append("the compressor has no effect: the method compresses nothing.")

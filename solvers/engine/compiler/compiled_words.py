@@ -17,7 +17,7 @@ from verify_rates.solvers import words
 from verify_rates.solvers.chunks import largest_divisor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine.arrays import TOO_MANY_FLIPS
-from verify_rates.solvers.engine.compiler.machine import compress_into, gossip_into, mean_into, spread_into
+from verify_rates.solvers.engine.compiler.machine import _early, _mix_into, _push_into, compress_into, gossip_into, mean_into, spread_into
 from verify_rates.solvers.engine.proximal import proximal
 from verify_rates.solvers.kernels.draws import generator
 from verify_rates.solvers.kernels.kept import kept
@@ -81,6 +81,16 @@ def _gossip(w, v):
     return gossip if _ndim(v) == 2 else None
 
 
+@meaning(words.push)
+def _push(w, v):
+    def push(w, v):
+        out = fresh(w, (w.n, w.d))
+        _mix_into(w, w.pushes, out, v)
+        return out
+
+    return push if _ndim(v) == 2 else None
+
+
 @word
 def by_server(w, v):
     out = fresh(w, (w.d,))
@@ -106,11 +116,10 @@ def _delay(w, q, v):
         tau = q.shape[0]
         if tau == 0:
             return q, v.copy()
-        later = np.empty_like(q)
-        for k in range(tau - 1):
-            store(q[k + 1], shaped(later, k * v.size, (v.size,)), 0)
-        store(v, shaped(later, (tau - 1) * v.size, (v.size,)), 0)
-        return later, q[0].copy()
+        later = q.copy()
+        flat = shaped(later, 0, (q.size,))
+        _push_into(w, flat, flat, shaped(v.copy(), 0, (v.size,)), tau)
+        return later, q[0] + v if _early(w) == tau else q[0].copy()
 
     return delay if _ndim(q) == _ndim(v) + 1 else None
 
@@ -310,6 +319,33 @@ def _each(w, p, a, b):
         return out
 
     return each if _ndim(a) == _ndim(b) == 2 else None
+
+
+@word
+def _draw_workers(w, p):
+    """As ``ArrayWorld.drawn_workers`` does."""
+    wanted = w.sampled
+    for i in range(w.n):
+        if w.sampled:
+            w.taking_part[i] = generator(w.shared, 0).random() * (w.n - i) < wanted
+            wanted -= w.taking_part[i]
+        else:
+            w.taking_part[i] = generator(w.gens, i).random() < p
+    w.sampled_at[0] = w.t
+
+
+@meaning(words.sample)
+def _sample(w, v, p):
+    def sample(w, v, p):
+        if w.sampled_at[0] != w.t:
+            _draw_workers(w, p)
+        out = fresh(w, (w.n, w.d))
+        for i in range(w.n):
+            for k in range(w.d):
+                out[i, k] = v[i, k] if w.taking_part[i] else 0.0
+        return out
+
+    return sample if _ndim(v) == 2 else None
 
 
 @meaning(words.optimum)

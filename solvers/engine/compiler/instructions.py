@@ -314,7 +314,7 @@ class _Path:
             queue, newest = self._buffers(node)
             if not self.plan.tau:
                 return queue, newest
-            oldest = self._write(machine.ITEM, newest.size, (queue,), (ZERO,), self.plan.tau)
+            oldest = self._write(machine.ARRIVED, newest.size, (queue, newest), (), self.plan.tau)
             return self._write(machine.PUSH, queue.size, (queue, newest), (), self.plan.tau), oldest
         if node.op not in ("grad_pair", "low_rank_mean"):
             raise Untraceable(f"the machine has no {node.op}")

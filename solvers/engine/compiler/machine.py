@@ -40,6 +40,7 @@ GAP, SQNORM = range(23, 25)
 COMBINE, SCALE, SHRINK, COPY, ITEM, PUSH, GRAD, FULL_GRAD, MEAN_GRAD, MEAN_FULL_GRAD = range(25, 35)
 COMPRESS, MEAN, SPREAD, GOSSIP, OPTIMUM, WORD = range(35, 41)
 TIMES, DIVIDE, OUTSIDE, SIGN, SQRT, LOG, CLIP, SHIFT = range(41, 49)
+ARRIVED = 49  # the oldest item of a queue, and the newest one too if that has no delay
 
 IN_PLACE = (COMBINE, SCALE, SHRINK, PUSH)  # their target may be one of their vectors
 WIDTH = 8  # numbers in an instruction
@@ -198,16 +199,42 @@ def spread_into(rows, v):
 @_loop
 def gossip_into(w, mixed, rows):
     """The product of this step's mixing matrix with the rows."""
-    if w.W.shape[1] != w.n:
+    _mix_into(w, w.W, mixed, rows)
+
+
+@_loop
+def _mix_into(w, matrices, mixed, rows):
+    if matrices.shape[1] != w.n:
         raise UsageError(NO_TOPOLOGY)
     for i in range(w.n):
         for k in range(w.d):
             mixed[i, k] = 0.0
         for j in range(w.n):
-            weight = w.W[w.now, i, j]
+            weight = matrices[w.now, i, j]
             if weight != 0.0:
                 for k in range(w.d):
                     mixed[i, k] += weight * rows[j, k]
+
+
+@_loop
+def _early(w):
+    """By how many steps this step's message arrives sooner than after tau."""
+    return w.early[min(w.t, w.early.size - 1)]
+
+
+@_loop
+def _push_into(w, out, queue, newest, tau):
+    """The queue without its oldest item, and with the newest one at the place of its arrival."""
+    item = out.size // tau
+    late = tau - _early(w)
+    _copy(out, 0, queue, item, out.size - item)
+    if late == tau:
+        _copy(out, out.size - item, newest, 0, item)
+        return
+    for k in range(item):
+        out[out.size - item + k] = 0.0
+        if late:
+            out[(late - 1) * item + k] += newest[k]
 
 
 @_loop
@@ -249,9 +276,7 @@ def _vector(w, op, out, a, b, alpha, beta, detail):
             raise MissingItem
         _copy(out, 0, a, (int(alpha) + detail * (alpha < 0)) * size, size)
     elif op == PUSH:
-        item = size // detail
-        _copy(out, 0, a, item, size - item)
-        _copy(out, size - item, b, 0, item)
+        _push_into(w, out, a, b, detail)
     elif op <= FULL_GRAD:
         exact = w.exact | (op == FULL_GRAD)
         call_grad(w.grad, w, 0, shaped(a, 0, (detail, d)), w.gens, exact, shaped(out, 0, (n, d)))
@@ -268,6 +293,10 @@ def _vector(w, op, out, a, b, alpha, beta, detail):
         gossip_into(w, shaped(out, 0, (n, d)), shaped(a, 0, (n, d)))
     elif op == OPTIMUM:
         _copy(out, 0, w.x_star, 0, size)
+    elif op == ARRIVED:
+        at_once = _early(w) == detail
+        for k in range(size):
+            out[k] = a[k] + b[k] if at_once else a[k]
     elif op == WORD:
         _call_word(detail, w, out, a, b, alpha, beta)
     else:

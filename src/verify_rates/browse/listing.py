@@ -190,7 +190,7 @@ def _problem_rows(extra: Iterable[ModuleType]) -> list[Row]:
 def _topology_rows(extra: Iterable[ModuleType]) -> list[Row]:
     return [
         {"name": name, "what": _first_line(inspect.getdoc(graph))}
-        for name, graph in sorted({**fixed_graphs.GRAPHS, **switching.SWITCHING}.items())
+        for name, graph in sorted({**_directed.DIRECTED, **fixed_graphs.GRAPHS, **switching.SWITCHING}.items())
     ]
 
 
@@ -438,7 +438,7 @@ def _named(extra: tuple[ModuleType, ...]) -> dict[str, dict[str, Callable[[], En
         "paper": {name: partial(_show_paper, name, module) for name, module in paper_modules().items()},
         "compressor": classes("compressor", compressors()),
         "problem": classes("problem", shipped) | {name: partial(_show_own_problem, name, p) for name, p in own.items()},
-        "topology": classes("topology", {**fixed_graphs.GRAPHS, **switching.SWITCHING}),
+        "topology": classes("topology", {**_directed.DIRECTED, **fixed_graphs.GRAPHS, **switching.SWITCHING}),
         "measure": classes("measure", _measures(extra)),
         "letter": {
             r["name"]: partial(Entry, "letter", r["name"], r["what"], {"values": r["values"]})

@@ -51,6 +51,8 @@ NO_GUARANTEE = 4
 @click.option("--compressor", help="A compressor, as topk:10 or topk:1%. See 'list compressors'.")
 @click.option("--topology", help="A graph for gossip, as ring or 'torus(rows=2)'.")
 @click.option("--workers", type=COUNT, help="Number of workers n.")
+@click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
+@click.option("--delays", metavar="any", help="Draw the delay of every step uniformly from 0 to tau.")
 @click.option("--steps", type=COUNT, required=True, help="Steps T.")
 @click.option("--seeds", type=COUNT, default=1, show_default=True, help="Number of independent runs.")
 @click.option("--seed", type=NATURAL, default=0, show_default=True, help="Seed that all runs share.")

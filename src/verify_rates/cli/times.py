@@ -38,6 +38,9 @@ VALUE_BITS = click.option(
 )
 
 
+_SAMPLED = click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
+
+
 def _buckets(ctx: click.Context, param: click.Parameter, text: str) -> int | str | list[str]:
     return text.split("|") if "|" in text else text if text[-1:].isalpha() else COUNT.convert(text, param, ctx)
 
@@ -127,6 +130,7 @@ def NETWORK(command: Callable[..., object]) -> Callable[..., object]:
     show_default=True,
     help="fifo; blocking: the latency holds the link as well; fair: simulated.",
 )
+@_SAMPLED
 @click.option("--steps", type=COUNT, help="Steps of which the events are shown in the figure and in JSON.")
 @click.option("--plot", type=PICTURE, metavar="FILE", help="Draw the events (png, pdf or svg).")
 @click.option("--html", "page", type=OUTPUT, metavar="FILE", help="The events as an interactive page.")
@@ -368,6 +372,7 @@ def fit(file, plot, as_json):
 @click.option("--compressor", help="A compressor, as topk:1000 or topk:1%. See 'list compressors'.")
 @click.option("--topology", help="A graph for gossip.")
 @click.option("--dtype-bits", type=COUNT, default=32, show_default=True, help="Bits of one number of a dense vector.")
+@_SAMPLED
 @VALUE_BITS
 @FROM
 @AS_JSON

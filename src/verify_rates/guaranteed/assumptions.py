@@ -79,6 +79,10 @@ def class_of(setup: Setup) -> ClassOfRun:
         arguments["compressor"] = _class_of_compressor(setup)
     if "gossip" in words:
         arguments["mixing"] = _spectrum(setup)
+    if setup.options.get("sampled") is not None:
+        arguments["sampled"] = setup.options["sampled"]
+    if setup.options.get("delays") is not None:
+        arguments["delays"] = "any"
     strongly_convex = any(mu > 0 for _, _, mu in functions.values())
     return ClassOfRun(arguments, _start(setup, convex), convex, strongly_convex)
 

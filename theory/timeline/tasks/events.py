@@ -7,8 +7,10 @@ must be sent again if its weights change.
 
 from __future__ import annotations
 
+import itertools
 import math
 from abc import abstractmethod
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
@@ -134,7 +136,7 @@ class Workers(NamedTuple):
 
     Attributes
     ----------
-    neighbours : the gossip neighbours of each worker.  One worker may stand for all.
+    neighbours : those whom each worker hears in a gossip.  One worker may stand for all.
     encodes : whether compressing takes time on the compute stream.
     carriers : for each word that is split into transfers, the possible lists of transfers with their probabilities.
     parts : each bucket's share of the gradient's time.
@@ -256,7 +258,8 @@ class EventWorld(World):
         if "gossip" in self.workers.carriers:
             return self._transfers("gossip", ready, load)
         near = self.workers.neighbours
-        arrived = [self.task("gossip", ("link", i), r, load, len(near[i])) for i, r in enumerate(ready)]
+        listeners = Counter(itertools.chain(*near))
+        arrived = [self.task("gossip", ("link", i), r, load, listeners[i]) for i, r in enumerate(ready)]
         return tuple(self.join([r, *(arrived[j] for j in near[i])]) for i, r in enumerate(ready))
 
     def _carrier(self, word: str) -> Sequence[Transfer]:
@@ -332,6 +335,9 @@ class EventWorld(World):
         atoms = {*a.unsent, *a.ungossiped}
         one = atoms.pop() if len(atoms) == 1 and not (a.known or b.known) else Atom(0, dense=True)
         return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance)
+
+    def sample(self, v, p):
+        return self.each(p, v, 0 * v)
 
     def sign(self, v):
         return self._fresh(v.ready) if v.private else v

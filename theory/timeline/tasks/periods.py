@@ -48,12 +48,12 @@ def _tasks(graph: Graph) -> tuple[list[Any], list[int]]:
             costs.append((op, form))
         elif op in COSTLY:
             costs.append(op)
-        if op in ("chance", "each", "part"):
+        if op in ("chance", "each", "sample", "part"):
             costs.append(op)
-            places.append(args[-1 if op == "part" else 0])
+            places.append(args[-1 if op in ("sample", "part") else 0])
         if op == "delay":
             costs += sorted(form & SHORTENING)
-        elif op in WORDS and op not in ("each", "spread"):
+        elif op in WORDS and op not in ("each", "sample", "spread"):
             form = frozenset([op if op in SHORTENING else "whole"]) | (
                 forms[args[0]] if op in KEEPING_ZEROS else frozenset()
             )

@@ -1,0 +1,143 @@
+"""What ``sampled=m`` means.  Every step draws m of the n workers, without replacement and independently of the past.
+
+If the step calls ``sample`` or ``each``, these words see the drawn workers.  Otherwise every ``mean`` averages over them.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from typing import Any
+
+from verify_rates.errors import Unsupported, UsageError, whole
+from verify_rates.solvers.kinds import PROBABILITY_AT, every_word, paths_at
+from verify_rates.solvers.method import Method, at
+from verify_rates.solvers.traced.clock import clock_of
+from verify_rates.solvers.traced.graph import Graph, Hyper, Path, State
+from verify_rates.solvers.words import Kind, V, World
+
+SAMPLING_WORDS = frozenset({"sample", "each"})
+OTHER_AVERAGES = frozenset({"mean_sent", "gathered", "group_mean", "low_rank_mean"})  # they read all workers
+LINEAR = ("add", "sub", "mul", "truediv", "neg")
+PROBABILITY_RTOL = 1e-12  # a double that is this near to m/n stands for it
+
+
+def sample_size(sampled: object, n: int | None) -> int:
+    """The checked number m.  Where one worker is drawn, n may be left open."""
+    size = whole(sampled, "sampled", 1)
+    if n == 1 or (n is None and size > 1):
+        raise UsageError(
+            "workers are sampled of several; give their number n (any number will do where one is sampled)."
+        )
+    if n is not None and size > n:
+        raise UsageError(f"sampled = {size} exceeds the number n = {n} of workers.")
+    return size
+
+
+def keeps_own_fields(method: Method) -> bool:
+    """Whether the state has a field or a queue on every worker."""
+    return not {Kind.PER_WORKER, Kind.PER_WORKER_QUEUE}.isdisjoint(method.kinds.values())
+
+
+def samples_means(method: Method, hyper: Hyper, size: int, n: int | None) -> bool:
+    """Whether the means run over the drawn workers.  It refuses a step to which the sample does not fit."""
+    words = every_word(method, hyper)
+    if "each" in words and "sample" not in words and not keeps_own_fields(method):
+        raise Unsupported(
+            f"sampled with 'each' in {method.name}, whose fields are all shared: "
+            "write vr.sample(w, v, p) for the vector of the workers that take part"
+        )
+    if words.isdisjoint(SAMPLING_WORDS):
+        _check_means(method, hyper, words)
+        return True
+    if n is None:
+        raise UsageError("a sample leaves a variance that depends on the number n of workers; give it.")
+    _check_probabilities(method, hyper, Fraction(size, n))
+    return False
+
+
+def _paths(method: Method, hyper: Hyper) -> Iterator[Path]:
+    """One for every kind of step, at the first values of all schedules."""
+    first = at(hyper, 0)
+    for t in sorted(clock_of(method.program, first).times):
+        yield from paths_at(method, first, t)
+
+
+def _check_probabilities(method: Method, hyper: Hyper, share: Fraction) -> None:
+    schedules = {name for name, value in hyper._asdict().items() if callable(value) or isinstance(value, list)}
+    for graph, numbers in _paths(method, hyper):
+        for node in graph.nodes:
+            if node.op not in SAMPLING_WORDS:
+                continue
+            place = node.args[PROBABILITY_AT[node.op]]
+            if graph.reads[place] & schedules:
+                raise UsageError(f"with sampled, the probability of {node.op} is constant; it cannot have a schedule.")
+            if not math.isclose(numbers[place], share, rel_tol=PROBABILITY_RTOL):
+                raise UsageError(
+                    f"sampled draws the share {share} of the workers, but {method.name} calls {node.op} with the "
+                    f"probability {float(numbers[place]):g}; make it {share}."
+                )
+
+
+def _check_means(method: Method, hyper: Hyper, words: set[str]) -> None:
+    """Workers that are not drawn must lose what they have computed, as they would never have computed it."""
+    for word in sorted(words & OTHER_AVERAGES):
+        raise Unsupported(f"sampled with {word!r}: it reads all workers; give it vr.sample(w, v, p)")
+    if "mean" not in words and keeps_own_fields(method):
+        raise Unsupported(f"sampled workers: {method.name} takes no mean; write vr.sample(w, v, p) in its step")
+    for graph, _ in _paths(method, hyper):
+        if "mean" not in graph.words:
+            continue
+        alike = _alike(graph)
+        for name, result in zip(method.kinds, graph.results, strict=False):
+            if not alike[result]:
+                raise Unsupported(
+                    f"sampled workers: {method.name} keeps {name} on every worker, also on those not drawn; "
+                    "write vr.sample(w, v, p) for what only the drawn ones change or send"
+                )
+
+
+def _alike(graph: Graph) -> list[bool]:
+    """For each node, whether it is the same on all workers."""
+    alike: list[bool] = []
+    for node in graph.nodes:
+        is_own = node.type in (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE) and node.op != "spread"
+        alike.append(not is_own or (node.op in LINEAR and all(alike[a] for a in node.args)))
+    return alike
+
+
+@dataclass(frozen=True)
+class _Sampled:
+    """A world in which ``mean`` or ``each`` is written with ``sample``."""
+
+    world: World[Any, float, Any]
+    share: float
+    of_means: bool
+
+    def __getattr__(self, word: str) -> object:
+        return getattr(self.world, word)
+
+    def mean(self, v: V) -> V:
+        if not self.of_means:
+            return self.world.mean(v)
+        return self.world.mean(self.world.sample(v, self.share)) / self.share
+
+    def each(self, p: float, a: V, b: V) -> V:
+        return self.world.sample(a, p) + (b - self.world.sample(b, p))
+
+
+def with_sampled_means(method: Method, hyper: Hyper, size: int, n: int, *, each_too: bool = False) -> Method:
+    """The method for runs and time lines, whose means go through ``sample`` where ``sampled`` says so.
+
+    A time line reads ``each`` as it is.  A run needs ``each_too``, so that it sees the step's sample.
+    """
+    of_means = samples_means(method, hyper, size, n)
+    if size == n or not (of_means or (each_too and "each" in every_word(method, hyper))):
+        return method
+
+    def step(s: State, w: World[Any, float, Any], h: Hyper, t: int) -> State:
+        return method.step(s, _Sampled(w, size / n, of_means), h, t)
+
+    return replace(method, step=step)
