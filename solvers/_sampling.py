@@ -1,6 +1,6 @@
 """What ``sampled=m`` means.  Every step draws m of the n workers, without replacement and independently of the past.
 
-If the step calls ``sample`` or ``each``, these words see the drawn workers.  Otherwise every ``mean`` averages over them.
+If the step calls ``sample`` or ``each``, these words see the drawn workers.  Otherwise every ``mean`` runs over them.
 """
 
 from __future__ import annotations

@@ -95,7 +95,19 @@ def simulate(
     """
     with blamed():
         plan = make_plan(
-            method, problem, hyper, steps, compressor, topology, x0, measures, every, track, keep_states, sampled, delays
+            method,
+            problem,
+            hyper,
+            steps,
+            compressor,
+            topology,
+            x0,
+            measures,
+            every,
+            track,
+            keep_states,
+            sampled,
+            delays,
         )
     trial_count = len(seeds) if isinstance(seeds, (Sequence, np.ndarray)) else whole(seeds, "seeds", 1)
     require_room_for_results(plan, trial_count)

@@ -15,7 +15,7 @@ class Hyper(NamedTuple):
 
 @method(state=State, hyper=Hyper, start=("x",))
 def push_sum(s, w, h, t):
-    """Stochastic gradient push (Nedic and Olshevsky 2016, Assran et al. 2019): weights undo the bias of a directed graph.
+    """Stochastic gradient push (Nedic and Olshevsky 2016): weights undo the bias of a directed graph.
 
     A weight is one number, which time lines and traffic do not count.
     """

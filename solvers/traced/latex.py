@@ -48,6 +48,7 @@ MEANINGS = {
     "sample": r"$\mathrm{sample}(v, p)$ is $v$ at the workers of the step's sample, "
     "which has each with probability $p$, and $0$ at the others",
     "gossip": "$W$ is the mixing matrix",
+    "push": "$C$ is the mixing matrix whose columns add up to 1",
     "delay": r"$\operatorname{oldest}$ reads a queue of $\tau$ items, and $\operatorname{push}$ replaces that item "
     r"by a newest one (for $\tau = 0$ the new item is read at once)",
     "times": r"$\odot$ is the product of entries",
@@ -162,7 +163,7 @@ class _Path:
         self.uses = Counter(self.same[a] for node in graph.nodes if node.op != "spread" for a in node.args)
         self.uses.update(self.same[i] for i in graph.results)
         for node in graph.nodes:
-            if node.op in ("delay", "gossip"):  # their formulas need the name of a vector
+            if node.op in ("delay", "gossip", "push"):  # their formulas need the name of a vector
                 self.uses[self.same[node.args[-1]]] += 1
             if node.op != "spread":  # a sum over i must not stand beside the terms of worker i
                 self.uses.update(self.same[a] for a in node.args if self.same[a] != a)
@@ -282,8 +283,8 @@ class _Path:
             return Term(f"{nabla} {self._function(name, node)}({whole[0]})")
         if op == "mean":
             return Term(rf"\tfrac1n \textstyle\sum_i {self.of(args[0], Binding.PRODUCT)}", Binding.PRODUCT)
-        if op == "gossip":
-            return self._mixed(args[0])
+        if op in ("gossip", "push"):
+            return self._mixed(args[0], "W" if op == "gossip" else "C")
         if op in ("prox", "prox_of"):
             name = self.graph.nodes[args[2]].value if op == "prox_of" else ""
             function = self._function(name or self.own, node)
@@ -309,11 +310,11 @@ class _Path:
         is_own = of_each_worker(name) or (name == self.own and node.type in PER_WORKER)
         return symbol(name.removesuffix("_i")) + "_i" * is_own
 
-    def _mixed(self, i: int) -> Term:
+    def _mixed(self, i: int, matrix: str) -> Term:
         name = self.of(i)
         if self.graph.nodes[self.same[i]].type is Kind.PER_WORKER:
             name = "_j".join(name.rsplit("_i", 1))
-        return Term(rf"\textstyle\sum_j W_{{ij}} {name}", Binding.PRODUCT)
+        return Term(rf"\textstyle\sum_j {matrix}_{{ij}} {name}", Binding.PRODUCT)
 
     def _item(self, whole: int, place: int) -> Term:
         source = self.graph.nodes[whole]

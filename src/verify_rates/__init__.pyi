@@ -71,6 +71,7 @@ from verify_rates.solvers.words import orthogonalise as orthogonalise
 from verify_rates.solvers.words import outside as outside
 from verify_rates.solvers.words import part as part
 from verify_rates.solvers.words import prox as prox
+from verify_rates.solvers.words import push as push
 from verify_rates.solvers.words import require as require
 from verify_rates.solvers.words import require_in as require_in
 from verify_rates.solvers.words import rescale as rescale
@@ -208,6 +209,7 @@ __all__ = [
     "prove",
     "prove_certificate",
     "prox",
+    "push",
     "quadratic",
     "rate",
     "read",
@@ -401,6 +403,7 @@ def expected_time(
     buckets: object = ...,
     backward: object = ...,
     value_bits: int | None = ...,
+    sampled: int | None = ...,
     workers: object = ...,
 ) -> Expected:
     """The expected seconds of a step, for a method with coins."""
@@ -510,6 +513,7 @@ def run_along(
     buckets: object = ...,
     backward: object = ...,
     value_bits: int | None = ...,
+    sampled: int | None = ...,
     workers: object = ...,
 ) -> AlongTrace:
     """The time of a run along a trace, and the steady state at the trace's mean.  Arguments as in :func:`along`."""
@@ -533,6 +537,8 @@ def simulate(
     dtype: object = ...,
     jobs: int | None = ...,
     progress: object = ...,
+    sampled: int | None = ...,
+    delays: object = ...,
     workers: object = ...,
     n: object = ...,
     d: object = ...,
@@ -567,6 +573,7 @@ def stragglers(
     buckets: object = ...,
     backward: object = ...,
     value_bits: int | None = ...,
+    sampled: int | None = ...,
     workers: object = ...,
 ) -> Stragglers:
     """Time per step when every gradient of every worker takes an independent time."""
@@ -604,6 +611,7 @@ def timeline(
     buckets: object = ...,
     backward: object = ...,
     value_bits: int | None = ...,
+    sampled: int | None = ...,
     workers: object = ...,
 ) -> Any:
     """The time per step of a method, from the data dependencies of its step function."""
@@ -618,6 +626,7 @@ def traffic(
     topology: object = ...,
     dtype_bits: int = ...,
     value_bits: int | None = ...,
+    sampled: int | None = ...,
     workers: object = ...,
 ) -> Traffic:
     """Bits that one worker sends and receives per step and per communication round."""

@@ -13,6 +13,7 @@ from verify_rates.support import views
 from verify_rates.support.later import later
 from verify_rates.theory.inputs.traces import Trace
 from verify_rates.theory.letters.told import Told
+from verify_rates.theory.timeline._delays import delays_in
 from verify_rates.theory.timeline.question import Costs, asked, takes
 from verify_rates.theory.timeline.tasks.events import Stream
 from verify_rates.theory.timeline.tasks.load import Load
@@ -121,6 +122,11 @@ class AlongTrace(Told):
     shares: dict[str, float]
     walk: tuple[int, ...] = field(repr=False)
     events: tuple[Event, ...] = field(repr=False)
+
+    @property
+    def delays(self) -> list[int]:
+        """For each step, by how many steps its message is late.  ``simulate`` takes this list."""
+        return delays_in(self.events)
 
     def to_chrome(self, path: str | Path) -> None:
         """Write the events as Chrome trace JSON for Perfetto (compressed for ``.gz``),

@@ -17,12 +17,20 @@ from verify_rates.solvers import words
 from verify_rates.solvers.chunks import largest_divisor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine.arrays import TOO_MANY_FLIPS
-from verify_rates.solvers.engine.compiler.machine import _early, _mix_into, _push_into, compress_into, gossip_into, mean_into, spread_into
+from verify_rates.solvers.engine.compiler.machine import (
+    _early,
+    _mix_into,
+    _push_into,
+    compress_into,
+    gossip_into,
+    mean_into,
+    spread_into,
+)
 from verify_rates.solvers.engine.proximal import proximal
 from verify_rates.solvers.kernels.draws import generator
 from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.own_kernels import meaning
-from verify_rates.solvers.kernels.world import call_grad, call_value, fresh, shaped, store
+from verify_rates.solvers.kernels.world import call_grad, call_value, fresh, shaped
 
 
 def word(fn: Callable[..., object]) -> Dispatcher:

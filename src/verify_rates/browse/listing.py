@@ -34,7 +34,7 @@ with later():
     from verify_rates.checks.reports.store import Store, key
     from verify_rates.problems import data, problems, terms
     from verify_rates.solvers.compressors import compressors
-    from verify_rates.solvers.topologies import fixed_graphs, switching
+    from verify_rates.solvers.topologies import _directed, fixed_graphs, switching
     from verify_rates.theory import papers
     from verify_rates.theory.letters import table
 

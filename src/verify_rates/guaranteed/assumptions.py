@@ -43,6 +43,8 @@ class Arguments(TypedDict, total=False):
     zeta2_sup: float | None
     compressor: dict[str, float]
     mixing: tuple[float, float]
+    sampled: object
+    delays: str
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple, cast
@@ -55,7 +55,7 @@ class QuadraticRound:
     round: ScriptedRound
     curvature: Fraction
     scaling: Fraction = ONE
-    choice: int = 0  # of an adversary, in all rounds
+    choice: int = field(default=0, kw_only=True)  # of an adversary, in all rounds
 
     @cached_property
     def curvatures(self) -> list[Fraction]:
@@ -194,7 +194,7 @@ class Quadratics:
     def _members(self) -> list[QuadraticRound]:
         choices = sorted({0, len(self.round.choices) - 1})
         members = itertools.product(self._curvatures(), self._scalings(), choices)
-        return [QuadraticRound(self.round, *member) for member in members]
+        return [QuadraticRound(self.round, *member, choice=choice) for *member, choice in members]
 
     @cached_property
     def _mixing(self) -> tuple[Fraction, ...]:
