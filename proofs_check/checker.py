@@ -139,8 +139,16 @@ def _reading(what: str) -> Iterator[None]:
         raise Refused(f"{what} is malformed ({type(error).__name__})") from None
 
 
+class Symbolic:
+    """The value of a formula in parameters.  It computes like a fraction, and no file can hold one."""
+
+    __slots__ = ()
+
+
 def fraction(text: object, what: str = "a number") -> Fraction:
-    """A fraction in lowest terms as text, "p/q" or "p"; nothing else."""
+    """A fraction in lowest terms as text, "p/q" or "p", or the value of a formula; nothing else."""
+    if isinstance(text, (Fraction, Symbolic)):
+        return cast(Fraction, text)
     if not isinstance(text, str) or not re.fullmatch(r"-?[0-9]{1,4000}(/[1-9][0-9]{0,3999})?", text):
         raise Refused(f"{what} must be a fraction such as '1/42', not {str(text)[:40]!r}")
     value = Fraction(text)

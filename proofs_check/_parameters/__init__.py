@@ -1,0 +1,1 @@
+"""Certificates of theorems for all parameters, and their independent checker."""

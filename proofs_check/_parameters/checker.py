@@ -1,0 +1,319 @@
+"""An independent checker of theorems for all parameters: standard library and the checker of rates, no solver.
+
+The certificate is that of a rate, with formulas in place of numbers.  For all parameters of a region it states
+
+    E measure(round k) <= factor^(k - lag) * start + floor      for k >= lag, or
+    the mean of E measure over k rounds <= start/k + floor      for k >= 1,
+
+where start and floor are sums of D and of the constants of noise and heterogeneity, each times a formula.
+The checker sees that all formulas scale with L (units.py), and that the pieces cover the region (region.py).  On each
+piece it runs the scripts itself, on rational functions whose denominators keep their sign (scalars.py).  It adds up
+the inequalities of rate_checker.py, and shows that what is left is semidefinite on the whole piece (matrices.py).
+Three conditions differ from those at numbers, so that none divides by L - mu or by n - 1:
+
+    pair i j        that of smooth convex functions, whatever mu is; or that of smooth nonconvex ones
+    strong i j      f_i >= f_j + <g_j, x_i - x_j> + mu/2 |x_i - x_j|^2
+    across i j      a pair at two different workers, and "strong across" likewise; where n is a formula, times 1 - 1/n
+
+Use: ``python -m verify_rates.proofs_check._parameters.checker FILE``; exit code 0 (accepted) or 1 (refused).
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from fractions import Fraction
+from typing import cast
+
+from verify_rates.proofs_check._parameters.formulas import Values, value_of
+from verify_rates.proofs_check._parameters.matrices import Matrix, is_shown_semidefinite, matrix_of
+from verify_rates.proofs_check._parameters.region import Parameter, Piece, covers, parameters_of, piece_of, steps_of
+from verify_rates.proofs_check._parameters.scalars import Quotient, Scalar, is_shown
+from verify_rates.proofs_check._parameters.sentence import told
+from verify_rates.proofs_check._parameters.units import GRADIENT, POINT, VALUE, Units
+from verify_rates.proofs_check.checker import (
+    Expected,
+    Number,
+    _keys,
+    _list,
+    _need,
+    _reading,
+    _sealed,
+    main,
+)
+from verify_rates.proofs_check.rate_checker import (
+    COMPRESSIONS,
+    CONSTANTS,
+    DEVIATION,
+    GRADIENTS,
+    MEAN,
+    SAMPLES,
+    Coefficients,
+    Problem,
+    Rate,
+    Run,
+    Script,
+    Vector,
+    _present,
+    combined,
+)
+
+FORMAT = "verify-rates theorem 1"
+FIELDS = "format about parameters problem start steps measure lag take bound pieces sha256".split()  # noqa: SIM905
+OPTIONAL_FIELDS = ("coins", "first")
+OF_A_PIECE = ("steps", "spans", "features", "functions", "multipliers", "bases")
+OF_THE_PROBLEM = {"mu": 1, "n": 0, "delta": 0, "omega": 0}  # formulas, and their units
+ERRORS = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2")  # the bound is linear in these, and in D
+ANY, NONE = "any", "0"  # what is assumed of such a constant, if anything
+WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "gossip", *SAMPLES)  # those whose units are known
+MAX_PIECES = 64
+
+Charges = dict[str, Scalar]  # multiples of D and of the constants
+
+
+def _evaluated(data: object, values: Values) -> object:
+    """Nested lists and fields, with the value of every formula."""
+    if isinstance(data, dict):
+        return {name: _evaluated(part, values) for name, part in data.items()}
+    if isinstance(data, list):
+        return [_evaluated(part, values) for part in data]
+    return value_of(data, values) if isinstance(data, str) else data
+
+
+def _script(script: object, values: Values) -> dict[str, object]:
+    data = _keys(script, ("calls", "vectors", "forms"), "a script")
+    calls = []
+    for call in _list(data["calls"], "calls"):
+        word, *details = _list(call, "a call")
+        _need(word in WORDS, f"a call here must be one of {', '.join(WORDS)}")
+        calls.append([word, *(_evaluated(detail, values) for detail in details)])
+    return {"calls": calls} | {name: _evaluated(data[name], values) for name in ("vectors", "forms")}
+
+
+def _scripts(scripts: object, values: Values) -> list[dict[str, object]]:
+    return [_script(script, values) for script in _list(scripts, "steps")]
+
+
+# --- units ------------------------------------------------------------------------------------------------------------
+
+
+def _check_units(certificate: dict, parameters: dict[str, Parameter]) -> None:
+    units = Units({name: parameter.unit for name, parameter in parameters.items()})
+    for number, (name, unit, low, highs) in enumerate(parameters.values()):
+        for limit in (low, *highs):
+            units.require(limit.formula, unit, f"a limit of {name}", list(parameters)[:number])
+    problem, bound = certificate["problem"], certificate["bound"]
+    for name, unit in OF_THE_PROBLEM.items():
+        if problem[name] is not None:
+            units.require(problem[name], unit, name)
+    for formula in (*(problem["mixing"] or ()), *certificate.get("coins", ()), bound["factor"]):
+        units.require(formula, 0, "a share")
+    for formula in certificate["about"]["hyper"].values():
+        value_of(formula, units.values)
+    places = len(certificate["start"])
+    steps = _scripts([*certificate["steps"], *certificate.get("first", [])], units.values)
+    units.follow(certificate["start"], [Script(step, places, WORDS) for step in steps])
+    of_constants = dict.fromkeys(ERRORS, 2 * GRADIENT) | {"D": VALUE if problem["functions"] == "smooth" else POINT}
+    if problem["Delta2"] == ANY:
+        of_constants["Delta2"] = units.of_errors()
+    of_measure = units.of_measure(Script(_script(certificate["measure"], units.values), places, GRADIENTS), places)
+    for name, formula in (*bound["start"].items(), *bound["floor"].items()):
+        _need(name == "D" or (name in ERRORS and problem[name] == ANY), "the bound has a constant that is not assumed")
+        units.require(formula, of_measure - of_constants[name], f"the bound's multiple of {name}")
+
+
+# --- one piece --------------------------------------------------------------------------------------------------------
+
+
+def _problem(stated: dict, values: Values) -> dict[str, object]:
+    """As the checker of rates reads it.  There mu is left out, and so is n."""
+    problem: dict[str, object] = dict.fromkeys(CONSTANTS)
+    problem |= {"functions": stated["functions"], "L": "1", "mu": "0", "n": "any"}
+    problem |= {name: _evaluated(stated[name], values) for name in ("delta", "omega", "mixing")}
+    for name in ERRORS:
+        _need(stated[name] in (None, ANY, NONE), f"{name} is '{ANY}', '{NONE}' or null")
+        problem[name] = "1" if stated[name] == ANY else stated[name]
+    _need(stated["delta"] is None or stated["omega"] is None, "a compressor has delta or omega")
+    return problem
+
+
+class _Run(Run):
+    """The sum of one inequality.  It leaves its matrices and its charges with the proof."""
+
+    def __init__(self, problem: Problem, proof: _Proof) -> None:
+        super().__init__(problem)
+        self.proof = proof
+
+    def _across(self, w: Fraction, i: int, j: int) -> None:
+        """For n = 1 all deviations are 0, and so is this condition."""
+        n = self.problem.n
+        if not isinstance(n, Quotient):
+            super()._across(w, i, j)
+            return
+        _need(self.problem.alike, "the workers need not have one function")
+        self.pair(w, i, j, 0)
+        self.pair(-w / n, i, j)
+
+    def condition(self, w: Fraction, name: str, *numbers: int) -> None:
+        plain = {"strong": "pair", "strong across": "across"}.get(name)
+        if plain is None:
+            super().condition(w, name, *numbers)
+            return
+        _need(self.problem.convex, "nonconvex functions are not strongly convex")
+        smooth, self.problem.curvatures = self.problem.curvatures, [(cast(Fraction, self.proof.mu), None)]
+        super().condition(w, plain, *numbers)
+        self.problem.curvatures = smooth
+
+    def settle(self, multipliers: object, what: str) -> tuple[Number, Number]:
+        for row in _list(multipliers, "multipliers"):
+            name, *numbers, formula = _list(row, "a multiplier")
+            self.condition(cast(Fraction, value_of(formula, self.proof.values)), *cast(list, [name, *numbers]))
+        left_over = [c for point, c in self.values.items() if point >= self.problem.convex]
+        _need(not any(left_over), f"function values are left over in the inequality {what!r}")
+        _need(not self.sectors, "the matrix may change from call to call")
+        self.proof.matrices.append((what, list(map(matrix_of, self._grams()))))
+        charges = {name: w for name, w in self.charged.items() if name == "D" or self.problem.constant(name)}
+        self.proof.charges.append(defaultdict(Fraction, charges))
+        return 0, 0
+
+
+class _Proof(Rate):
+    """The inequalities on one piece.  Their numbers are functions on its box."""
+
+    def __init__(self, certificate: dict, data: dict, piece: Piece) -> None:
+        self.values = values = piece.values | piece.variables
+        self.matrices: list[tuple[str, list[Matrix]]] = []  # of each inequality, by block
+        self.charges: list[Charges] = []
+        stated = certificate["problem"]
+        read = {name: certificate[name] for name in ("start", "lag", "take")}
+        read |= {name: _evaluated(data[name], values) for name in ("spans", "functions")}
+        read |= {name: _scripts(certificate[name], piece.values) for name in _present(certificate, ("steps", "first"))}
+        read |= {name: _evaluated(certificate[name], piece.values) for name in _present(certificate, ("coins",))}
+        read["measure"] = _script(certificate["measure"], piece.values)
+        read["features"] = _script(data["features"], values)
+        super().__init__(read | {"problem": _problem(stated, piece.values)})
+        self.mu = value_of(stated["mu"], piece.values)
+        _need(self.mu >= 0 and (self.problem.convex or not self.mu), "it needs mu >= 0, and convex functions for a mu")
+        n = value_of(stated["n"], piece.values)
+        _need(n >= 1 and (isinstance(n, Quotient) or n.denominator == 1), "n is a number of workers")
+        self.problem.n = cast(Fraction, n)
+
+    def _run(self) -> Run:
+        return _Run(self.problem, self)
+
+    def _check_shape(self) -> None:
+        if self.take != "last":
+            super()._check_shape()
+            return
+        _need(len(self.factors) in (1, 2), "a proof has one function or two")
+        q, r = self.factors[0], self.factors[-1]
+        _need(0 <= r <= q <= 1, "the factors lie between 0 and 1, and the second is not above the first")
+
+    def _inside(self, places: Sequence[Vector]) -> None:
+        """The pivots are numbers where they can be, since the spans must not collapse anywhere."""
+        start = {k: Fraction(c) for k, c in enumerate(self.start)}
+        for side, span in enumerate(([start, *self.spans[MEAN]], self.spans[DEVIATION])):
+            pivots: dict[int, Coefficients] = {}
+            for direction in span:
+                if row := _reduced(direction, pivots):
+                    pivots[min(row, key=lambda k, row=row: isinstance(row[k], Quotient))] = row  # type: ignore[misc]
+            for k in {k for v in places for k in v[side]}:
+                move = {j: v[side][k] for j, v in enumerate(places) if k in v[side]}
+                _need(not _reduced(move, pivots), "a round leaves the stated spans")
+
+    def add_up(self, multipliers: object) -> None:
+        """Make the sums: above, the start of each function, and the descents."""
+        data = _keys(multipliers, ("above", "start", "descent"), "multipliers")
+        self.above(data["above"])
+        for k, rows in enumerate(_list(data["start"], "start", len(self.factors))):
+            self.at_start(k, rows)
+        for k, rows in enumerate(_list(data["descent"], "descent", len(self.factors))):
+            self.descent(k + 1, rows)
+
+    def bounds(self, name: str) -> Iterator[tuple[Scalar, Scalar, Scalar]]:
+        """Proved multiples of a constant: in the start, in the floor, and in the first value of the bound.
+
+        A charge is never negative.  With one function, V has come only the share 1 - q^k of the way to its limit.
+        """
+        count = len(self.factors)
+        below, *others = (charges[name] for charges in self.charges)
+        start = sum(others[:count], Fraction(0))
+        gains = others[count:]
+        if self.take != "last":
+            yield start + below, gains[0], start + below + gains[0]
+            return
+        limits = [gain and gain / (1 - q) for gain, q in zip(gains, self.factors, strict=True)]
+        if count == 1:
+            yield start, below + limits[0], start + below
+            return
+        q, r = self.factors
+        for share in (1, limits[0] and (q - r) / (1 - r)):  # the first is larger, and its sign is easier to see
+            floor = below + share * limits[0] + limits[1]
+            yield start, floor, start + floor
+
+
+def _reduced(row: Coefficients, pivots: Mapping[int, Coefficients]) -> Coefficients:
+    row = combined([(1, row)])
+    for k, known in pivots.items():
+        if k in row:
+            row = combined([(1, row), (-row[k] / known[k], known)])
+    return row
+
+
+def sums_of(certificate: dict, data: dict) -> tuple[Piece, _Proof]:
+    """One piece, and its inequalities as the checker reads them."""
+    piece = piece_of(parameters_of(certificate["parameters"]), steps_of(data["steps"]))
+    proof = _Proof(certificate, data, piece)
+    proof.add_up(data["multipliers"])
+    return piece, proof
+
+
+def _check_piece(certificate: dict, data: dict) -> None:
+    piece, proof = sums_of(certificate, data)
+    _check_bound(certificate["bound"], piece, proof)
+    rows = (_list(row, "a basis", 3) for row in _list(data["bases"], "bases"))
+    ways = {(inequality, block): way for inequality, block, way in rows}
+    for number, (what, matrices) in enumerate(proof.matrices):
+        for block, matrix in enumerate(matrices):
+            is_semidefinite = is_shown_semidefinite(matrix, ways.get((number, block)), piece)
+            _need(is_semidefinite, f"a Gram form of the inequality {what!r} is not shown to be positive semidefinite")
+
+
+def _check_bound(bound: dict, piece: Piece, proof: _Proof) -> None:
+    """Both bounds are affine in q^k or 1/k, so it is enough to compare their first values and their limits."""
+    slower = value_of(bound["factor"], piece.values) - proof.factors[0]
+    _need(is_shown(slower) if proof.take == "last" else not slower, "the multipliers prove a larger factor")
+    for name in ("D", *ERRORS):
+        start, floor = (value_of(bound[part].get(name, "0"), piece.values) for part in ("start", "floor"))
+        _need(not slower or is_shown(start), "a start that may be negative needs the factor of the proof")
+        is_proved = any(
+            is_shown(floor - own_floor) and (is_shown(start - own_start) or is_shown(start + floor - first))
+            for own_start, own_floor, first in proof.bounds(name)
+        )
+        _need(is_proved, f"the multipliers do not prove the bound's multiples of {name}")
+
+
+def check_theorem(certificate: dict, expected: Expected = None) -> str:
+    """The proved sentence; Refused if the certificate does not prove it, or states something else than expected."""
+    _sealed(certificate, [*FIELDS, *_present(certificate, OPTIONAL_FIELDS)], FORMAT, "a certificate of a theorem")
+    about = _keys(certificate["about"], ("method", "hyper", "measure"), "about")
+    problem = _keys(certificate["problem"], ("functions", "mixing", *OF_THE_PROBLEM, *ERRORS), "the problem")
+    bound = _keys(certificate["bound"], ("factor", "start", "floor"), "bound")
+    pieces = [_keys(piece, OF_A_PIECE, "a piece") for piece in _list(certificate["pieces"], "pieces")]
+    _need(1 <= len(pieces) <= MAX_PIECES, f"a proof has 1 to {MAX_PIECES} pieces")
+    stated = {**about, **problem, "factor": bound["factor"], "take": certificate["take"]}
+    for key, value in (expected or {}).items():
+        own = str(stated.get(key, "nothing"))
+        _need(own == str(value), f"it states {key} = {own}, not {value}")
+    with _reading("the certificate"):
+        parameters = parameters_of(certificate["parameters"])
+        _need(covers([steps_of(piece["steps"]) for piece in pieces]), "the pieces do not cover the region")
+        _check_units(certificate, parameters)
+        for piece in pieces:
+            _check_piece(certificate, piece)
+        return told(certificate, list(parameters.values()))
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:], check_theorem))

@@ -1,0 +1,120 @@
+"""Show that a symmetric matrix of functions is semidefinite on the whole box.
+
+Without its denominators it is a polynomial.  It is enough that all its coefficients in Bernstein's basis are
+semidefinite.  A certificate may say how to get there, and nothing that it says has to be trusted:
+
+    order     rows and columns of zeros are added up to this order
+    expand    pairs of a variable and a degree; the matrix gives way to its coefficients in these variables
+    moves     for each such coefficient, by its index, changes of basis [i, [[j, c_j], ...]]: the unknown i gives way
+              to sum_j c_j unknown_j, where c_i is not 0
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from fractions import Fraction
+
+from verify_rates.proofs_check._parameters import polynomials
+from verify_rates.proofs_check._parameters.formulas import value_of
+from verify_rates.proofs_check._parameters.polynomials import MAX_DEGREE, Polynomial, Powers
+from verify_rates.proofs_check._parameters.region import Piece
+from verify_rates.proofs_check._parameters.scalars import Box, Quotient, Scalar
+from verify_rates.proofs_check.checker import Refused, _index, _keys, _list, _need
+
+ELEVATIONS = (0, 1, 2, 3)
+MAX_ORDER = 100
+
+Matrix = list[list[Scalar]]
+
+
+def matrix_of(form: Mapping[tuple, Scalar]) -> Matrix:
+    """Twice the symmetric matrix of a form.  Its rows are the unknowns that occur, in their order."""
+    zero = Fraction(0)
+    entries = {(a, b): form.get((a, b), zero) + form.get((b, a), zero) for a, b in map(sorted, form)}
+    unknowns = sorted({unknown for pair, c in entries.items() if c for unknown in pair})
+    return [[entries.get((min(a, b), max(a, b)), zero) for b in unknowns] for a in unknowns]
+
+
+def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece) -> bool:
+    """Whether the stated way shows it."""
+    data = _keys(way or {"order": len(matrix), "expand": [], "moves": []}, ("order", "expand", "moves"), "a basis")
+    order = _index(data["order"], MAX_ORDER + 1, "the order of a matrix")
+    _need(len(matrix) <= order, "a matrix has more rows than its basis")
+    padded = [[*row, *[Fraction(0)] * (order - len(row))] for row in (*matrix, *[[]] * (order - len(matrix)))]
+    pairs = [_list(pair, "a variable and its degree", 2) for pair in _list(data["expand"], "expand")]
+    degrees = {list(piece.variables).index(str(name)): _index(n, MAX_DEGREE, "a degree") for name, n in pairs}
+    rows = (_list(row, "an index and its moves", 2) for row in _list(data["moves"], "moves"))
+    moves = {tuple(_list(index, "an index")): _list(own, "moves") for index, own in rows}
+    with piece.box.inside():
+        for index, coefficient in _coefficients(padded, degrees, piece.box):
+            for move in moves.get(index, []):
+                _move(coefficient, move, piece)
+            if not _has_semidefinite_coefficients(coefficient, piece.box):
+                return False
+    return True
+
+
+def _places(order: int) -> list[tuple[int, int]]:
+    return list(itertools.combinations_with_replacement(range(order), 2))
+
+
+def _coefficients(matrix: Matrix, degrees: dict[int, int], box: Box) -> Iterator[tuple[Powers, Matrix]]:
+    """Positive multiples of Bernstein's coefficients in some variables."""
+    if not degrees:
+        yield (), matrix
+        return
+    places = _places(len(matrix))
+    tops = box.numerators([matrix[i][j] for i, j in places])
+    lowest = polynomials.lowest_powers([0, *itertools.chain(*tops)], box.count)
+    table = polynomials.table_of(tops, box.count, lowest)
+    by_index: dict[Powers, list[Polynomial]] = defaultdict(lambda: [{} for _ in places])
+    for powers, row in polynomials.in_bernstein_basis(table, degrees).items():
+        key = polynomials.monomial(0 if k in degrees else power for k, power in enumerate(powers))
+        for entry, c in zip(by_index[tuple(powers[k] for k in degrees)], row, strict=True):
+            if c:
+                entry[key] = c
+    for index, entries in by_index.items():
+        degree = box.degree({key: 1 for entry in entries for key in entry})
+        _need(degree <= MAX_DEGREE, "its polynomials have too high degrees")
+        coefficient: Matrix = [[Fraction(0)] * len(matrix) for _ in matrix]
+        for (i, j), entry in zip(places, entries, strict=True):
+            if entry:
+                coefficient[i][j] = coefficient[j][i] = Quotient(box, entry, 1, {}, degree)
+        yield index, coefficient
+
+
+def _move(matrix: Matrix, move: object, piece: Piece) -> None:
+    """Change the basis in place.  The change is invertible almost everywhere, which is enough by continuity."""
+    place, terms = _list(move, "a move", 2)
+    i = _index(place, len(matrix), "a row")
+    pairs = (_list(term, "a term of a move", 2) for term in _list(terms, "a move"))
+    shares = {_index(j, len(matrix), "a row"): value_of(text, piece.variables) for j, text in pairs}
+    own = shares.pop(i, None)
+    if not own:
+        raise Refused("a change of basis is not invertible")
+    for j, c in shares.items():
+        row = [a + c * b if b else a for a, b in zip(matrix[j], matrix[i], strict=True)]
+        row[j] += c * row[i]
+        _put(matrix, j, row)
+    row = [own * a for a in matrix[i]]
+    row[i] *= own
+    _put(matrix, i, row)
+
+
+def _put(matrix: Matrix, i: int, row: list[Scalar]) -> None:
+    matrix[i] = row
+    for other, c in zip(matrix, row, strict=True):
+        other[i] = c
+
+
+def _has_semidefinite_coefficients(matrix: Matrix, box: Box) -> bool:
+    kept = [i for i, row in enumerate(matrix) if any(row)]
+    if not kept:
+        return True
+    tops = box.numerators([matrix[kept[i]][kept[j]] for i, j in _places(len(kept))])
+    return any(
+        all(polynomials.is_semidefinite(row, len(kept)) for row in coefficients.values())
+        for _, coefficients in polynomials.raised(polynomials.table_of(tops, box.count), ELEVATIONS)
+    )

@@ -1,0 +1,80 @@
+"""The theorem of a certificate, in one sentence.  Its formulas are the texts that the checker has read."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+
+from verify_rates.proofs_check._parameters.formulas import NAME
+from verify_rates.proofs_check._parameters.region import Parameter
+from verify_rates.proofs_check.checker import _need
+
+ASSUMPTIONS = {
+    "sigma2": "the noise of a gradient has a variance of at most {}",
+    "zeta2_star": "mean_i |grad f_i(x*)|^2 <= {}",
+    "zeta2_sup": "mean_i |grad f_i - grad f|^2 <= {} everywhere",
+    "G2": "mean_i |grad f_i|^2 <= {} where steps ask",
+    "Delta2": "a compressor's squared error is at most {}",
+}
+COMPRESSORS = {"delta": "contractive", "omega": "unbiased"}
+LABEL = r"[\w.<>-]{1,100}"
+
+
+def told(certificate: dict, parameters: Sequence[Parameter]) -> str:
+    """The sentence that is proved."""
+    about, problem = certificate["about"], certificate["problem"]
+    labels = (about["method"], about["measure"], *about["hyper"])
+    _need(all(re.fullmatch(LABEL, label) for label in labels), "a method, a measure and a parameter have plain names")
+    hyper = ", ".join(_equation(name, formula) for name, formula in about["hyper"].items() if name != formula)
+    method = f"the method written in it, called {about['method']}" + (hyper and f", with {hyper}")
+    D = "f(x_0) - inf f" if problem["functions"] == "smooth" else "|x_0 - x*|^2"
+    region = ", ".join(["L > 0", *map(str, parameters)])
+    return f"for all {region}: {_inequality(certificate)}, of {method}; D = {D}; for {_problem(problem)}"
+
+
+def _equation(name: str, formula: str) -> str:
+    return name if name == formula else f"{name} = {formula}"
+
+
+def _bracketed(formula: str) -> str:
+    return formula if re.fullmatch(rf"{NAME}|[0-9]+", formula) else f"({formula})"
+
+
+def _terms(multiples: Mapping[str, str]) -> list[str]:
+    return [name if formula == "1" else f"{_bracketed(formula)} {name}" for name, formula in multiples.items()]
+
+
+def _inequality(certificate: dict) -> str:
+    bound, take, lag = certificate["bound"], certificate["take"], certificate["lag"]
+    measure = f"E {certificate['about']['measure']}"
+    steps = 1 if "coins" in certificate else len(certificate["steps"])
+    rounds = "k steps" if steps == 1 else f"k rounds of {steps} steps"
+    start = f"({' + '.join(_terms(bound['start'])) or 0})"
+    floor = "".join(f" + {term}" for term in _terms(bound["floor"]))
+    if take == "last":
+        first = lag + bool(certificate.get("first"))
+        power = f"{_bracketed(bound['factor'])}^{f'(k - {first})' if first else 'k'}"
+        return f"{measure} <= {power} {start}{floor} after {rounds}, for every k >= {first}"
+    if steps > 1 and take == "mean_of_steps":
+        rounds = f"all steps in {rounds}"
+    return (
+        f"the mean of {measure} at the {'ends' if lag else 'starts'} of {rounds} is at most {start}/k{floor}, "
+        "for every k >= 1"
+    )
+
+
+def _problem(problem: dict) -> str:
+    kind = "convex" if problem["mu"] == "0" else f"{_bracketed(problem['mu'])}-strongly convex"
+    functions = f"L-smooth {'nonconvex' if problem['functions'] == 'smooth' else kind} functions"
+    workers = "one worker" if problem["n"] == "1" else f"{_bracketed(problem['n'])} workers"
+    limits = [
+        f"compressors are {kind} with {_equation(name, problem[name])}"
+        for name, kind in COMPRESSORS.items()
+        if problem[name] is not None
+    ]
+    if problem["mixing"] is not None:
+        limits.append(f"mixing is symmetric with eigenvalues in [{', '.join(problem['mixing'])}] on deviations")
+    for name, assumption in ASSUMPTIONS.items():
+        if problem[name] is not None:
+            limits.append(assumption.format(name if problem[name] == "any" else 0))
+    return f"{workers} with {functions}" + (f", where {', '.join(limits)}" if limits else "")
