@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from verify_rates.solvers._kept import Kept
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
 from verify_rates.support import views
@@ -37,6 +38,13 @@ class Setup:
     x0: np.ndarray
     options: dict[str, object]
     standard: frozenset[str]
+
+    def __post_init__(self) -> None:
+        vars(self)["_kept"] = Kept.of_values(self.method, self.hyper)
+
+    def as_it_ran(self) -> Setup:
+        """The same with the step of that time, whatever has changed since."""
+        return replace(self, method=vars(self)["_kept"].method())
 
     def __deepcopy__(self, memo: object) -> Setup:
         return self

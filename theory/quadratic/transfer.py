@@ -20,6 +20,7 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers._kept import Kept
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.support.plain import Plain
@@ -391,7 +392,7 @@ def quadratic(
     plain = _with_numbers(h)
     check_kinds(read, plain, symbols=True)
     period = max(1, int(read.rounds(at(plain, 0))))
-    made = Quadratic(read, h, _share(compressor), _eigenvalues(gossip), period)
+    made = Quadratic(Kept(read, plain).unchanging(), h, _share(compressor), _eigenvalues(gossip), period)
     made._step(0, LAM, made.share, made.gossip[0], h)  # refuse nonlinear words at once
     return made
 

@@ -28,7 +28,7 @@ from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.interpreters.steps import Take
 from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov
 from verify_rates.theory.symbolic.vectors.algebra import exact
-from verify_rates.theory.symbolic.vectors.named import Named
+from verify_rates.theory.symbolic.vectors.named import _NamedMethod
 from verify_rates.theory.symbolic.vectors.records import Hyper, Measure, PlainData
 from verify_rates.theory.worst_case.chain_search import best_chain
 from verify_rates.theory.worst_case.links import Chain
@@ -170,7 +170,7 @@ def potential(
     )
     setting = question.setting
     statement: PlainData = {
-        "method": Named.of(question.method.name, question.method),
+        "method": _NamedMethod.at(question.method, question.hyper),
         "steps": steps,
         "functions": functions_told(setting),
         "L": float(setting.L),

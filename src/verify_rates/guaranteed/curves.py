@@ -148,6 +148,7 @@ def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases
     setup = getattr(history, "setup", None)
     if setup is None:
         raise UsageError("a guarantee needs a history that vr.simulate has made in this process.")
+    setup = setup.as_it_ran()
     if isinstance(claim, str):
         catalogue = claims()
         claim = catalogue[found(claim, catalogue, "claim")]

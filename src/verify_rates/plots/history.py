@@ -67,7 +67,8 @@ def _seconds_per_step(history: History, network: object) -> float:
         raise UsageError("an axis of seconds needs a network: the time of a gradient, the latency and the bandwidth.")
     of_run = {"size": BYTES_A_NUMBER * setup.problem.d, "compressor": setup.compressor, "topology": setup.topology}
     hyper = {name: value for name, value in setup.hyper.items() if name != "gamma"}
-    return timeline(setup.method, hyper, **{"n": setup.problem.n, **of_run, **network}).seconds_per_step
+    method = setup.as_it_ran().method
+    return timeline(method, hyper, **{"n": setup.problem.n, **of_run, **network}).seconds_per_step
 
 
 def on_axes(

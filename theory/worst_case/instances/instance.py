@@ -85,7 +85,8 @@ class Instance(Recording, views.Typeset):
         ------
         UsageError : the method asks elsewhere, or the record violates an assumption by more than rounding.
         """
-        method = get_method(method or self.statement["method"])
+        name = self.statement["method"]
+        method = get_method(method or getattr(name, "thing", name))  # a stored instance has only the name
         if set(self.start) != set(method.kinds):
             raise UsageError(
                 f"this instance belongs to another method than {method.name}: the fields of the state differ."
