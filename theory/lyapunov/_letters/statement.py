@@ -79,6 +79,8 @@ class RateStatement:
     limits : without any, the step size is that of ``values`` or of the question.
     start, floor : the multiple of D, and of each constant of noise and heterogeneity.
     constants : unknown ones, with a guess at each.  The start and the floor are affine in them.
+    one_matrix : all rounds have the same mixing matrix.
+    ahead : as for :func:`verify_rates.rate`.  It concerns the proof alone.
     """
 
     question: Question
@@ -91,6 +93,8 @@ class RateStatement:
     floor: Mapping[Letter, sp.Expr]
     constants: Mapping[str, float] = field(default_factory=dict)
     lag: int = 0
+    one_matrix: bool = False
+    ahead: int = 0
 
     def with_constants(self, numbers: Mapping[str, Fraction]) -> RateStatement:
         """The statement in which the unknown constants are these."""
