@@ -92,7 +92,7 @@ def test_a_limit_that_is_a_sum_is_proved_on_two_charts():
     [
         statement("gd", ONE, 2 / gamma, gamma / (3 * n)),
         error_feedback(spread=E * gamma**2 / delta),
-        error_feedback(limit=ONE / 4),
+        pytest.param(error_feedback(limit=ONE / 4), marks=pytest.mark.slow),
     ],
 )
 def test_a_statement_that_is_too_strong_is_refused(too_strong):

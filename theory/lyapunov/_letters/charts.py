@@ -88,6 +88,10 @@ class RoundInLetters(ScriptedRound):
 
     strong: Fraction = ZERO
 
+    @property
+    def period(self) -> int:
+        return self.question.steps
+
     def world(self) -> RandomRound:
         world = WorldInLetters(self.setting, self.one_matrix)
         world.strong = self.strong
