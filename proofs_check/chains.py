@@ -26,6 +26,7 @@ from verify_rates.proofs_check.lyapunov import read_features, told
 from verify_rates.proofs_check.multipliers import INFLATION, Name, _fraction, _inequalities
 from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, also_with_binary_literals
 from verify_rates.proofs_check.trace import _name, _text, arguments, in_fractions, problems, read_number
+from verify_rates.solvers.compressors._two_way import ONLY_ONE
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
@@ -106,6 +107,8 @@ def _question_of(method: str | Method, hyper: Mapping[str, object], **problem: A
         raise Unsupported("a certificate of a chain for a sum; use certify, or worst-case with --certificate")
     if setting.functions.name != CLASS or setting.mu == setting.L:
         raise Unsupported(f"a certificate of a chain in {setting.functions.name!r}: it needs {CLASS} with mu < L")
+    if setting.downlink:
+        raise UsageError(ONLY_ONE)
     if setting.omega is not None:
         raise Unsupported(UNBIASED)
     bounds_gradients = setting.G2 is not None or setting.zeta2_sup is not None

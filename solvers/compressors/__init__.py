@@ -21,6 +21,7 @@ import numpy as np
 from verify_rates.errors import UsageError, found, nearest, real, whole
 from verify_rates.solvers.compressors import blocks as blocks  # registers them
 from verify_rates.solvers.compressors import common as common  # registers them
+from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay, two_way
 from verify_rates.solvers.compressors.base import REGISTRY, BaseCompressor
 from verify_rates.solvers.method import home
 from verify_rates.solvers.own import called, reads, vectors
@@ -215,6 +216,8 @@ def get_compressor(spec: Any, d: int | None = None) -> Any:
     Traceback (most recent call last):
     verify_rates.errors.UsageError: unknown compressor 'tpk'; did you mean 'topk'?
     """
+    if two_way(spec):
+        raise UsageError(ONLY_ONE)
     if isinstance(spec, str):
         return _parsed(spec, d)
     needed = ("constants", "bits", "message_bits", "compiled", "__call__")
@@ -223,6 +226,12 @@ def get_compressor(spec: Any, d: int | None = None) -> Any:
             f"a compressor is a text such as 'topk(k=12)' or an object with {', '.join(needed)}, not {spec!r}."
         )
     return spec
+
+
+def _of_each_link(spec: object, d: int | None) -> TwoWay[BaseCompressor] | None:
+    """The two compressors, if one is given for each link."""
+    links = two_way(spec)
+    return links and TwoWay(get_compressor(links.uplink, d), get_compressor(links.downlink, d))
 
 
 def _parsed(text: str, d: int | None) -> BaseCompressor:

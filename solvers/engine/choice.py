@@ -48,6 +48,10 @@ def run_on(
     is_double = precision == "float64"
     if engine == "numba" and not is_double:
         raise UsageError("the engine numba computes in float64 only; float32 needs the engine numpy or cupy.")
+    if plan.downlink and engine == "numba":
+        raise Unsupported("compiled code with a compressor for each link; use engine='numpy'")
+    if plan.downlink and engine == "auto":
+        engine = "numpy"
     notes: Notes = {"engine": engine if isinstance(engine, str) else engine.__name__, "dtype": precision}
 
     if engine in ("numba", "auto") and is_double and streams(plan):

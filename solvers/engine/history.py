@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from verify_rates.solvers._kept import Kept
+from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
 from verify_rates.support import views
@@ -33,7 +34,7 @@ class Setup:
     method: Method
     hyper: dict[str, float | list[float]]
     problem: Oracle
-    compressor: Compressor | None
+    compressor: Compressor | TwoWay[Compressor] | None
     topology: Topology | None
     x0: np.ndarray
     options: dict[str, object]

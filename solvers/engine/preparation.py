@@ -16,7 +16,7 @@ from verify_rates.solvers.engine.arrays import measure, state_of, world_of
 from verify_rates.solvers.engine.named import WORDS_OF_SUMS
 from verify_rates.solvers.engine.plan import Measure, Plan, generators
 from verify_rates.solvers.engine.streamed import MIN_TOTAL_ENTRIES, streamed_world, streams
-from verify_rates.solvers.kinds import check_kinds, every_word, words_at
+from verify_rates.solvers.kinds import check_kinds, every_word, require_downlink, words_at
 from verify_rates.solvers.measures import MEASURES, get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -28,7 +28,7 @@ from verify_rates.support.limits import require_memory
 
 with later():
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.solvers.compressors import _of_each_link, get_compressor
     from verify_rates.solvers.topologies import get_topology
 
 TRACKS = ("mean", "best", "average")
@@ -59,7 +59,8 @@ def make_plan(
 ) -> Plan:
     """Check everything that :func:`simulate` is given and put it in plain arrays."""
     method = get_method(method)
-    problem, compressor, topology = objects(problem, compressor, topology)
+    links = _of_each_link(compressor, getattr(problem, "d", None))
+    problem, compressor, topology = objects(problem, links.uplink if links else compressor, topology)
     h = method.hypers(**_by_name(hyper))
     steps = whole(steps, "steps", 1)
     _require_room_for_state(method, h, problem, steps, every)
@@ -70,6 +71,9 @@ def make_plan(
     size = None if sampled is None else sample_size(sampled, problem.n)
     if size:
         method = with_sampled_means(method, h, size, problem.n, each_too=True)
+    if links:
+        require_downlink(method, h)
+        links.downlink.constants(problem.d)  # refuses parameters that do not fit the dimension
     plan = Plan(
         method=method,
         problem=problem,
@@ -83,6 +87,7 @@ def make_plan(
         steps=steps,
         measures=_by_function_name(measures),
         keep_states=keep_states,
+        downlink=links.downlink if links else None,
         sampled=size,
         delays=None if delays is None else _varying_delays(delays, method, h, steps),
     )
@@ -268,9 +273,10 @@ def _try_own(plan: Plan) -> None:
     """
     if is_own(plan.problem):
         repeats(f"the gradient of {plan.problem.name}", _first_gradients(plan), _first_gradients(plan))
-    if plan.compressor is not None and is_own(plan.compressor):
-        messages = [_some_messages(plan, plan.compressor) for _ in range(2)]
-        repeats(f"compressor {plan.compressor.name}", *messages)
+    for compressor in (plan.compressor, plan.downlink):
+        if compressor is not None and is_own(compressor):
+            messages = [_some_messages(plan, compressor) for _ in range(2)]
+            repeats(f"compressor {compressor.name}", *messages)
     if not plan.method.step.__module__.startswith("verify_rates."):
         for name, first, second in zip(plan.method.state._fields, _first_step(plan), _first_step(plan), strict=True):
             repeats(f"{name} of {plan.method.name}", first, second)

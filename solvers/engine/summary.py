@@ -10,6 +10,7 @@ from functools import cache
 import numpy as np
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.engine.plan import Plan, Trial
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -72,6 +73,7 @@ def _rounds(plan: Plan) -> np.ndarray:
 
 def _settings(plan: Plan) -> dict[str, object]:
     columns = zip(plan.method.hyper._fields, plan.table.T, strict=True)
+    compressor = _name(plan.compressor)
     versions = {package: _version(package) for package in ("numpy", "numba", "verify-rates")}
     delays = plan.delays.tolist() if isinstance(plan.delays, np.ndarray) else plan.delays
     return {
@@ -80,7 +82,7 @@ def _settings(plan: Plan) -> dict[str, object]:
         "hyper": {name: column.tolist() if name in plan.moving else float(column[0]) for name, column in columns},
         "problem": _name(plan.problem),
         "problem_options": _options(plan.problem),
-        "compressor": _name(plan.compressor),
+        "compressor": str(TwoWay(compressor, _name(plan.downlink))) if plan.downlink else compressor,
         "topology": _name(plan.topology),
         "n": plan.n,
         "d": plan.d,

@@ -75,6 +75,16 @@ class Term(NamedTuple):
         return self.text if self.binding >= binding else f"({self.text})"
 
 
+class Names(NamedTuple):
+    """The name of the workers' function, and whether the server has a compressor of its own."""
+
+    own: str = "f"
+    downlink: bool = False
+
+
+USUAL_NAMES = Names()
+
+
 class Rule(NamedTuple):
     """The rows of an ``aligned`` environment, and clauses for a paragraph that say what its signs mean."""
 
@@ -148,11 +158,13 @@ def _indexed(letter: str, kind: object, time: str) -> str:
 class _Path:
     """The conditions and the equations of one path.  A vector gets a name if it is a new field or is read twice."""
 
-    def __init__(self, graph: Graph, kinds: dict[str, Kind], hyper_names: Sequence[str], noisy: bool, own: str) -> None:
+    def __init__(
+        self, graph: Graph, kinds: dict[str, Kind], hyper_names: Sequence[str], noisy: bool, names: Names
+    ) -> None:
         self.graph = graph
         self.kinds = kinds
         self.noisy = noisy
-        self.own = own  # the name of the workers' function
+        self.names = names
         self.taken = {*kinds, *hyper_names}
         self.conditions: list[tuple[str, int]] = []  # with the place of the decision
         self.equations: list[str] = []
@@ -275,10 +287,12 @@ class _Path:
         whole = [self.of(a) for a in args]
         if op == "compress" and self._is_alike(args[0]):  # every worker draws by itself
             return Term(rf"\mathcal C_i({whole[0]})")
+        if op == "compress" and self.names.downlink and node.type is Kind.SHARED:
+            return Term(rf"\mathcal C_{{\mathrm{{down}}}}({whole[0]})")
         if op in ENCLOSED:
             return Term(ENCLOSED[op].format(*whole))
         if op in ("grad", "full_grad", "grad_of"):
-            name = self.graph.nodes[args[1]].value if op == "grad_of" else self.own
+            name = self.graph.nodes[args[1]].value if op == "grad_of" else self.names.own
             nabla = r"\tilde\nabla" if op == "grad" and self.noisy else r"\nabla"
             return Term(f"{nabla} {self._function(name, node)}({whole[0]})")
         if op == "mean":
@@ -287,7 +301,7 @@ class _Path:
             return self._mixed(args[0], "W" if op == "gossip" else "C")
         if op in ("prox", "prox_of"):
             name = self.graph.nodes[args[2]].value if op == "prox_of" else ""
-            function = self._function(name or self.own, node)
+            function = self._function(name or self.names.own, node)
             error = rf";\ \text{{relative error }} {whole[3]}" if op == "prox_of" and whole[3] != "0" else ""
             step = self.of(args[1], Binding.PRODUCT)
             return Term(rf"\operatorname{{prox}}_{{{step} {function}}}({whole[0]}{error})")
@@ -307,7 +321,7 @@ class _Path:
 
     def _function(self, name: str, node: Node) -> str:
         """A worker asks its own function.  Without the index, the name stands for the workers' mean."""
-        is_own = of_each_worker(name) or (name == self.own and node.type in PER_WORKER)
+        is_own = of_each_worker(name) or (name == self.names.own and node.type in PER_WORKER)
         return symbol(name.removesuffix("_i")) + "_i" * is_own
 
     def _mixed(self, i: int, matrix: str) -> Term:
@@ -337,13 +351,15 @@ def _tree(paths: Sequence[tuple[list[str], list[str]]]) -> Iterator[str]:
         yield from equations[len(shared) :]
 
 
-def update_rule(step: Program, h: Hyper, noisy: bool = False, moving: Iterable[str] = (), own: str = "f") -> Rule:
+def update_rule(
+    step: Program, h: Hyper, noisy: bool = False, moving: Iterable[str] = (), names: Names = USUAL_NAMES
+) -> Rule:
     """The rule for all t.  Untraceable if the graphs do not show it.
 
-    Tests on hyper-parameters are decided by ``h``, unless they are ``moving``.  ``own`` names the workers' function.
+    Tests on hyper-parameters are decided by ``h``, unless they are ``moving``.
     """
     open_names = {TIME, *moving}
-    paths = [_Path(graph, step.kinds, h._fields, noisy, own) for graph in step.every(h, open_names)]
+    paths = [_Path(graph, step.kinds, h._fields, noisy, names) for graph in step.every(h, open_names)]
     cases = []
     decided: dict[str, None] = {}
     for path in paths:

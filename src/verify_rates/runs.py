@@ -11,7 +11,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._sampling import with_sampled_means
-from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.compressors import _of_each_link, get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine import run
 from verify_rates.solvers.engine.history import History, Setup
@@ -37,13 +37,16 @@ def simulate(
     method: str | Method, problem: Any, hyper: Any = None, *, steps: int, engine: Any = "auto", **options: Any
 ) -> History:
     problem, _, topology = run.objects(problem, None, options.pop("topology", None))
-    if isinstance(compressor := options.pop("compressor", None), str):
+    compressor = options.pop("compressor", None)
+    if links := _of_each_link(compressor, problem.d):
+        compressor = links
+    elif isinstance(compressor, str):
         compressor = get_compressor(compressor, problem.d)
     history = run.simulate(
         method, problem, hyper, steps=steps, engine=engine, compressor=compressor, topology=topology, **options
     )
     try:
-        bits, counted = _bits(history, get_method(method), compressor, topology)
+        bits, counted = _bits(history, get_method(method), links.uplink if links else compressor, topology)
     except (UsageError, Unsupported) as why:
         bits, counted = history.bits, f"{history.settings['bits']} ({str(why).rstrip('.')})"
     settings = history.settings | {"bits": counted, "problem_facts": problem_facts(problem)}

@@ -63,7 +63,7 @@ def test_the_ends_of_a_worst_case_are_rounded_outwards():
 
 def test_a_contraction_states_its_compressor():
     text = vr.contraction("ef_sgd", {"gamma": 0.2}, mu=0.1, compressor={"delta": 0.51}).latex()
-    assert r"\le (1 - 0.51) \|v\|^2" in text
+    assert r"\le (1 - \delta) \|v\|^2$, where $\delta = 0.51$" in text
     assert r"V^{k+1} \le 0.960724" in text
 
 
@@ -194,7 +194,7 @@ def test_a_remainder_in_a_sum_has_brackets():
 def test_it_says_how_coins_and_unbiased_compressors_are_drawn():
     text = vr.worst_case("marina", {"gamma": 0.2, "p": 0.5}, steps=1, n=2, compressor={"omega": 1}).latex()
     assert "all workers see the same coin, and its tosses are independent" in text
-    assert "given the past, and independently for all workers and all calls" in text
+    assert "workers and calls draw independently" in text
 
 
 def test_a_short_proof_states_the_relations_of_the_fields_that_it_uses():

@@ -43,6 +43,8 @@ def _obstacles(statement: Statement, is_worst_case: bool) -> Iterator[str]:
         yield "workers with different minimisers"
     if {*data, *(data.get("compressor") or ())} & {"G2", "zeta2_sup", "omega", "Delta2"}:
         yield "G2, zeta2_sup, omega or Delta2"
+    if "downlink" in data:
+        yield "a compressor for each link"
     mixing = data.get("mixing")
     if mixing and (isinstance(mixing[0], list) or mixing[0] != -mixing[1] or mixing[1] >= 1):
         yield "other mixing than a bound below 1 on the eigenvalues' size, such as 0.5"

@@ -10,7 +10,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.solvers.kinds import check_kinds, require_downlink
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.own import is_own
 from verify_rates.solvers.traced.graph import Hyper
@@ -26,7 +26,7 @@ from verify_rates.theory.timeline.tasks.rounds import periodic_tasks
 with later():
     from scipy.stats import binom
 
-    from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.solvers.compressors import _of_each_link, get_compressor
     from verify_rates.solvers.topologies import get_topology
     from verify_rates.theory.timeline.coins import begin, explore
 
@@ -116,7 +116,7 @@ def traffic(
     ----------
     hyper : the method's hyper-parameters (gamma may be left out).
     d, n : dimension and number of workers.
-    compressor : text or object; by default nothing is compressed.
+    compressor : text or object, or ``{"uplink": ..., "downlink": ...}``; by default nothing is compressed.
     topology : needed for gossip.
     dtype_bits : bits of one number of a dense vector.
     value_bits : bits of a number that a compressor keeps; by default ``dtype_bits``.
@@ -137,13 +137,21 @@ def traffic(
         method = with_sampled_means(method, h, sampled, n)
     words = words_used(method, h)
     width = dtype_bits if value_bits is None else whole(value_bits, "value_bits")
-    message, values, made = message_of(compressor, d, words, dtype_bits, width)
+    links = _of_each_link(compressor, d)
+    message, values, made = message_of(links.uplink if links else compressor, d, words, dtype_bits, width)
+    broadcast = message
+    if links:
+        require_downlink(method, h)
+        broadcast, _, _ = message_of(links.downlink, d, ("compress",), dtype_bits, width)
     degree, changing = _graph(topology, n, "gossip" in words)
     steps, sent = period_steps(method, h), sent_by(method, h, words, Workers(changing=changing))
     notes = _notes(words, compressor, topology, made) + ((CHANGING,) if changing and made else ())
     if made and value_bits is None and message != made.bits(d):
         notes += (format_note(width),)
-    return _summed(method, steps, sent, message, values, dtype_bits, d, degree, n, made, notes, sampled)
+    if links:
+        size = "a length that depends on the data" if broadcast is None else f"{broadcast:.10g} bits"
+        notes += (f"the server compresses by {links.downlink}, and its message has {size}.",)
+    return _summed(method, steps, sent, message, broadcast, values, dtype_bits, d, degree, n, made, notes, sampled)
 
 
 class Sent(NamedTuple):
@@ -225,6 +233,7 @@ def _summed(
     steps: int,
     sent: list[Sent],
     message: float | None,
+    broadcast: float | None,
     values: float | None,
     width: int,
     d: int,
@@ -238,10 +247,17 @@ def _summed(
     compressed = [c.load for c in sent if not c.load.dense]
     messages = sum((c.load.messages + c.load.masked) * c.copies(degree) for c in sent if not c.load.dense)
     whole = sum(c.copies(degree) * c.load.bits(0, dense, width=width) / dense for c in sent if c.load.dense)
-    varies = any((load.messages and message is None) or (load.masked and values is None) for load in compressed)
+    lengths = [broadcast if c.word == "broadcast" else message for c in sent]
+    varies = any(
+        not c.load.dense and ((c.load.messages and length is None) or (c.load.masked and values is None))
+        for c, length in zip(sent, lengths, strict=True)
+    )
     up = down = None
     if not varies:
-        sizes = [c.load.bits(dense if message is None else message, dense, values, width) for c in sent]
+        sizes = [
+            c.load.bits(dense if length is None else length, dense, values, width)
+            for c, length in zip(sent, lengths, strict=True)
+        ]
         up = sum(bits * c.copies(degree) for c, bits in zip(sent, sizes, strict=True))
         down = sum(_down(c, bits, dense, degree, n, sampled) for c, bits in zip(sent, sizes, strict=True))
     one = values if compressed and not any(load.messages for load in compressed) else message

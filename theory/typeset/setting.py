@@ -8,7 +8,7 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.traced.graph import Untraceable
-from verify_rates.solvers.traced.latex import PER_WORKER, parameter_symbol, symbol, update_rule
+from verify_rates.solvers.traced.latex import PER_WORKER, USUAL_NAMES, Names, parameter_symbol, symbol, update_rule
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Assumption, Statement
 from verify_rates.theory.symbolic.vectors.named import Named
@@ -58,10 +58,10 @@ def rule_latex(method: str | Method, hyper: Hyperparameters | None = None) -> La
         raise UsageError(f"{method.name} has no update rule in LaTeX: {reason}.") from None
 
 
-def _rule(method: Method, hyper: Hyperparameters, noisy: bool, own: str = "f") -> list[Block]:
+def _rule(method: Method, hyper: Hyperparameters, noisy: bool, names: Names = USUAL_NAMES) -> list[Block]:
     schedules = {name: value for name, value in hyper.items() if isinstance(value, (list, tuple))}
     first = {name: value[0] if isinstance(value, (list, tuple)) else value for name, value in hyper.items()}
-    rule = update_rule(method.program, method.hypers(**first), noisy, schedules, own)
+    rule = update_rule(method.program, method.hypers(**first), noisy, schedules, names)
     legend = [Paragraph(f"Here {'; '.join(rule.meanings)}.")] if rule.meanings else []
     return [Display(rule.rows), *legend]
 
@@ -110,9 +110,10 @@ class Setting:
 
     def _rule(self) -> Iterator[Block]:
         opening = ("Consider the method ", Verbatim(self.data["method"]), self._values())
+        names = Names(self.statement.own_function, "downlink" in self.data)
         noisy = bool(self.data.get("sigma2"))
         try:
-            rule = _rule(self.method, self.data["hyper"], noisy, self.statement.own_function) if self.method else []
+            rule = _rule(self.method, self.data["hyper"], noisy, names) if self.method else []
         except (Untraceable, UsageError):
             rule = []
         yield Paragraph(*opening, r". Its step $t = 0, 1, \dots$ is" if rule else ".")

@@ -132,7 +132,7 @@ def _workers(setting: Setting, world: PepWorld) -> str:
     if setting.n == 1:
         return "one worker"
     clauses = ["each worker has its own function" if world.own.each else "all workers have the same function"]
-    if setting.omega is not None or setting.sigma2:
+    if setting.unbiased or setting.sigma2:
         clauses.append(f"n = {setting.n}, in expectation over independent draws")
     elif len(setting.eigenvalues) > 1:
         fewest = 2 * len(setting.eigenvalues)

@@ -101,7 +101,7 @@ def _without_noise(question: Question) -> Ends | None:
     """The ends where every draw is 0.  That is one of the allowed laws, and its program is much smaller."""
     setting = question.setting
     has_noise = setting.mean_square and (setting.sigma2 or setting.omega)
-    if not has_noise or setting.sampled or setting.zeta2_sup is not None:
+    if not has_noise or setting.sampled or setting.downlink or setting.zeta2_sup is not None:
         return None
     omega = None if setting.omega is None else ZERO
     return ends_of(solved(question.assuming(sigma2=ZERO, omega=omega, mean_square=False)))

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, SupportsFloat
 
 from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers.compressors._two_way import ONLY_ONE
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
 from verify_rates.theory.letters.told import Told
@@ -217,6 +218,8 @@ def chain_of(question: Question) -> Chain:
         raise Unsupported(
             "potentials of a class whose functions need not have a minimiser: their features are distances to x*"
         )
+    if setting.downlink:
+        raise UsageError(ONLY_ONE)
     if setting.omega is not None:
         raise Unsupported(UNBIASED)
     if setting.Delta2:

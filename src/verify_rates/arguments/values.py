@@ -22,6 +22,7 @@ from verify_rates.theory.symbolic.assumptions._table import TABLE, Written
 with later():
     from verify_rates.problems import get_problem
     from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.solvers.compressors._two_way import two_way
     from verify_rates.theory import sums
     from verify_rates.theory.letters import schedules
     from verify_rates.theory.letters.numbers import number as evaluated
@@ -283,8 +284,10 @@ def over_a_class(given: dict[str, Any]) -> dict[str, Any]:
         if given.get("compressor") is not None:
             raise UsageError(f"the compressor and {next(iter(constants))} say the same thing; give one of them.")
         given["compressor"] = constants
-    if isinstance(given.get("compressor"), str) and "%" in given["compressor"]:
-        given["compressor"] = str(get_compressor(given["compressor"], given.get("d")))
+    if given.get("compressor") is not None and (links := two_way(given["compressor"], exact=None)):
+        given["compressor"] = {link: _compressor(one, given.get("d")) for link, one in vars(links).items()}
+    elif "compressor" in given:
+        given["compressor"] = _compressor(given["compressor"], given.get("d"))
     groups, n = given.get("groups"), given.get("n", "any")
     known = (
         {"L_max": max(g.get("L", 1.0) for g in groups)}
@@ -297,6 +300,15 @@ def over_a_class(given: dict[str, Any]) -> dict[str, Any]:
     if isinstance(given.get("over"), Mapping):
         given["over"] = {name: _range(ends, known, name) for name, ends in given["over"].items()}
     return known
+
+
+def _compressor(spec: object, d: int | None) -> object:
+    """A compressor without percentages, or the constants of a class, which a text gives as ``omega=1,delta=1/2``."""
+    if isinstance(spec, str) and spec.partition("=")[0].strip() in CLASSES:
+        spec = split(comma_parts(spec))
+    if isinstance(spec, Mapping):
+        return {name: number(c, {}, name) if isinstance(c, str) else c for name, c in spec.items()}
+    return str(get_compressor(spec, d)) if isinstance(spec, str) and "%" in spec else spec
 
 
 def _assumed(text: str, written: Written, name: str) -> object:
@@ -471,6 +483,9 @@ def _constants(compressor: Any, d: Any, given: Any) -> dict[str, Any]:
     """The letters of a compressor's class, where a text may need them."""
     if compressor is None or not _texts(given):
         return {}
+    if links := two_way(compressor, exact=None):  # a letter that both links have would be ambiguous
+        up, down = (_constants(one, d, given) for one in (links.uplink, links.downlink))
+        return {name: (up | down)[name] for name in up.keys() ^ down.keys()}
     if not isinstance(compressor, Mapping):
         compressor = get_compressor(compressor, d).constants(d) if d is not None else {}
     return dict(compressor) | ({"eps": 1 - compressor["delta"]} if "delta" in compressor else {})

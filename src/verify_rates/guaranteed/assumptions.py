@@ -12,9 +12,10 @@ import numpy as np
 from verify_rates.checks.base.trust import Broken, vouch
 from verify_rates.problems.sums import Sum, as_term
 from verify_rates.problems.terms import Term
+from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.kinds import check_kinds
-from verify_rates.solvers.oracle import Oracle
+from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.assumptions.inputs import CONSTANTS
 
@@ -41,7 +42,7 @@ class Arguments(TypedDict, total=False):
     sigma2: float
     zeta2_star: float | None
     zeta2_sup: float | None
-    compressor: dict[str, float]
+    compressor: dict[str, float] | TwoWay[dict[str, float]]
     mixing: tuple[float, float]
     sampled: object
     delays: str
@@ -65,7 +66,8 @@ def class_of(setup: Setup) -> ClassOfRun:
     problem = setup.problem
     words = check_kinds(setup.method, setup.method.hypers(**setup.hyper))
     try:
-        vouch(problem, setup.compressor, kernels=False)
+        for compressor in _compressors_of(setup) or [None]:
+            vouch(problem, compressor, kernels=False)
     except Broken as contradiction:
         raise Unmet(f"a declared constant is wrong: {contradiction}") from None
     functions = _classes_of_sum(problem) if isinstance(problem, Sum) else {"f": _class_of_workers(problem)}
@@ -78,7 +80,8 @@ def class_of(setup: Setup) -> ClassOfRun:
         arguments |= {"functions": first_class, "L": L, "mu": mu}
     arguments |= _heterogeneity(problem, convex)
     if "compress" in words:
-        arguments["compressor"] = _class_of_compressor(setup)
+        classes = [_class_of_compressor(compressor, problem.d) for compressor in _compressors_of(setup)]
+        arguments["compressor"] = classes[0] if len(classes) == 1 else TwoWay(*classes)
     if "gossip" in words:
         arguments["mixing"] = _spectrum(setup)
     if setup.options.get("sampled") is not None:
@@ -144,14 +147,18 @@ def _heterogeneity(problem: Oracle, convex: bool) -> Arguments:
     return Arguments(zeta2_star=limit) if convex else Arguments(zeta2_sup=limit)
 
 
-def _class_of_compressor(setup: Setup) -> dict[str, float]:
-    assert setup.compressor is not None  # the run has needed it
-    constants = setup.compressor.constants(setup.problem.d)
+def _compressors_of(setup: Setup) -> list[Compressor]:
+    given = setup.compressor
+    return [given.uplink, given.downlink] if isinstance(given, TwoWay) else [given] if given else []
+
+
+def _class_of_compressor(compressor: Compressor, d: int) -> dict[str, float]:
+    constants = compressor.constants(d)
     for name in CONSTANTS:
         if name in constants:
             rounded = _down if name == "delta" else _up
             return {name: rounded(constants[name])}
-    raise Unmet(f"the compressor {setup.compressor.name} is not contractive, not unbiased and not absolute")
+    raise Unmet(f"the compressor {compressor.name} is not contractive, not unbiased and not absolute")
 
 
 def _spectrum(setup: Setup) -> tuple[float, float]:

@@ -13,6 +13,7 @@ from verify_rates.checks.by_runs.runs import constants_of
 from verify_rates.errors import UsageError
 from verify_rates.guaranteed.assumptions import Unmet
 from verify_rates.runs import repeated
+from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.theory.claims import Claim
 
@@ -37,6 +38,8 @@ def require_comparable(claim: Claim, setup: Setup) -> None:
 def claimed_bounds(claim: Claim, setup: Setup, steps: Iterable[int]) -> np.ndarray:
     """The bound after each number of steps, and NaN where the claim says nothing.  Unmet if it never applies."""
     try:
+        if isinstance(setup.compressor, TwoWay):
+            raise UsageError(ONLY_ONE)
         letters = constants_of(claim, setup.problem, setup.compressor, setup.topology) | _letters_of_start(setup)
     except (NotApplicable, UsageError) as why:
         raise Unmet(str(why).rstrip(".")) from None

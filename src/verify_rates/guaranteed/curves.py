@@ -12,7 +12,7 @@ import numpy as np
 
 from verify_rates.checks.base.accuracy import accuracy_on
 from verify_rates.errors import Unsupported, UsageError, found, whole
-from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, class_of
+from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, _compressors_of, class_of
 from verify_rates.guaranteed.claimed import MEASURES, claimed_bounds, require_comparable
 from verify_rates.runs import repeated
 from verify_rates.solvers.engine.history import History, Setup
@@ -244,8 +244,9 @@ def _beside_runs(history: History, setup: Setup, proved: Rate, start: float) -> 
 
 
 def _remarks(setup: Setup, bound: np.ndarray, runs: np.ndarray, unresolved: np.ndarray, proved: Rate) -> Iterator[str]:
-    class_of_compressor = proved.statement.get("compressor") or {}
-    if class_of_compressor and "omega" not in class_of_compressor and getattr(setup.compressor, "random", True):
+    classes = [proved.statement.get(link) for link in ("compressor", "downlink")]
+    links = zip(classes, _compressors_of(setup), strict=False)
+    if any(kind and "omega" not in kind and getattr(compressor, "random", True) for kind, compressor in links):
         yield "the compressor is random, so its inequality and the bound hold in expectation over its draws"
     if bound.min() > runs[:, 0].mean():
         yield "the bound stays above the start of the run; a smaller step size or more steps may change that"

@@ -144,7 +144,7 @@ class LongContraction:
 def long_contraction(question: Question, ahead: int | None = None) -> LongContraction | None:
     """The finished search, or None where the round is treated step by step.  Unsupported if neither way works."""
     setting = question.setting
-    is_of_a_rate = setting.zeta2_star or setting.Delta2 or setting.omega is not None
+    is_of_a_rate = setting.zeta2_star or setting.Delta2 or setting.unbiased or setting.downlink
     if question.steps <= LONGEST_SHORT_ROUND or is_of_a_rate or ahead:
         return None
     search = LongContraction(question)

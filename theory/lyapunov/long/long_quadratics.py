@@ -19,7 +19,7 @@ import scipy.linalg
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import MAX_DOUBLINGS, ROUNDING, QuadraticRound, Quadratics
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, SAMPLES, Script, Word
+from verify_rates.theory.lyapunov.rounds.script import GRADIENTS, SAMPLES, Script, Word
 from verify_rates.theory.symbolic.vectors.algebra import Vec
 
 LEAST_RESIDUE = 1e-7  # a mode counts if the model holds so much of it after a start at the distance 1
@@ -62,7 +62,7 @@ class PairedRound(QuadraticRound):
 
         for k, (word, argument, *_) in enumerate(script.calls):
             answer = hessian @ value(argument) if word in GRADIENTS else value(argument)
-            answer *= float(self.scaling) if word in COMPRESSIONS else 1.0
+            answer *= float(self.scaling_of(word))
             answer *= word not in SAMPLES  # its expectation is 0
             answer[0] += inputs[2 * size + k] * (word is Word.GRAD)
             registers[1 + size + k] = answer

@@ -162,6 +162,8 @@ def _check_without_noise(question: Question) -> None:
         raise Unsupported(
             "the contraction of a class whose functions need not have a minimiser: nothing pulls towards x*"
         )
+    if setting.downlink:
+        raise Unsupported("the contraction with a compressor for each link; rate takes two")
     if setting.Delta2:
         raise Unsupported("the contraction under a compressor with an absolute error: it moves even the minimiser")
     if setting.omega is not None:

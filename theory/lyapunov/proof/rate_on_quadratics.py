@@ -56,6 +56,13 @@ class QuadraticRound:
     curvature: Fraction
     scaling: Fraction = ONE
     choice: int = field(default=0, kw_only=True)  # of an adversary, in all rounds
+    server_scaling: Fraction = field(default=ONE, kw_only=True)  # if the server has a compressor of its own
+
+    def scaling_of(self, word: Word) -> Fraction:
+        """The number by which a word multiplies; 1 unless it compresses."""
+        if word is Word.COMPRESS_SHARED and self.round.setting.downlink:
+            return self.server_scaling
+        return self.scaling if word in COMPRESSIONS else ONE
 
     @cached_property
     def curvatures(self) -> list[Fraction]:
@@ -72,7 +79,7 @@ class QuadraticRound:
             return v / (1 + call.step_size * curvature)
         if call.word in SAMPLES:
             return NOTHING  # its expectation
-        return self.scaling * v if call.word in COMPRESSIONS else v
+        return self.scaling_of(call.word) * v if call.word in COMPRESSIONS else v
 
     def _run(self, steps: Sequence[Script]) -> list[list[Vec]]:
         size = len(self.round.names)
@@ -194,7 +201,11 @@ class Quadratics:
     def _members(self) -> list[QuadraticRound]:
         choices = sorted({0, len(self.round.choices) - 1})
         members = itertools.product(self._curvatures(), self._scalings(), choices)
-        return [QuadraticRound(self.round, *member, choice=choice) for *member, choice in members]
+        at_server = self._scalings(shared=True) if self.round.setting.downlink else [ONE]
+        return [
+            QuadraticRound(self.round, *member, choice=choice, server_scaling=scaling)
+            for (*member, choice), scaling in itertools.product(members, at_server)
+        ]
 
     @cached_property
     def _mixing(self) -> tuple[Fraction, ...]:
@@ -219,9 +230,9 @@ class Quadratics:
                 yield curvature
         yield setting.L
 
-    def _scalings(self) -> list[Fraction]:
+    def _scalings(self, shared: bool = False) -> list[Fraction]:
         """``C(v) = s v`` has the relative error ``(1 - s)^2``."""
-        setting = self.round.setting
+        setting = self.round.setting.compressing(shared)
         if setting.delta is None or setting.omega is not None or setting.Delta2 is not None:
             return [ONE]
         if self.round.words.isdisjoint(COMPRESSIONS):
@@ -295,8 +306,8 @@ class Quadratics:
         """Guesses at the factors of fields that settle sooner than the model: momenta, error memories, deviations."""
         setting = self.round.setting
         factors = [float(modulus) for modulus in self._members[0].moduli if modulus > ROUNDING**0.5]
-        if setting.delta is not None and not self.round.words.isdisjoint(COMPRESSIONS):
-            factors.append(1 - float(setting.delta) / 3)
+        links = [setting.compressing(word is Word.COMPRESS_SHARED) for word in COMPRESSIONS if word in self.round.words]
+        factors += dict.fromkeys(1 - float(link.delta) / 3 for link in links if link.delta is not None)
         if setting.adversary and self.round.tau:
             factors.append(1 - 1.5 / (self.round.tau + 1))
         if self.left_out:

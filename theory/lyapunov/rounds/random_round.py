@@ -291,7 +291,7 @@ class RandomRound:
         return x
 
     def _compressed(self, call: int, v: Vec, shared: bool) -> Vec:
-        setting = self.setting
+        setting = self.setting.compressing(shared)
         relative_errors = [] if setting.omega is None else [setting.omega]
         if setting.delta is not None:
             relative_errors.append(1 - setting.delta)

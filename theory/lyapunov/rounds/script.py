@@ -235,7 +235,7 @@ class Writer(World):
         return v
 
     def compress(self, v: Vec) -> Vec:
-        setting = self.setting
+        setting = self.setting.compressing(v.shared)
         if setting.delta is None and setting.omega is None and setting.Delta2 is None:
             raise NoCompressor("this method compresses", "give compressor={'delta': ...} or {'omega': ...}.")
         if setting.delta == 1 or setting.omega == 0 or setting.Delta2 == 0:

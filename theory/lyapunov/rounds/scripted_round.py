@@ -401,7 +401,8 @@ class ScriptedRound:
                 return NOTHING
             if call.operator:
                 return near(call.operator, v)
-            is_unbiased = call.word in COMPRESSIONS and self.setting.omega is not None
+            link = self.setting.compressing(shared=call.word is Word.COMPRESS_SHARED)
+            is_unbiased = call.word in COMPRESSIONS and link.omega is not None
             return v if is_unbiased or call.word is Word.PROX else world.answer(call, v)
 
         before = self._moved(world, self.spans, world.unknown(deviation=False))

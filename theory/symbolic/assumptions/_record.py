@@ -46,6 +46,11 @@ class Record:
         return (self.data.get("compressor") or {}).get(name, self.data.get(name))
 
     @property
+    def unbiased(self) -> bool:
+        """Whether an unbiased compressor draws, on either link."""
+        return bool(self.constant("omega") or self.data.get("downlink", {}).get("omega"))
+
+    @property
     def method(self) -> Method | None:
         """The method that was analysed.  Data that were stored know only its name."""
         method = getattr(self.data.get("method"), "thing", None)

@@ -5,6 +5,7 @@ Each must be true when it is read literally: a problem that meets all of them mu
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -19,6 +20,7 @@ with later():
 
 AVERAGE = r"\frac1n \sum_i "
 ERROR = r"\|\mathcal C(v) - v\|^2"
+DOWNLINK = r"\mathcal C_{\mathrm{down}}"
 STARTS = {"free": "the first state is arbitrary", "reachable": "the first state has the linear relations of a run"}
 
 
@@ -210,9 +212,26 @@ def one_compressor(record: Record) -> Iterator[Sentence]:
         yield Sentence(f"C is one compressor that has {'both' if len(names) == 2 else 'all'} of these properties")
 
 
+def downlink(record: Record) -> Iterator[Sentence]:
+    """The server's own compressor."""
+    if "downlink" not in record.data:
+        return
+    text = "C compresses the workers' vectors (uplink), and C_down the shared ones, at the server (downlink)"
+    yield Sentence(text, text.replace("C_down", f"${DOWNLINK}$").replace("C ", r"$\mathcal C$ "))
+    constants = record.data["downlink"]
+    server = Record({"compressor": constants, Key.RANDOM_COMPRESSOR: record.data.get(Key.RANDOM_COMPRESSOR)})
+    for name, says in (("delta", contractive), ("omega", unbiased), ("", one_compressor)):
+        for text, latex in says(server):
+            value = constants.get(name, 0)
+            yield Sentence(
+                re.sub(r"\bC\b", "C_down", text).replace("@", as_text(value)),
+                latex.replace(r"\mathcal C", DOWNLINK).replace("@", as_typed(value)),
+            )
+
+
 def laws(record: Record) -> Iterator[Sentence]:
     """Independence given the past is not enough: a law that follows the other workers' draws can beat the bound."""
-    if record.constant("sigma2") or record.constant("omega") or record.data.get("drawing"):
+    if record.constant("sigma2") or record.unbiased or record.data.get("drawing"):
         yield Sentence(
             "workers and calls draw independently; a law depends only on the time, "
             "and on that worker's own points and earlier draws"

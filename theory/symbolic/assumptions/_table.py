@@ -235,10 +235,12 @@ TABLE = (
     Declared(
         "compressor",
         Analysis.ALL,
-        "Take --delta or its like from a compressor, as topk:10 or topk:1%. It needs --d.",
+        "Take --delta or its like from a compressor, as topk:10 or topk:1%. It needs --d. "
+        "Each link may have its own: 'uplink: omega=1 + downlink: delta=0.5'.",
         Written.TEXT,
         say.one_compressor,
     ),
+    Declared("downlink", says=say.downlink),
     Declared(Key.RANDOM_COMPRESSOR, draws=Draw.RANDOM_COMPRESSORS),
     Declared("d", Analysis.ALL, "Dimension, for the constants of a compressor or of signs.", Written.COUNT),
     Declared(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
-from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, TypeAlias, cast
 
 import numpy as np
 
@@ -15,7 +15,7 @@ from verify_rates.solvers.words import UNBIASED
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions.classes import FunctionClass, Further, get_class
 from verify_rates.theory.symbolic.assumptions.mixing import Mixing, is_matrix, matrix_of, spectrum_of
-from verify_rates.theory.symbolic.assumptions.setting import MAX_WORKERS_APART, Setting, Term
+from verify_rates.theory.symbolic.assumptions.setting import MAX_WORKERS_APART, Downlink, Setting, Term
 from verify_rates.theory.symbolic.vectors.rationals import (
     ONE,
     Typed,
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 with later():
     from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.solvers.compressors._two_way import two_way
 
 MAX_L = 1e100  # in double precision, with room for its powers
 MAX_DELAY = 10_000
@@ -119,9 +120,13 @@ def setting_of(
     heterogeneity = _heterogeneity_of(zeta2_star, first.functions)
     spectrum, workers = spectrum_of(mixing, None if n == "any" else whole(n, "n", 1))
     shares_minimiser = workers == 1 or heterogeneity == 0
-    compressors = compressor_class(compressor, d)
-    if compressors.omega is not None and (workers is None or not random):
+    links = _links_of(compressor)
+    classes = [compressor_class(one, d) for one in links]
+    compressors = classes[0]
+    if any(one.omega is not None for one in classes) and (workers is None or not random):
         raise Unsupported(UNBIASED)
+    if any(one.Delta2 is not None for one in classes[1:]):
+        raise Unsupported("a downlink with an absolute error; give its delta or its omega")
     return Setting(
         functions=first.functions if shares_minimiser else first.functions.with_own_minimisers,
         L=first.L,
@@ -137,7 +142,8 @@ def setting_of(
         unit=unit,
         omega=compressors.omega,
         block_L=block_L,
-        random_compressor=compressors.omega is None and _draws(compressor),
+        random_compressor=any(kind.omega is None and _draws(one) for kind, one in zip(classes, links, strict=True)),
+        downlink=Downlink(classes[1].delta, classes[1].omega) if classes[1:] else None,
     )
 
 
@@ -248,6 +254,12 @@ def compressor_class(compressor: Compressors, d: int | None) -> CompressorClass:
             raise UsageError(f"delta must lie in (0, 1], not {float(number):g}.")
         at_least_zero(name, number)
     return CompressorClass(**numbers)
+
+
+def _links_of(compressor: Compressors) -> list[Compressors]:
+    """The one compressor, or those of the uplink and of the downlink."""
+    links = None if compressor is None else two_way(compressor, exact={"delta": 1})
+    return cast("list[Compressors]", [links.uplink, links.downlink]) if links else [compressor]
 
 
 def _draws(compressor: Compressors) -> bool:

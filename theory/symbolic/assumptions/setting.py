@@ -28,6 +28,13 @@ class Group(NamedTuple):
     delta: Fraction | None
 
 
+class Downlink(NamedTuple):
+    """The constants of the server's own compressor."""
+
+    delta: Fraction | None
+    omega: Fraction | None
+
+
 class Term(NamedTuple):
     """A function of a sum: its name, its class and its constants."""
 
@@ -73,6 +80,7 @@ class Setting:
     d: int | None = None  # the dimension, which bounds the length of a vector of signs
     pl: Fraction | None = None  # ||grad f||^2 >= 2 pl (f - inf f) for the nonconvex mean f; only rates use it
     random_compressor: bool = False  # a named one that draws, so that it meets delta or Delta2 only in the mean
+    downlink: Downlink | None = None  # it compresses shared vectors; delta, Delta2 and omega are then the uplink's
 
     def __post_init__(self) -> None:
         if self.others:  # a caller may write plain tuples
@@ -91,10 +99,25 @@ class Setting:
         """The same setting for one function of another class."""
         return replace(self, functions=functions, L=L, mu=mu, others=())
 
+    def compressing(self, shared: bool) -> Setting:
+        """The setting whose delta, Delta2 and omega are those of the compressor of such a vector."""
+        return self._at_the_server if shared else self
+
+    @cached_property
+    def _at_the_server(self) -> Setting:
+        if self.downlink is None:
+            return self
+        return replace(self, delta=self.downlink.delta, Delta2=None, omega=self.downlink.omega, downlink=None)
+
+    @property
+    def unbiased(self) -> bool:
+        """Whether some compressor is unbiased."""
+        return self.omega is not None or (self.downlink is not None and self.downlink.omega is not None)
+
     @property
     def random(self) -> bool:
         """Whether something is drawn."""
-        return bool(self.omega is not None or self.sigma2 or self.sampled)
+        return bool(self.unbiased or self.sigma2 or self.sampled)
 
     @property
     def adversary(self) -> bool:

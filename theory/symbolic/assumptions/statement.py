@@ -56,6 +56,8 @@ class Statement(Record):
         drawn = {row.draws for row in TABLE if self.constant(row.key) or row.name in self.letters}
         if self.data.get("coins"):
             drawn.add(Draw.COINS)
+        if self.unbiased:
+            drawn.add(Draw.COMPRESSORS)
         return tuple(draw for draw in Draw if draw in drawn)
 
     @property

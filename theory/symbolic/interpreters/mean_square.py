@@ -144,9 +144,10 @@ class MeanSquareWorld(PepWorld):
         return g + noise
 
     def compress(self, v: Vec) -> Vec:
-        if self.setting.omega is None:
+        setting = self.setting.compressing(v.shared)
+        if setting.omega is None:
             return super().compress(v)
-        variance, limits = unbiased_limits(self.setting, sqnorm(v))
+        variance, limits = unbiased_limits(setting, sqnorm(v))
         if not variance or v.is_zero:
             return v
         error = self._draw("compress", v, self.size(v) * math.sqrt(variance), v.shared, limits)

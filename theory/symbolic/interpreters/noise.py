@@ -174,7 +174,7 @@ class RandomWorld(PepWorld):
         return self.refuse("line_search", SEARCH_IS_RANDOM)
 
     def compress(self, v: Vec) -> Vec:
-        setting = self.setting
+        setting = self.setting.compressing(v.shared)
         if setting.omega is None:
             return super().compress(v)
         variance, limits = unbiased_limits(setting, self.sqnorm(v))
@@ -201,8 +201,9 @@ class RandomWorld(PepWorld):
                 "compress",
                 "the vector holds a mean of random vectors; a contractive compressor may see only a worker's own noise",
             )
-        error = self._fresh_random(self.setting.loss * self.size(v), v.shared)
-        self.copies |= dict.fromkeys(error.mean, Copy(self.setting.loss / 2, random))
+        loss = self.setting.compressing(v.shared).loss
+        error = self._fresh_random(loss * self.size(v), v.shared)
+        self.copies |= dict.fromkeys(error.mean, Copy(loss / 2, random))
         return message + random + error
 
     # --- words of a measure ------------------------------------------------------------------------------------------

@@ -150,8 +150,9 @@ class PepWorld(Oracles):
         return Vec(v.mean, shared=False)
 
     def compress(self, v: Vec) -> Vec:
-        delta = self.setting.delta
-        Delta2 = self.setting.Delta2
+        setting = self.setting.compressing(v.shared)
+        delta = setting.delta
+        Delta2 = setting.Delta2
         if delta is None and Delta2 is None:
             raise NoCompressor(
                 "this method compresses",
@@ -165,20 +166,22 @@ class PepWorld(Oracles):
 
     def _compressed(self, v: Vec) -> Vec:
         """A new message, with the inequalities of the compressor's class."""
+        setting = self.setting.compressing(v.shared)
         message = self._answer(v)
         k = len(self.answers)
         error = self.sqnorm(message - v)
-        if self.setting.delta is not None:
-            allowed = self.sqnorm(v) * (1 - self.setting.delta)
+        if setting.delta is not None:
+            allowed = self.sqnorm(v) * (1 - setting.delta)
             self.constrain(f"compressor {k}", error - allowed, RowKind.COMPRESSOR, (k,))
-        if self.setting.Delta2 is not None:
-            self.constrain(f"absolute compressor {k}", error - self.setting.Delta2)
+        if setting.Delta2 is not None:
+            self.constrain(f"absolute compressor {k}", error - setting.Delta2)
         return message
 
     def _answer(self, v: Vec) -> Vec:
         """``v`` plus the compressor's error.  The error is the unknown, so that a small error keeps its digits."""
-        error = self.basis(self.setting.loss * (self.size(v) or 1.0), shared=v.shared)
-        self.copies |= dict.fromkeys(error.mean, Copy(self.setting.loss / 2, v))
+        loss = self.setting.compressing(v.shared).loss
+        error = self.basis(loss * (self.size(v) or 1.0), shared=v.shared)
+        self.copies |= dict.fromkeys(error.mean, Copy(loss / 2, v))
         return v + error
 
     def gossip(self, v: Vec) -> Vec:

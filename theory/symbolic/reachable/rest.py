@@ -131,12 +131,13 @@ def _substituted(coefficients: Coefficients, solution: dict[int, Vec]) -> Vec:
 def _of_one_kind(setting: Setting) -> Setting:
     """Exchangeable workers with a compressor that loses something where any of them has one."""
     deltas = [setting.delta, *(group.delta for group in setting.groups)]
-    if setting.Delta2 or setting.omega or any(delta not in (None, 1) for delta in deltas):
+    if setting.Delta2 or setting.omega or setting.downlink or any(delta not in (None, 1) for delta in deltas):
         delta = Fraction(1, 2)
     elif 1 in deltas or 0 in (setting.Delta2, setting.omega):
         delta = ONE
     else:
         delta = None
+    setting = replace(setting, downlink=None)
     return replace(
         setting, groups=(), apart=False, W=None, delta=delta, Delta2=None, omega=None, sigma2=ZERO, sampled=None
     )

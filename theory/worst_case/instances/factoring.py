@@ -92,7 +92,8 @@ def record(
 
     def plain_answer(answer: Answer) -> PlainData:
         vectors: PlainData = {"v": plain(answer.v), "m": plain(answer.m)}
-        return vectors | {"shared": True} if has_draws and answer.v.shared else vectors
+        links_differ = has_draws or world.setting.downlink is not None
+        return vectors | {"shared": True} if links_differ and answer.v.shared else vectors
 
     points = {name: [plain_point(*point) for point in met] for name, met in world.met.items()}
     own_points = points.pop(next(iter(points)))

@@ -171,7 +171,7 @@ class RandomReplay(ReplayWorld):
     def compress(self, v: np.ndarray) -> np.ndarray:
         sent_before = self.sent
         message = super().compress(v)
-        if self.sent > sent_before and "omega" in self.statement["compressor"]:
+        if self.sent > sent_before and "omega" in self.class_of_compressor(shared=v.ndim == 1):
             self._check_draw(message - v, shared=v.ndim == 1)
         self._check_past(message)
         return message

@@ -173,7 +173,7 @@ class CheckedRecord(Unpacked):
         for kind in range(len(self.shares)):
             worker = np.flatnonzero(self.kind == kind)[0]  # all workers of a kind lose as much
             size = float(np.sum(message.v[worker] ** 2))
-            compressor = {"delta": groups[kind]["delta"]} if groups else self.statement["compressor"]
+            compressor = {"delta": groups[kind]["delta"]} if groups else self.class_of_compressor(message.shared)
             limit = _error_limit(compressor, size)
             if "omega" in compressor:
                 self._verify_draw(error, limit, message.shared)

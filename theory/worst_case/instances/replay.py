@@ -217,14 +217,19 @@ class ReplayWorld(CheckedRecord):
     def spread(self, v: np.ndarray) -> np.ndarray:
         return self._rows(v)
 
+    def class_of_compressor(self, shared: bool) -> dict[str, float]:
+        """The constants of the compressor of such a vector."""
+        return (shared and self.statement.get("downlink")) or self.statement["compressor"] or {}
+
     def compress(self, v: np.ndarray) -> np.ndarray:
         if self.sent < len(self.answers):
             recorded = self.answers[self.sent]
             scale = max(largest_entry(answer.v) for answer in self.answers)
-            if largest_entry(recorded.v - self._rows(v)) <= REPLAY_RTOL * scale:
+            of_this_link = "downlink" not in self.statement or recorded.shared == (v.ndim == 1)
+            if of_this_link and largest_entry(recorded.v - self._rows(v)) <= REPLAY_RTOL * scale:
                 self.sent += 1
                 return _like(v, recorded.m)
-        compressor = self.statement["compressor"] or {}
+        compressor = self.class_of_compressor(shared=v.ndim == 1)
         is_lossless = compressor.get("delta") == 1 or 0 in (compressor.get("Delta2"), compressor.get("omega"))
         if is_lossless or not v.any():
             return v
