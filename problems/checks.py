@@ -37,6 +37,9 @@ DIFFERENCE_RTOL = 1e-5
 RATIOS = 1000  # evaluations of the ratio that mu_pl bounds, a point
 BALLS = (0.5, 2.0)  # radii of the balls around 0 on which local constants are compared
 SIGMAS = 6.0  # standard errors of a sampled mean; a correct declaration fails with probability 1e-9 a check
+INDEPENDENCE_DRAWS = 400  # at each point
+REPEATED_DRAWS = 16  # two generators agree in so many draws from two samples with probability 1e-5
+CORRELATION = 0.01  # share by which the variance of the workers' mean may be off; rare outcomes may have been missed
 
 
 @dataclass(frozen=True)
@@ -407,3 +410,48 @@ def _noise(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, d
             yield Finding(
                 "grads", 0.0, far, f"stochastic gradients are biased: their mean is off by at least {far:.4g}.", x
             )
+
+
+def _dependence(problem: Oracle) -> Finding | None:
+    """Whether the workers' noises are correlated.  A run may have such noise, but bounds divide the variance by n."""
+    rng = np.random.default_rng(0)
+    n = problem.n
+    for x in _points(problem, rng, len(SCALES)):
+        if _draws_apart(problem, x, rng):
+            continue
+        gens = [np.random.default_rng(seed) for seed in rng.integers(2**63, size=n)]
+        exact = problem.grads(x)
+        noise = np.stack([problem.grads(x, gens) - exact for _ in range(INDEPENDENCE_DRAWS)])  # (draws, n, d)
+        own = np.sum(noise**2, axis=(1, 2))
+        across = np.sum(noise.sum(axis=1) ** 2, axis=1) - own  # the products of all pairs of different workers
+        error = across.std() / math.sqrt(INDEPENDENCE_DRAWS)
+        declared = problem.constants.sigma2_sup
+        variance = max(own.mean() / n, declared if declared and math.isfinite(declared) else 0.0)
+        if abs(across.mean()) > SIGMAS * error + CORRELATION * n * variance:
+            measured, expected = float((own + across).mean()) / n**2, float(own.mean()) / n**2
+            told = (
+                "the workers do not draw independently (worker i must draw from gens[i] alone): "
+                f"their mean has the variance {measured:.4g} instead of {expected:.4g}."
+            )
+            return Finding("grads", expected, measured, told, x)
+    return None
+
+
+def _draws_apart(problem: Oracle, x: np.ndarray, rng: np.random.Generator) -> bool:
+    """Whether each worker's gradient stays when other workers get other generators.
+
+    Any two workers differ in a binary digit of their numbers, so changing them digit by digit separates all pairs.
+    """
+    seeds, others = rng.integers(2**63, size=(2, problem.n))
+
+    def drawn(seeds: np.ndarray) -> np.ndarray:
+        gens = [np.random.default_rng(seed) for seed in seeds]
+        return np.stack([problem.grads(x, gens) for _ in range(REPEATED_DRAWS)], axis=1)
+
+    usual = drawn(seeds)
+    for digit in range((problem.n - 1).bit_length()):
+        has_digit = (np.arange(problem.n) >> digit) % 2 == 1
+        for kept in (has_digit, ~has_digit):
+            if not np.array_equal(drawn(np.where(kept, seeds, others))[kept], usual[kept]):
+                return False
+    return True

@@ -162,9 +162,9 @@ def test_the_reference_example_of_decos_rule():
     assert OBJECTIVES["phi_B"](3, 1.0) == 0
 
 
-@pytest.mark.parametrize("method", ["gd", "local_sgd"])
-def test_other_methods_and_claims(method):
-    problem = {"name": "logistic", "data": "breast_cancer", "n": 4, "lam": 0.1, "sigma2": 0.5, "shards": "copies"}
+@pytest.mark.parametrize(("method", "sigma2"), [("gd", 0), ("local_sgd", 0.5)])
+def test_other_methods_and_claims(method, sigma2):
+    problem = {"name": "logistic", "data": "breast_cancer", "n": 4, "lam": 0.1, "sigma2": sigma2, "shards": "copies"}
     made = plan(method, **NETWORK, target=0.05, problem=problem)
     assert made.claim in claims() and made.optimum.steps >= 1
     assert method == "gd" or made.optimum.hyper["H"] > 1

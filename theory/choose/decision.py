@@ -18,6 +18,7 @@ from verify_rates.solvers.engine.run import make_plan
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import split_spec
+from verify_rates.theory.choose._problems import require_plannable
 from verify_rates.theory.choose.forecast import Constants, Forecast, forecast
 from verify_rates.theory.choose.guarantee import STREAMED, Guarantee, guarantee
 from verify_rates.theory.choose.options import CONSTANT_DIGITS, NOT_TRIED, Decision, Inputs, Option
@@ -145,6 +146,7 @@ def _convex(problem: str | Oracle, n: int | None) -> Oracle:
         n = 2
     workers = {} if n is None else {"n": whole(n, "the number of workers", 2)}
     oracle: Oracle = get_problem(problem, **workers)
+    require_plannable(oracle)
     c = oracle.constants
     if c.x_star is None or not (c.mu_min > 0 and math.isfinite(c.L_max)):
         raise UsageError(

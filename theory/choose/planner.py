@@ -39,6 +39,7 @@ from verify_rates.theory.timeline.tasks.rounds import LONGEST_QUEUE
 with later():
     from verify_rates.problems import get_problem
     from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.theory.choose._problems import require_covered, require_plannable
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -146,7 +147,7 @@ def plan(
     if not (isinstance(target, (int, float)) and math.isfinite(target) and target > 0):
         raise UsageError(f"the target must be a positive number, not {target!r}.")
     grid = _grid(method, asked, over)
-    known = {**(problem_constants(problem) if problem is not None else {}), **_given(letters or {}, grid)}
+    known = {**(problem_constants(problem, asked) if problem is not None else {}), **_given(letters or {}, grid)}
     size = d * dtype_bits / 8
     link = at_own_size(latency, bandwidth, lambda: size / known.get("n", 2) if collective else size)
     network = {
@@ -275,14 +276,18 @@ def _counts(claim: Claim) -> bool:
     return "N" in names and claim.relation == "<="
 
 
-def problem_constants(problem: Problem) -> dict[str, float]:
-    """The letters of a problem at a start in 0."""
+def problem_constants(problem: Problem, claim: Claim | None = None) -> dict[str, float]:
+    """The letters of a problem at a start in 0, as the claim means them.  UsageError if the claim does not cover it."""
     made = get_problem(**problem) if isinstance(problem, Mapping) else get_problem(problem)
+    require_plannable(made)
+    if claim is not None:
+        require_covered(made, claim)
+    per_worker = claim is not None and claim.setting.per_worker
     c, x0 = made.constants, np.zeros(made.d)
     found = {
         "n": made.n,
-        "L": c.L,
-        "mu": c.mu,
+        "L": c.L_max if per_worker else c.L,
+        "mu": c.mu_min if per_worker else c.mu,
         "sigma2": c.sigma2_sup,
         "zeta2_sup": c.zeta2_sup,
         "zeta2_star": c.zeta2_star,

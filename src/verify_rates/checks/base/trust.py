@@ -12,7 +12,7 @@ from verify_rates.solvers.traced.outside import fingerprint
 from verify_rates.support.later import later
 
 with later():
-    from verify_rates.problems.checks import check_constants
+    from verify_rates.problems.checks import _dependence, check_constants
     from verify_rates.solvers.compressors.check import check_compressor
     from verify_rates.solvers.oracle import Compressor, Oracle
     from verify_rates.theory.own_terms import contradiction
@@ -39,10 +39,9 @@ def vouch(problem: Oracle, compressor: Compressor | None = None, *, kernels: boo
     >>> from verify_rates.problems import get_problem
     >>> vouch(get_problem("quadratic"), None)
     """
-    fault = (
-        _fault_of_problem(cast(Hashable, problem), _version(problem)) if is_own(problem) else _fault_of_terms(problem)
-    )
-    if fault:
+    first = problem if is_own(problem) else getattr(problem, "base", problem)  # of a sum
+    fault = _fault_of_problem(cast(Hashable, first), _version(first)) if is_own(first) else ""
+    if fault := fault or _fault_of_terms(problem):
         raise Broken(fault)
     if compressor is None or not is_own(compressor):
         return
@@ -65,7 +64,8 @@ def _fault_of_terms(problem: Oracle) -> str:
 
 @lru_cache(maxsize=64)
 def _fault_of_problem(problem: Oracle, version: str) -> str:
-    return next((f"of problem {problem.name}, {finding}" for finding in check_constants(problem)), "")
+    finding = next(iter(check_constants(problem)), None) or _dependence(problem)
+    return f"of problem {problem.name}, {finding}" if finding else ""
 
 
 @lru_cache(maxsize=64)
