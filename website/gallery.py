@@ -178,7 +178,7 @@ def page(example: Example, proved: Guarantee) -> str:
         "## Update rule",
         vr.rule_latex(example.method, example.hyper).markdown,
         "## Rate",
-        _without_rule(proved.rate.latex()),
+        _without_rule(proved.rate.latex(proof=False)),
         "## Code",
         f"```python\n{code(example)}\n```",
         "The step function:",

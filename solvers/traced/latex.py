@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
+from verify_rates.solvers.traced._messages import Message, messages_of
 from verify_rates.solvers.traced.graph import DECISIONS, TIME, Graph, Hyper, Node
 from verify_rates.solvers.traced.program import Program
 from verify_rates.solvers.words import Kind, of_each_worker
@@ -19,14 +20,16 @@ GREEK = frozenset(
     "Gamma Delta Theta Lambda Xi Pi Sigma Phi Psi Omega".split()
 )
 # The letters to which a rule or a theorem gives a meaning of its own.
-RESERVED = frozenset("i j k n t f F L D V W q r s w mu delta epsilon rho sigma zeta omega Delta".split())  # noqa: SIM905
+RESERVED = frozenset("i j k n t f A B F L D U V W q r s w mu delta epsilon rho sigma zeta omega Delta".split())  # noqa: SIM905
+USUAL_FIELDS = frozenset("qrsw")  # of these, papers give fields such names
 LINEAR = ("add", "sub", "mul", "truediv", "neg")
 PER_WORKER = (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE)
 RELATIONS = {"eq": "=", "ne": r"\ne", "lt": "<", "le": r"\le", "gt": ">", "ge": r"\ge"}
 NEGATIONS = {"eq": "ne", "ne": "eq", "lt": "ge", "le": "gt", "gt": "le", "ge": "lt"}
 HELPER_LETTERS = {"grad": "g", "full_grad": "g", "compress": "c", "mean": "a", "gossip": "w"}
-SPARE_LETTERS = "puvzrsab"
+SPARE_LETTERS = "pubars"
 LONGEST_TERM = 130  # characters of LaTeX; a longer vector gets a name of its own
+TAU = r"\tau"
 NOISY_GRADIENT = r"\tilde\nabla f_i"
 GRADIENT = r"\nabla f_i"
 # {0}, {1}, ... are the arguments.  They need no brackets.
@@ -76,10 +79,22 @@ class Term(NamedTuple):
 
 
 class Names(NamedTuple):
-    """The name of the workers' function, and whether the server has a compressor of its own."""
+    """What the notation of a rule takes from the question.
+
+    Attributes
+    ----------
+    own : the name of the workers' function.
+    downlink : whether the server has a compressor of its own.
+    any_delays : whether a message may arrive sooner than after tau steps.
+    kept : the queues that must keep their names.
+    has_values : whether all hyper-parameters are fixed, so that the rule need not say for which of them it holds.
+    """
 
     own: str = "f"
     downlink: bool = False
+    any_delays: bool = False
+    kept: tuple[str, ...] = ()
+    has_values: bool = False
 
 
 USUAL_NAMES = Names()
@@ -130,6 +145,11 @@ def parameter_symbol(name: str) -> str:
     return rf"\mathtt{{{letter}}}" if letter in RESERVED else symbol(name)
 
 
+def field_symbol(name: str) -> str:
+    """The same for a field of the state."""
+    return name if name in USUAL_FIELDS else parameter_symbol(name)
+
+
 def _upright(name: str) -> str:
     def safe(character: str) -> str:
         if character.isascii() and character.isalnum():
@@ -159,13 +179,21 @@ class _Path:
     """The conditions and the equations of one path.  A vector gets a name if it is a new field or is read twice."""
 
     def __init__(
-        self, graph: Graph, kinds: dict[str, Kind], hyper_names: Sequence[str], noisy: bool, names: Names
+        self,
+        graph: Graph,
+        kinds: dict[str, Kind],
+        hyper_names: Sequence[str],
+        noisy: bool,
+        names: Names,
+        messages: dict[str, Message],
     ) -> None:
         self.graph = graph
         self.kinds = kinds
         self.noisy = noisy
         self.names = names
-        self.taken = {*kinds, *hyper_names}
+        self.messages = messages
+        self.taken = {*kinds, *hyper_names, *(message.letter for message in messages.values())}
+        self.sent = {node.args[1]: self._message(node) for node in graph.nodes if node.op == "delay"}
         self.conditions: list[tuple[str, int]] = []  # with the place of the decision
         self.equations: list[str] = []
         self.terms: list[Term] = []
@@ -174,6 +202,7 @@ class _Path:
             self.same.append(self.same[node.args[0]] if node.op == "spread" else i)
         self.uses = Counter(self.same[a] for node in graph.nodes if node.op != "spread" for a in node.args)
         self.uses.update(self.same[i] for i in graph.results)
+        self.uses.update(self.same[i] for i in graph.results if self.same[i] != i)  # no sum over i defines a field of i
         for node in graph.nodes:
             if node.op in ("delay", "gossip", "push"):  # their formulas need the name of a vector
                 self.uses[self.same[node.args[-1]]] += 1
@@ -186,6 +215,11 @@ class _Path:
     def of(self, i: int, binding: Binding = Binding.SUM) -> str:
         return self.terms[self.same[i]].at(binding)
 
+    def _message(self, delay: Node) -> Message | None:
+        """What a call puts into a queue, if that has a letter."""
+        queue = self.graph.nodes[delay.args[0]] if delay.op == "delay" else None
+        return self.messages.get(queue.value) if queue and queue.op == "field" else None
+
     def _is_alike(self, i: int) -> bool:
         """Whether a vector of the workers is made of shared ones alone."""
         node = self.graph.nodes[i]
@@ -196,14 +230,17 @@ class _Path:
     def _close(self) -> None:
         """The fields that get a value which has another name."""
         for (field, kind), i in zip(self.kinds.items(), self.graph.results, strict=True):
-            new, old = (_indexed(symbol(field), kind, time) for time in ("^{t+1}", "^t"))
-            if self.of(i) not in (new, old):
+            new, old = (_indexed(field_symbol(field), kind, time) for time in ("^{t+1}", "^t"))
+            if self.of(i) not in (new, old) and field not in self.messages:
                 self.equations.append(f"{new} &= {self.of(i)}")
 
     @property
     def keeps_a_field(self) -> bool:
         nodes = (self.graph.nodes[i] for i in self.graph.results)
-        return any(node.op == "field" and node.value == field for field, node in zip(self.kinds, nodes, strict=True))
+        kept = (
+            field for field, node in zip(self.kinds, nodes, strict=True) if (node.op, node.value) == ("field", field)
+        )
+        return any(field not in self.messages for field in kept)
 
     def _decided(self, i: int, node: Node) -> Term:
         subject = self.graph.nodes[node.args[0]]
@@ -226,11 +263,20 @@ class _Path:
         term = self._term(node)
         if node.op in ("require", "require_in"):
             self.equations.append(rf"&\text{{subject to }} {term.text}")
+        if node.op == "delay" and (message := self._message(node)):
+            name = _indexed(message.letter, self.graph.nodes[node.args[1]].type, "^t")
+            if name != self.of(node.args[1]):
+                self.equations.append(f"{name} &= {self.of(node.args[1])}")
         if node.op in ("field", "spread") or not self.graph.is_vector(i):
             return term
         fields = [field for field, k in zip(self.kinds, self.graph.results, strict=True) if k == i]
+        is_late = node.op == "item" and self._message(self.graph.nodes[node.args[0]])
+        if is_late and (node.type.is_queue or (term.binding is Binding.ATOM and not fields)):
+            return term
         if fields:
-            name = _indexed(symbol(fields[0]), node.type, "^{t+1}")
+            name = _indexed(field_symbol(fields[0]), node.type, "^{t+1}")
+        elif message := self.sent.get(i):
+            name = _indexed(message.letter, node.type, "^t")
         elif self.uses[i] > 1 or len(term.text) > LONGEST_TERM or node.op == "free":
             letter, primes = self._new_letter(node.op)
             name = _indexed(letter, node.type, primes)
@@ -249,7 +295,7 @@ class _Path:
     def _term(self, node: Node) -> Term:
         op = node.op
         if op == "field":
-            return Term(_indexed(symbol(node.value), node.type, "^t"))
+            return Term(_indexed(field_symbol(node.value), node.type, "^t"))
         if op in ("h", "t"):
             return Term(parameter_symbol(node.value) if op == "h" else "t")
         if op == "const":
@@ -334,6 +380,11 @@ class _Path:
         source = self.graph.nodes[whole]
         if source.op != "delay":
             return Term(f"{self.of(whole, Binding.ATOM)}[{self.of(place)}]")
+        if message := self._message(source):
+            kind = self.graph.nodes[source.args[1]].type
+            if self.names.any_delays:
+                return Term(rf"\textstyle\sum_{{j \to t}} {_indexed(message.letter, kind, '^j')}", Binding.SUM)
+            return Term(_indexed(message.letter, kind, f"^{{{message.time(TAU)}}}"))
         queue, newest = map(self.of, source.args)
         if self.graph.nodes[place].value:
             return Term(rf"\operatorname{{oldest}}({queue})")
@@ -351,6 +402,22 @@ def _tree(paths: Sequence[tuple[list[str], list[str]]]) -> Iterator[str]:
         yield from equations[len(shared) :]
 
 
+def messages_in(step: Program, h: Hyper, moving: Iterable[str] = (), kept: Iterable[str] = ()) -> dict[str, Message]:
+    """The letters under which the rule writes the items of queues."""
+    graphs = list(step.every(h, {TIME, *moving}))
+    return messages_of(graphs, step.kinds, {*step.kinds, *h._fields}, tuple(kept))
+
+
+def _times_of(messages: Iterable[Message], any_delays: bool) -> list[str]:
+    """What the time of a late message means, where it is not plain."""
+    letters = [f"${message.letter}$" for message in messages if any_delays or not message.of_every_step]
+    if not letters:
+        return []
+    if any_delays:
+        return [r"$j \to t$ says that the message of step $j$ arrives in step $t$"]
+    return [f"at {' or '.join(letters)}, $t_j$ is the $j$-th last step before $t$ that computed it, and $t_0 = t$"]
+
+
 def update_rule(
     step: Program, h: Hyper, noisy: bool = False, moving: Iterable[str] = (), names: Names = USUAL_NAMES
 ) -> Rule:
@@ -359,7 +426,8 @@ def update_rule(
     Tests on hyper-parameters are decided by ``h``, unless they are ``moving``.
     """
     open_names = {TIME, *moving}
-    paths = [_Path(graph, step.kinds, h._fields, noisy, names) for graph in step.every(h, open_names)]
+    messages = messages_in(step, h, open_names, names.kept)
+    paths = [_Path(graph, step.kinds, h._fields, noisy, names, messages) for graph in step.every(h, open_names)]
     cases = []
     decided: dict[str, None] = {}
     for path in paths:
@@ -368,11 +436,14 @@ def update_rule(
         decided |= {text: None for text, _ in path.conditions if text not in conditions}
         cases.append((conditions, path.equations))
     words = frozenset().union(*(path.graph.words for path in paths))
+    if all(name in messages for name, kind in step.kinds.items() if kind.is_queue):
+        words -= {"delay"}
     meanings = [meaning for word, meaning in MEANINGS.items() if word in words]
+    meanings += _times_of(messages.values(), names.any_delays)
     if noisy and "grad" in words:
         meanings.insert(0, r"$\tilde\nabla$ marks a stochastic gradient, which is drawn anew in every call")
     if any(path.keeps_a_field for path in paths):
         meanings.append("a field without a new value keeps its old one")
-    if decided:
+    if decided and not names.has_values:
         meanings.append("the rule is that for " + ", ".join(f"${text}$" for text in decided))
     return Rule(list(_tree(cases)) or [r"&\text{nothing changes}"], meanings)

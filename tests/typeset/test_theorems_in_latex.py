@@ -195,7 +195,3 @@ def test_it_says_how_coins_and_unbiased_compressors_are_drawn():
     text = vr.worst_case("marina", {"gamma": 0.2, "p": 0.5}, steps=1, n=2, compressor={"omega": 1}).latex()
     assert "all workers see the same coin, and its tosses are independent" in text
     assert "workers and calls draw independently" in text
-
-
-def test_a_short_proof_states_the_relations_of_the_fields_that_it_uses():
-    assert r"&\bar{c} = 0" in vr.rate("scaffnew", {"gamma": 0.5, "p": 0.5}, mu=0.3, factor=0.9).latex(proof=True)

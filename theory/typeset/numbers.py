@@ -23,7 +23,7 @@ def bound(number: float | Fraction, way: str = ROUND_CEILING) -> str:
     return exactly(rounded(number, DIGITS, way))
 
 
-def factor(number: float | Fraction, way: str = ROUND_CEILING) -> str:
+def factor(number: float | Fraction, way: str = ROUND_CEILING, digits: int = DIGITS) -> str:
     """A factor of contraction.  Its leading nines do not count as digits."""
     nines = max(0, math.floor(-math.log10(1 - number))) if number < 1 else 0
-    return exactly(rounded(number, DIGITS + nines, way))
+    return exactly(rounded(number, digits + nines, way))

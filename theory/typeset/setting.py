@@ -3,12 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method, methods
+from verify_rates.solvers.traced._messages import Message
 from verify_rates.solvers.traced.graph import Untraceable
-from verify_rates.solvers.traced.latex import PER_WORKER, USUAL_NAMES, Names, parameter_symbol, symbol, update_rule
+from verify_rates.solvers.traced.latex import (
+    PER_WORKER,
+    USUAL_NAMES,
+    Names,
+    messages_in,
+    parameter_symbol,
+    symbol,
+    update_rule,
+)
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Assumption, Statement
 from verify_rates.theory.symbolic.vectors.named import Named
@@ -22,6 +32,7 @@ QUANTITIES = {
     "grad_norm": r"\|\nabla f(@)\|^2",
 }
 GAP_OF_SUM = r"F(@) - F^\star"
+ITEM_WIDTH = 105  # characters in a row of the list of assumptions
 EXAMPLE_VALUES = {int: 2, float: 0.5}  # of hyper-parameters without a value; they decide only the tests on them
 Hyperparameters = Mapping[str, float | Sequence[float]]
 
@@ -61,7 +72,9 @@ def rule_latex(method: str | Method, hyper: Hyperparameters | None = None) -> La
 def _rule(method: Method, hyper: Hyperparameters, noisy: bool, names: Names = USUAL_NAMES) -> list[Block]:
     schedules = {name: value for name, value in hyper.items() if isinstance(value, (list, tuple))}
     first = {name: value[0] if isinstance(value, (list, tuple)) else value for name, value in hyper.items()}
-    rule = update_rule(method.program, method.hypers(**first), noisy, schedules, names)
+    rule = update_rule(
+        method.program, method.hypers(**first), noisy, schedules, names._replace(kept=tuple(method.start))
+    )
     legend = [Paragraph(f"Here {'; '.join(rule.meanings)}.")] if rule.meanings else []
     return [Display(rule.rows), *legend]
 
@@ -101,6 +114,21 @@ class Setting:
     def _has_own_models(self) -> bool:
         return self.method is None or self.method.kinds.get("x") in PER_WORKER
 
+    @property
+    def rows(self) -> int:
+        """About how many rows of a page the rule and the assumptions take."""
+        of_rule = sum(len(block.rows) for block in self._rule() if isinstance(block, Display))
+        return of_rule + sum(1 + len(one.text) // ITEM_WIDTH for one in self.statement.assumptions)
+
+    @cached_property
+    def messages(self) -> dict[str, Message]:
+        """The letters under which the rule writes the items of queues."""
+        try:
+            method = self.method
+            return messages_in(method.program, method.hypers(**self.data["hyper"]), kept=method.start) if method else {}
+        except (Untraceable, UsageError):
+            return {}
+
     def blocks(self) -> Iterator[Block]:
         """The rule and the assumptions."""
         yield from self._rule()
@@ -109,24 +137,32 @@ class Setting:
         yield Items([_in_a_paper(assumption) for assumption in self.statement.assumptions])
 
     def _rule(self) -> Iterator[Block]:
-        opening = ("Consider the method ", Verbatim(self.data["method"]), self._values())
-        names = Names(self.statement.own_function, "downlink" in self.data)
-        noisy = bool(self.data.get("sigma2"))
+        data = self.data
+        names = Names(self.statement.own_function, "downlink" in data, "any_delays" in data)
+        names = names._replace(has_values=not self.parameters)
         try:
-            rule = _rule(self.method, self.data["hyper"], noisy, names) if self.method else []
+            rule = _rule(self.method, data["hyper"], bool(data.get("sigma2")), names) if self.method else []
         except (Untraceable, UsageError):
             rule = []
+        opening = ("Consider the method ", Verbatim(data["method"]), self._values(str(Latex.of(rule))))
         yield Paragraph(*opening, r". Its step $t = 0, 1, \dots$ is" if rule else ".")
         yield from rule
 
-    def _values(self) -> str:
+    def _is_read(self, name: str, rule: str) -> bool:
+        """Whether the theorem may depend on a hyper-parameter.  A user's measure may read any."""
+        measures = [self.data.get(key, "distance") for key in ("measure", "initial")]
+        are_plain = all(isinstance(one, str) and one in QUANTITIES and measure_of_ours(one) for one in measures)
+        return not (rule.strip() and are_plain) or name == "tau" or parameter_symbol(name) in rule
+
+    def _values(self, rule: str) -> str:
         def equation(name: str, value: float | Sequence[float]) -> str:
             if isinstance(value, Sequence):
                 steps = ", ".join(f"${as_typed(item)}$" for item in value)
                 return f"${parameter_symbol(name)} =$ {steps} in turn"
             return f"${parameter_symbol(name)} = {as_typed(value)}$"
 
-        values = [equation(*pair) for pair in self.data["hyper"].items() if pair[0] not in self.parameters]
+        fixed = [name for name in self.data["hyper"] if name not in self.parameters and self._is_read(name, rule)]
+        values = [equation(*pair) for pair in self.data["hyper"].items() if pair[0] in fixed]
         return f" with {listed(values)}" if values else ""
 
 

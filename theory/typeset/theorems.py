@@ -10,11 +10,14 @@ from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.traced.latex import symbol
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset import numbers
+from verify_rates.theory.typeset._page import expectation, expected, size_of_start, summand, theorem
 from verify_rates.theory.typeset.setting import QUANTITIES, Setting, measure_of_ours
-from verify_rates.theory.typeset.text import Block, Display, Environment, NewParagraph, Paragraph, Verbatim
+from verify_rates.theory.typeset.text import Block, Display, Environment, NewParagraph, Paragraph
 
+FACTOR_DIGITS = 8  # beyond its leading nines, as an answer prints it
 NUMERICAL = "The bound was verified in floating point, with allowances for rounding."
 
 
@@ -35,60 +38,23 @@ def require_bound(has_bound: bool, answer: object) -> None:
         raise UsageError(f"there is no theorem to write: {str(answer).splitlines()[0].rstrip('.')}.")
 
 
-def _expectation(statement: Statement) -> list[Block]:
-    return [Paragraph(f"The expectation is over {' and '.join(statement.draws)}.")] if statement.draws else []
-
-
-def _expected(statement: Statement, quantity: str) -> str:
-    return rf"\mathbb E\bigl[{quantity}\bigr]" if statement.draws else quantity
-
-
-def _summand(statement: Statement, quantity: str) -> str:
-    return _expected(statement, quantity) if statement.draws else rf"\bigl[{quantity}\bigr]"
-
-
 # --- rates -----------------------------------------------------------------------------------------------------------
 
 
 def rate_theorem(statement: Statement, bound: Bound) -> Environment:
     """The inequality for every number of rounds."""
-    setting, data = Setting(statement), statement.data
-    start = rf"{numbers.bound(bound.constant)}\,D" if bound.constant != 1 else "D"
+    letter = size_of_start(statement)
+    start = rf"{numbers.bound(bound.constant)}\,{letter}" if bound.constant != 1 else letter
     if bound.offset:
         start += f" + {numbers.bound(bound.offset)}"
-    floor = f" + {numbers.bound(bound.floor)}" if bound.floor else ""
-    if data["take"] == "last":
-        left = _expected(statement, setting.quantity(data["measure"], setting.after_rounds("k")))
-        factor = numbers.factor(bound.factor)
+    right = rf"\frac{{{start}}}{{k}}"
+    if statement.data["take"] == "last":
+        factor = numbers.factor(bound.factor, digits=FACTOR_DIGITS)
         base = f"({factor})" if r"\cdot" in factor else factor
         right = rf"{base}^k \cdot " + (f"({start})" if bound.offset else start)
-    else:
-        left = _mean_over_rounds(setting)
-        right = rf"\frac{{{start}}}{{k}}"
-    last = rf" \le {numbers.bound(bound.last_round, ROUND_FLOOR)}" if math.isfinite(bound.last_round) else ""
-    rounds = rf"{bound.first_round} \le k{last}" if last else rf"k \ge {bound.first_round}"
-    claim = Paragraph("Let ", *_initial_size(setting), f". Then for all ${rounds}$,")
-    inequality = Display([rf"{left} \le {right}{floor}."])
-    return Environment("theorem", [*setting.blocks(), claim, inequality, *_expectation(statement)])
-
-
-def _initial_size(setting: Setting) -> tuple[str, ...]:
-    if "D" in setting.data and setting.data["D"] != "||x_0 - x*||^2":
-        return "$D$ be ", Verbatim(setting.data["D"])
-    if setting.statement.has_minimiser:
-        return (f"$D = {setting.quantity('distance', '0')}$",)
-    return (rf"$D = f({setting.model('0')}) - \inf f$",)
-
-
-def _mean_over_rounds(setting: Setting) -> str:
-    statement, measure = setting.statement, setting.data["measure"]
-    if setting.data["take"] == "mean_of_steps":
-        steps = setting.after_rounds("k")
-        counted = rf"0 < t \le {steps}" if "mean over" in setting.data else f"t < {steps}"
-        return rf"\frac1{{{steps}}} \sum_{{{counted}}} " + _summand(statement, setting.quantity(measure, "t"))
-    rounds = setting.data.get("mean over", "j<k").replace("<=", r" \le ")
-    summand = _summand(statement, setting.quantity(measure, setting.after_rounds("j")))
-    return rf"\frac1k \sum_{{{rounds}}} {summand}"
+    floor = f" + {numbers.bound(bound.floor)}" if bound.floor else ""
+    last = numbers.bound(bound.last_round, ROUND_FLOOR) if math.isfinite(bound.last_round) else ""
+    return theorem(Setting(statement), right + floor, first_round=bound.first_round, last_round=last)
 
 
 def contraction_theorem(statement: Statement, lower: float, upper: float) -> list[Block]:
@@ -97,17 +63,17 @@ def contraction_theorem(statement: Statement, lower: float, upper: float) -> lis
     before = f"V^{{{setting.after_rounds('k')}}}"
     after = f"V^{{{setting.after_rounds('k+1')}}}"
     if statement.draws:
-        before, after = (_expected(statement, V) for V in (before, after))
+        before, after = (expected(statement, V) for V in (before, after))
     claim = Paragraph(
         r"Then there is a Lyapunov function $V \ge 0$ of the state, which is quadratic in its fields and in gradients, "
         "and linear in function values. Its values $V^t$ along the run satisfy, "
-        rf"for all $k \ge {statement.data.get('reached after rounds', 0)}$,"
+        rf"for all $k \ge {statement.warm_up_rounds}$,"
     )
     inequality = Display([rf"{after} \le {numbers.factor(upper)}\,{before}."])
-    beside = [Paragraph(r"$V$ does not bound the distance of $x$ to $x^\star$.")] * ("bounds x" in statement.data)
-    theorem = Environment("theorem", [*setting.blocks(), claim, inequality, *_expectation(statement), *beside])
+    beside = [Paragraph(r"$V$ does not bound the distance of $x$ to $x^\star$.")] * (Key.BOUNDS_X in statement.data)
+    stated = Environment("theorem", [*setting.blocks(), claim, inequality, *expectation(statement), *beside])
     sharp = f" No function of this form has a factor below ${numbers.factor(lower, ROUND_FLOOR)}$." if lower > 0 else ""
-    return [theorem, NewParagraph(NUMERICAL, sharp)]
+    return [stated, NewParagraph(NUMERICAL, sharp)]
 
 
 # --- worst cases -----------------------------------------------------------------------------------------------------
@@ -119,9 +85,9 @@ def worst_case_theorem(statement: Statement, lower: float, upper: float) -> list
     conditions = list(_initial_conditions(setting, statement))
     claim = Paragraph("If ", *conditions[1:], ", then") if conditions else Paragraph("Then")
     inequality = Display([rf"{_taken(setting)} \le {numbers.bound(upper)}."])
-    theorem = Environment("theorem", [*setting.blocks(), claim, inequality, *_expectation(statement)])
+    stated = Environment("theorem", [*setting.blocks(), claim, inequality, *expectation(statement)])
     sharp = f" An instance reaches ${numbers.bound(lower, ROUND_FLOOR)}$." if math.isfinite(lower) else ""
-    return [theorem, NewParagraph(NUMERICAL, sharp)]
+    return [stated, NewParagraph(NUMERICAL, sharp)]
 
 
 def without_initial(statement: Statement) -> Statement:
@@ -139,7 +105,7 @@ def _initial_conditions(setting: Setting, statement: Statement) -> Iterator[str]
         quantity = setting.quantity(measure, "0")
         if falling != measure:
             first, last = (setting.quantity(falling, str(time)) for time in (0, data["steps"]))
-            quantity = f"{first} - {_summand(setting.statement, last)}"
+            quantity = f"{first} - {summand(setting.statement, last)}"
         sign = "=" if relation == ["=="] else r"\le"
         yield " and "
         yield f"${quantity} {sign} {numbers.as_typed(limit)}$"
@@ -149,13 +115,13 @@ def _taken(setting: Setting) -> str:
     statement, data = setting.statement, setting.data
     measure, take, steps = data["measure"], data["take"], data["steps"]
     if take == "last":
-        return _expected(statement, setting.quantity(measure, str(steps)))
+        return expected(statement, setting.quantity(measure, str(steps)))
     if take == "run":
-        return _expected(statement, rf"{symbol(measure)}(\text{{state}}^0, \dots, \text{{state}}^{{{steps}}})")
+        return expected(statement, rf"{symbol(measure)}(\text{{state}}^0, \dots, \text{{state}}^{{{steps}}})")
     mean = rf"\tfrac1{{{steps}}} \textstyle\sum_{{t<{steps}}} "
     if take == "average_iterate" and measure in QUANTITIES and measure_of_ours(measure):
-        return _expected(statement, setting.quantity(measure, "", mean + setting.model("t")))
+        return expected(statement, setting.quantity(measure, "", mean + setting.model("t")))
     if take == "average_iterate":
-        return _expected(statement, rf"{symbol(measure)}({mean}\text{{state}}^t)")
+        return expected(statement, rf"{symbol(measure)}({mean}\text{{state}}^t)")
     least = rf"\min_{{{int(take == 'best_after')} \le t \le {steps}}} "
-    return (mean if take == "mean" else least) + _summand(statement, setting.quantity(measure, "t"))
+    return (mean if take == "mean" else least) + summand(statement, setting.quantity(measure, "t"))

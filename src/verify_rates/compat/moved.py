@@ -55,6 +55,7 @@ _SCRIPTS = (
     "lemmas",
     "proof",
 )
+_SHORT_PROOFS = ("ledger", "shorten", "squares", "written")
 _RETIRED_FILES = ("bounds", "commands", "engine", "papers", "programs", "steps")
 # A folder -> its files that lay in the folder above it.
 _SORTED_INTO = {
@@ -102,6 +103,7 @@ RENAMED = {
         for folder, names in _SORTED_INTO.items()
         for name in names.split()
     },
+    **{f"theory.lyapunov.readable.{name}": f"compat.retired.{name}" for name in _SHORT_PROOFS},
     **{f"retired.{name}": f"compat.retired.{name}" for name in _RETIRED_FILES},
     **{f"theory.worst_case.{name}": f"theory.symbolic.{name}" for name in _SYMBOLIC},
     **{f"proofs_check.{name}": f"proofs_check.scripts.{name}" for name in _SCRIPTS},

@@ -1,5 +1,1 @@
-"""The proof of a rate, short enough to read.
-
-``ledger`` writes one inequality of a rate over vectors with names.  ``shorten`` looks for few weights with few digits.
-``squares`` turns what is left into squares, and checks the result.  ``written`` prints what was checked.
-"""
+"""The proof of a rate for its page: ``_lyapunov`` writes V, and ``_numbers`` the constants of a proof at numbers."""

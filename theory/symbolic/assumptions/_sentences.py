@@ -16,7 +16,7 @@ from verify_rates.theory.symbolic.assumptions._record import Key, Record
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 
 with later():
-    from verify_rates.solvers.traced.latex import symbol
+    from verify_rates.solvers.traced.latex import field_symbol, symbol
 
 AVERAGE = r"\frac1n \sum_i "
 ERROR = r"\|\mathcal C(v) - v\|^2"
@@ -327,13 +327,15 @@ def _standard_start(record: Record) -> Iterator[Sentence]:
         return
     if list(method.kinds.values()) == [Kind.SHARED]:
         return
-    at_zero = [name for name in method.kinds if name not in method.start]
+    at_zero = [name for name, kind in method.kinds.items() if name not in method.start and not kind.is_queue]
+    has_queue = any(kind.is_queue and name not in method.start for name, kind in method.kinds.items())
 
     def sentence(at_model: Iterable[str], point: str, others: Iterable[str], zero: str) -> str:
         zeros = f", and {listed(list(others))} at {zero}" if at_zero else ""
-        return f"all workers start with {listed(list(at_model))} at one point {point}{zeros}"
+        earlier = f"; messages from before the start are {zero}" if has_queue else ""
+        return f"all workers start with {listed(list(at_model))} at one point {point}{zeros}{earlier}"
 
-    in_symbols = [[f"${symbol(name)}$" for name in names] for names in (method.start, at_zero)]
+    in_symbols = [[f"${field_symbol(name)}$" for name in names] for names in (method.start, at_zero)]
     yield Sentence(sentence(method.start, "x_0", at_zero, "0"), sentence(in_symbols[0], "$x^0$", in_symbols[1], "$0$"))
 
 

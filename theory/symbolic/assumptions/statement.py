@@ -23,6 +23,8 @@ with later():
 COIN_WORDS = frozenset({"chance", "each", "sample"})
 _SPECIAL = {c: f"\\{c}" for c in "&%$#_{}"} | {"\\": r"\textbackslash{}", "^": r"\^{}", "~": r"\~{}"}
 _SIGNS = {"<=": r"$\le$", ">=": r"$\ge$", "<": "$<$", ">": "$>$", "||": r"$\|$", r"\^{}2": "$^2$"}
+OTHER_VECTORS = "yY"  # stand for any vector, where the method has a field v
+_ANY_VECTOR = re.compile(r"\bv\b")
 _GRADIENT_OF_F = re.compile(r"(?<=grad )f\b|(?<=grad )f(?=_i)|(?<=nabla )f(?=_i|\()")
 
 
@@ -128,6 +130,9 @@ class Statement(Record):
         if own != "f":
             text = _GRADIENT_OF_F.sub(lambda _: own, text)
             latex = _GRADIENT_OF_F.sub(lambda _: symbol(own), latex)
+        if self.method and "v" in self.method.kinds and "v||^2" in text:
+            other = next((letter for letter in OTHER_VECTORS if letter not in self.method.kinds), "v")
+            text, latex = (_ANY_VECTOR.sub(other, written) for written in (text, latex))
         return Assumption(row.name, text, latex or as_latex(text))
 
 

@@ -19,8 +19,10 @@ if TYPE_CHECKING:
 
 Command = TypeVar("Command", bound=Callable[..., object])
 OPTIONS = (
-    click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorem as a LaTeX file."),
-    click.option("--proof", is_flag=True, help="Add a short proof in LaTeX. Without --latex it is printed."),
+    click.option(
+        "--latex", type=OUTPUT, metavar="FILE", help="Write the theorem as a page of LaTeX; that of rate has its proof."
+    ),
+    click.option("--proof", is_flag=True, help="The page must have a proof. Without --latex it is printed."),
     click.option("--formula", is_flag=True, help="Find the answer in letters, and the region in which it holds."),
     click.option("--formula-seconds", type=NUMBER, metavar="S", help="CPU time for --formula (default: 30)."),
 )

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
-from verify_rates.theory.lyapunov.readable.ledger import Column, Ledger, Side, Term, stage_of
+from verify_rates.compat.retired.ledger import Column, Ledger, Side, Term, stage_of
 from verify_rates.theory.lyapunov.rounds.random_round import Condition, Products
 from verify_rates.theory.lyapunov.rounds.script import combined
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec

@@ -20,8 +20,8 @@ import numpy as np
 import scipy.linalg
 import scipy.sparse as sp
 
+from verify_rates.compat.retired.ledger import Column, Expansion, Ledger, Side, stage_of
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, RateProgram
-from verify_rates.theory.lyapunov.readable.ledger import Column, Expansion, Ledger, Side, stage_of
 from verify_rates.theory.sdp.cone_program import DEFAULT_SOLVER, ConeProgram
 from verify_rates.theory.sdp.cones import triangle
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, echelon

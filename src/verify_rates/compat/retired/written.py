@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
 
+from verify_rates.compat.retired.ledger import Ledger, Role, Term, stage_of
+from verify_rates.compat.retired.shorten import FLOOR_LOSS, PROGRESS_LOSS, START_LOSS, ledgers_of, shortened
+from verify_rates.compat.retired.squares import Identity
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.latex import NOISY_GRADIENT, PER_WORKER, symbol
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, RateProgram, Take
-from verify_rates.theory.lyapunov.readable.ledger import Ledger, Role, Term, stage_of
-from verify_rates.theory.lyapunov.readable.shorten import FLOOR_LOSS, PROGRESS_LOSS, START_LOSS, ledgers_of, shortened
-from verify_rates.theory.lyapunov.readable.squares import Identity
 from verify_rates.theory.lyapunov.rounds.random_round import Condition, Letter, Products
 from verify_rates.theory.lyapunov.rounds.script import OWN
 from verify_rates.theory.symbolic.assumptions.statement import Statement

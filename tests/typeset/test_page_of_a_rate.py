@@ -1,0 +1,193 @@
+"""The page of a rate: it fits, it has the terminal's numbers, and its proof is true as it is printed."""
+
+import re
+from dataclasses import replace
+from fractions import Fraction
+from functools import cache
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+from with_tex import compiled
+
+import verify_rates as vr
+from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov.readable import _lyapunov, _numbers
+from verify_rates.theory.typeset.text import Display
+
+NOISE = {"sigma2": 1, "n": 3}
+DELAYED = {"mu": 0.1, "delta": 0.75, "zeta2_star": 1, "n": 3, "factor": 0.985}
+CASES = {
+    "sgd": ("gd", {"gamma": 0.5}, {"mu": 0.1, **NOISE}),
+    "delayed": ("dd_ef_sgd", {"gamma": 0.1, "tau": 2}, DELAYED),
+    "nonconvex": ("local_sgd", {"gamma": 0.1, "H": 2}, {"functions": "smooth", "zeta2_sup": 1, **NOISE}),
+    "coin": ("scaffnew", {"gamma": 0.5, "p": 0.5}, {"mu": 0.3, "zeta2_star": 1, "factor": 0.8, **NOISE}),
+    "long": ("local_sgd", {"gamma": 0.01, "H": 40}, {"mu": 0.1, "factor": 0.95, **NOISE}),
+}
+
+
+@cache
+def answer(name):
+    method, hyper, problem = CASES[name]
+    return vr.rate(method, hyper, **problem)
+
+
+def plain(latex):
+    return re.sub(r" \\cdot 10\^\{(-?\d+)\}", r"e\1", latex)
+
+
+def numbers_in(text):
+    return set(re.findall(r"\d+\.\d+(?:e-?\d+)?", plain(text)))
+
+
+def inequalities(page):
+    """Each numbered row as the multiple of the start's size, and the constant."""
+    costs = []
+    for row in [block for block in page.blocks[1].blocks if isinstance(block, Display)][-1].rows:
+        for part in plain(row).partition("&&")[0].split(r"\qquad"):
+            side = part.partition(r"\le ")[2] or part
+            start = re.search(r"([\d.e-]+)\\,(?:D|F_0)", side)
+            rest = re.search(r"(?:^|\+ )(\d[\d.e-]*\d|[1-9])(?:[,.]? *$| \\ge)", side)
+            costs.append([Fraction(number[1] if number else 0) for number in (start, rest)])
+    return costs
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_the_theorem_has_the_numbers_of_the_terminal(name):
+    inequality = [block for block in answer(name).latex().blocks[0].blocks if isinstance(block, Display)][-1]
+    assert set(map(float, numbers_in(inequality.rows[0]))) == set(map(float, numbers_in(answer(name).inequality)))
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_the_theorem_follows_from_the_printed_inequalities(name):
+    rate, page = answer(name), answer(name).latex()
+    factors = [Fraction(q) for q in re.findall(r"\\rho'? = ([\d.]+)", page)]
+    costs = inequalities(page)
+    count = max(1, len(factors))
+    (_, first), *second = costs[:count]
+    (_, slack), *starts = costs[count:]
+    constant, offset = map(sum, zip(*starts, strict=True))
+    floor = first
+    if factors:
+        floor /= 1 - factors[0]
+        for r, (_, cost) in zip(factors[1:], second, strict=True):
+            floor = (cost + (factors[0] - r) * floor) / (1 - r)
+        constant, offset = (number / factors[0] ** rate.first_round for number in (constant, offset))
+    assert constant == pytest.approx(rate.constant, rel=2e-5)
+    assert offset + slack + floor == pytest.approx(rate.offset + rate.floor, rel=2e-5)
+    assert constant <= max(
+        Fraction(n) for n in numbers_in(rate.inequality) if float(n) == pytest.approx(constant, 1e-4)
+    )
+
+
+def test_no_proof_is_printed_for_a_theorem_that_is_too_strong():
+    with pytest.raises(vr.Unsupported, match="on one page"):
+        replace(answer("sgd"), floor=0.999 * answer("sgd").floor).latex()
+
+
+@pytest.mark.parametrize("name", ["delayed", "long"])
+def test_it_is_one_page_without_long_numbers(name, tmp_path):
+    page = answer(name).latex()
+    log = compiled(page.document, tmp_path)
+    assert "(1 page" in log
+    assert "Overfull" not in log
+    assert not re.search(r"[1-9]\d{10}", page)
+
+
+TO_PYTHON = [
+    (r"\\qquad|\\quad|&|\{\}", ""),
+    (r"\\tfrac\{(\d+)\}\{(\d+)\}", r"(\1/\2)"),
+    (r"\\,", "*"),
+    (r"x\^\\star", "0"),
+    (r"\\bar\{(\w)\}\^t", r"bar(\1)"),
+    (r"\\hat\{(\w)\}_i\^t", r"hat(\1)"),
+    (r"\^\{t-(\d)\}", r"\1"),
+    (r"\^t", ""),
+    (r"\\widehat\{\\nabla f_i\((\w)\)\}", r"hat(grad(\1))"),
+    (r"\\nabla f\((\w)\)", r"bar(grad(\1))"),
+    (r"\\\|(.*?)\\\|\^2", r"dot(\1, \1)"),
+    (r"\\langle (.*?)\\rangle", r"dot(\1)"),
+    (r"\\overline\{(.*?)\}", r"\1"),
+    (r"\\approx", "="),
+]
+
+
+def test_the_printed_functions_fall_on_a_run_that_is_written_by_hand(monkeypatch):
+    monkeypatch.setattr(_lyapunov, "MOST_TERMS", 1000)
+    monkeypatch.setattr(_numbers, "WEIGHT_DIGITS", 14)
+    monkeypatch.setattr(_numbers, "NEGLIGIBLE", 0)
+    page = answer("delayed").latex()
+    program = re.sub(r"\n&\\q", r" \\q", plain("\n".join(page.blocks[1].blocks[1].rows)))
+    for pattern, replacement in TO_PYTHON:
+        program = re.sub(pattern, replacement, program)
+    q, *faster = map(float, re.findall(r"\\rho'? = ([\d.]+)", page))
+    descent, *_ = costs = [float(rest) for _, rest in inequalities(page)]
+
+    curvatures, slopes = np.array([0.1, 0.4, 1.0]), np.array([1.0, -1.0, 0.0])
+    words = {"bar": np.mean, "hat": lambda v: v - v.mean(), "dot": lambda u, v: np.mean(u * v)}
+    words |= {"grad": lambda y: curvatures * y + slopes, "f": lambda y: curvatures.mean() * y * y / 2}
+    rng = np.random.default_rng(0)
+    x, e, queue, run = 30.0, np.zeros(3), [0.0, 0.0], []
+    for _ in range(200):
+        names = words | {"x": x, "e": e, "u2": queue[0], "u1": queue[1], "U": 0}
+        exec(program, names)
+        run.append((x * x, names["V"], names["U"]))
+        p = e + words["grad"](x)
+        c = p * rng.choice([0.5, 1.5], 3)
+        x, e, queue = x - 0.1 * queue[0], p - c, [queue[1], c.mean()]
+    distance, V, U = np.transpose(run)
+    assert np.all(V[1:] <= q * V[:-1] + descent)
+    assert np.all(distance[2:] <= (V + U)[:-2] + costs[1 + len(faster)])
+    assert V[0] == pytest.approx(900 * float(inequalities(page)[2 + len(faster)][0]), rel=0.2)
+
+
+class State(NamedTuple):
+    x: vr.Shared
+    v: vr.PerWorker
+    q: vr.PerWorkerQueue
+
+
+class Hyper(NamedTuple):
+    gamma: float
+    tau: int = 2
+    rho: float = 0.5
+    unused: float = 7.0
+
+
+def late(s, w, h, t):
+    q, arrived = vr.delay(w, s.q, vr.compress(w, vr.grad(w, s.x)))
+    return State(s.x - h.gamma * vr.mean(w, s.v + arrived), h.rho * s.v, q)
+
+
+def test_a_delayed_message_is_written_as_in_papers():
+    rule = vr.rule_latex(Method("late", late, State, Hyper))
+    assert r"c_i^t &= \mathcal C(\nabla f_i(x^t))" in rule
+    assert r"v_i^t + c_i^{t-\tau}" in rule
+    assert "q_i" not in rule
+
+
+def test_a_queue_that_some_steps_skip_counts_its_own_messages():
+    def every_other(s, w, h, t):
+        return s if t % 2 else late(s, w, h, t)
+
+    rule = vr.rule_latex(Method("mine", every_other, State, Hyper))
+    assert r"c_i^{t_{\tau}}" in rule
+    assert "the $j$-th last step before $t$ that computed it" in rule
+
+
+def test_a_queue_that_is_read_or_used_twice_keeps_its_name():
+    def peeks(s, w, h, t):
+        return late(s._replace(v=s.q[1]), w, h, t)
+
+    def twice(s, w, h, t):
+        return late(late(s, w, h, t), w, h, t)
+
+    for step in (peeks, twice):
+        assert r"\operatorname{oldest}(q_i^t)" in vr.rule_latex(Method("mine", step, State, Hyper))
+
+
+def test_no_letter_means_two_things():
+    theorem = vr.worst_case(Method("late", late, State, Hyper), {"gamma": 0.1}, steps=1, delta=0.5).latex()
+    assert r"\|\mathcal C(y) - y\|^2" in theorem
+    assert r"\mathtt{rho} = 0.5" in theorem
+    assert "unused" not in theorem

@@ -1,0 +1,266 @@
+"""A Lyapunov function in LaTeX, over the vectors of the update rule."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from fractions import Fraction
+from typing import NamedTuple, TypeVar
+
+from verify_rates.solvers.traced.latex import PER_WORKER, field_symbol, symbol
+from verify_rates.theory.lyapunov.rounds.script import OWN, Call, Word
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic.vectors.algebra import Vec
+from verify_rates.theory.typeset.numbers import exactly
+from verify_rates.theory.typeset.setting import Setting
+from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, times, total, width
+from verify_rates.theory.typeset.text import Block, Display, Paragraph
+
+Weight = TypeVar("Weight")
+Pair = tuple[int, int]
+FUNCTIONS = ("V", "U")
+MOST_TERMS = 12  # of all functions that are written term by term
+MOST_VECTORS = 24  # that are listed
+PAGE_ROWS = 25  # that a page has for the rule, the assumptions and the definitions
+ROWS_OF_U = 3  # that the further inequality and its use take
+MATRIX_ROW = 0.7  # its height, in rows of the page
+MOST_COLUMNS = 8  # of the matrices in one row of the page
+IN_WORDS = "a quadratic form in the state and in gradients, plus multiples of function values"
+
+
+class _Unnamed(Exception):
+    """A vector has no name in the rule's notation."""
+
+
+class _Register(NamedTuple):
+    """A vector of the workers, its mean, and its deviation from that mean."""
+
+    whole: str
+    mean: str
+    deviation: str
+
+
+def _accented(formula: str) -> _Register:
+    return _Register(formula, rf"\overline{{{formula}}}", rf"\widehat{{{formula}}}")
+
+
+class Features:
+    """The names of what V reads: the fields, the points between them, and the gradients and values there."""
+
+    def __init__(self, setting: Setting, scripted: ScriptedRound, written: Callable[[Fraction], str] = exactly) -> None:
+        self.setting = setting
+        self.round = scripted
+        self.written = written
+        self.taken = {*scripted.question.method.kinds, *scripted.question.hyper._fields}
+        self.points: dict[str, Vec] = {}  # those that have a letter
+        self.point_letter = self.letter("z", "xi", "theta")
+
+    def letter(self, *names: str) -> str:
+        """The first of these that means nothing else on the page."""
+        name = next((name for name in names if name not in self.taken), None)
+        if name is None:
+            raise _Unnamed
+        self.taken.add(name)
+        return symbol(name)
+
+    def _call(self, register: int) -> Call:
+        return self.round.features.calls[register - 1 - len(self.round.names)]
+
+    def _register(self, k: int) -> _Register:
+        if k == 0:
+            return _Register(r"x^\star", r"x^\star", "0")
+        if k <= len(self.round.names):
+            return self._place(k - 1)
+        call = self._call(k)
+        if call.word is Word.GOSSIP:
+            return _accented(f"W({self.vector(call.argument)})")
+        if call.word is not Word.FULL_GRAD or call.function != OWN:
+            raise _Unnamed
+        point = self._point(call.argument)
+        gradient = _accented(rf"\nabla {self._function}_i({point})")
+        return gradient if call.argument.dev else gradient._replace(mean=rf"\nabla {self._function}({point})")
+
+    @property
+    def _function(self) -> str:
+        return symbol(self.setting.statement.own_function.removesuffix("_i"))
+
+    def _place(self, place: int) -> _Register:
+        names = self.round.names
+        name = names[place]
+        kind = self.round.question.method.kinds[name]
+        letter, time = field_symbol(name), "t"
+        if kind.is_queue:
+            message = self.setting.messages.get(name)
+            if message is None or self.round.setting.any_delays:
+                raise _Unnamed
+            letter, time = message.letter, message.time(str(self.round.tau - place + names.index(name)))
+        time = "^t" if time == "t" else f"^{{{time}}}"
+        if kind not in PER_WORKER:
+            return _Register(letter + time, letter + time, "0")
+        return _Register(f"{letter}_i{time}", rf"\bar{{{letter}}}{time}", rf"\hat{{{letter}}}_i{time}")
+
+    def _summands(self, v: Vec) -> list[str]:
+        terms = []
+        for k in sorted({*v.mean, *v.dev}, key=lambda k: (k == 0, k)):
+            register = self._register(k)
+            if v.mean.get(k) == v.dev.get(k):
+                terms.append(times(self.written(v.mean[k]), register.whole))
+                continue
+            sides = ((v.mean, register.mean), (v.dev, register.deviation))
+            terms += [times(self.written(side[k]), name) for side, name in sides if k in side]
+        return terms
+
+    def _point(self, v: Vec) -> str:
+        """A point that is a sum gets a letter."""
+        for name, point in self.points.items():
+            if point.key == v.key:
+                return name
+        terms = self._summands(v)
+        if len(terms) == 1:
+            return terms[0]
+        name = self.point_letter + "'" * len(self.points) + "_i" * bool(v.dev) + "{}^t" * bool(self.points)
+        name += "" if self.points else "^t"
+        self.points[name] = v
+        return name
+
+    def vector(self, v: Vec) -> str:
+        """With a point that has a letter, where that is shorter."""
+        forms = [self._summands(v)]
+        for name, point in list(self.points.items()):
+            forms += [[name, *self._summands(v - point)], [*self._summands(v + point), f"-{name}"]]
+        return total(min(forms, key=len))
+
+    def value(self, register: int) -> str:
+        """The gap of the workers' functions at the point of a gradient."""
+        call = self._call(register)
+        point, function = self._point(call.argument), self._function
+        value = rf"\overline{{{function}_i({point})}}" if call.argument.dev else f"{function}({point})"
+        least = rf"{function}(x^\star)" if self.setting.statement.has_minimiser else rf"\inf {function}"
+        return f"({value} - {least})"
+
+    def definitions(self) -> list[str]:
+        """The rows that define the points."""
+        return [row for name, point in self.points.items() for row in equation(name, self._summands(point))]
+
+
+def lyapunov_blocks(
+    setting: Setting,
+    scripted: ScriptedRound,
+    pairs: Sequence[Pair],
+    weights: Sequence[Sequence[Weight]],
+    written: Callable[[Weight], str],
+    *,
+    in_vectors: Callable[[Fraction], str] = exactly,
+    remark: str = "",
+) -> list[Block]:
+    """The definition of V, and of U if there are two lists of weights.  What does not fit a page is told in words.
+
+    Each list has the weights of the products ``pairs`` of features, and then those of the values.  ``written`` gives
+    a weight in LaTeX, and ``in_vectors`` a coefficient inside a feature.  A ``remark`` says how the weights are
+    rounded, and turns the equations into approximations.
+    """
+    texts = [list(map(written, function)) for function in weights]
+    room = PAGE_ROWS - setting.rows - ROWS_OF_U * (len(weights) - 1)
+    try:
+        functions = _Functions(Features(setting, scripted, in_vectors), pairs, texts, bool(remark))
+        rows = functions.rows(room)
+    except _Unnamed:
+        subject = "each of $V$ and $U$" if len(weights) > 1 else "$V$"
+        return [Paragraph(f"The certificate defines {subject} as {IN_WORDS}.")]
+    formulas = " ".join(rows)
+    bar = "A bar is the mean over the workers. " * any(sign in formulas for sign in (r"\bar", r"\overline"))
+    hat = "A hat is a worker's deviation from the mean. " * any(sign in formulas for sign in (r"\hat", r"\widehat"))
+    mixed = r"$W(\cdot)$ mixes over the workers. " * ("W(" in formulas)
+    matrices = ""
+    if not functions.is_short:
+        place = "" if "smallmatrix" in formulas else "; the matrices stand in the certificate"
+        matrices = f"A list of vectors is stacked, and a matrix combines its members{place}. "
+    when = "any step $t$" if setting.statement.steps_per_round == 1 else "a step $t$ that begins a round"
+    return [Paragraph(bar, hat, mixed, matrices, remark and f"{remark} ", f"At {when}, let"), Display(rows)]
+
+
+class _Functions:
+    """V and U, term by term if they are short, and else by lists of vectors and their matrices."""
+
+    def __init__(self, names: Features, pairs: Sequence[Pair], weights: list[list[str]], are_rounded: bool) -> None:
+        self.names = names
+        self.relation = r"\approx" if are_rounded else "="
+        self.products = [{pair: c for pair, c in zip(pairs, one, strict=False) if c != "0"} for one in weights]
+        features = names.round.features
+        used = sorted({k for products in self.products for pair in products for k in pair})
+        if len(used) > MOST_VECTORS or names.round.sums_queues:
+            raise _Unnamed
+        self.values = [
+            [
+                times(c, names.value(*form.f))
+                for form, c in zip(features.forms, one[len(pairs) :], strict=True)
+                if c != "0"
+            ]
+            for one in weights
+        ]
+        self.is_short = sum(map(len, self.products)) <= MOST_TERMS
+        self.vectors = {k: names.vector(features.vectors[k]) for k in used}
+        self.sides = [[k for k in used if bool(features.vectors[k].mean) is is_mean] for is_mean in (True, False)]
+
+    def rows(self, room: float) -> list[str]:
+        """The matrices are shown only if all fits into so many rows of the page."""
+        rows = self.names.definitions()
+        if self.is_short:
+            return [*rows, *self._term_by_term()]
+        functions, matrices = self._by_matrices()
+        return [*rows, *functions, *_side_by_side(matrices, room - len(rows) - len(functions))]
+
+    def _averaged(self, formula: str, k: int) -> str:
+        return rf"\overline{{{formula}}}" if k in self.sides[1] else formula
+
+    def _term_by_term(self) -> Iterator[str]:
+        for name, products, values in zip(FUNCTIONS, self.products, self.values, strict=False):
+            terms = []
+            for (i, j), c in products.items():
+                u, v = self.vectors[i], self.vectors[j]
+                terms.append(times(c, self._averaged(rf"\|{u}\|^2" if i == j else rf"\langle {u}, {v}\rangle", i)))
+            yield from equation(name, [*terms, *values], self.relation)
+
+    def _by_matrices(self) -> tuple[list[str], list[tuple[int, str]]]:
+        """The rows of the lists and of the functions, and each matrix with its order."""
+        lists = [self.names.letter("phi", "chi", "nu"), self.names.letter("psi", "pi", "kappa") + "_i"]
+        letters = [self.names.letter("P", "R", "X"), self.names.letter("Q", "S", "Y")]
+        sides = [(name, letter, side) for name, letter, side in zip(lists, letters, self.sides, strict=True) if side]
+        rows = [row for name, _, side in sides for row in _listed(name, [self.vectors[k] for k in side])]
+        matrices = []
+        for primes, (function, products, values) in enumerate(zip(FUNCTIONS, self.products, self.values, strict=False)):
+            squares = []
+            for name, letter, side in sides:
+                matrix = letter + "'" * primes
+                squares.append(self._averaged(rf"\langle {name}, {matrix}{name}\rangle", side[0]))
+                matrices.append((len(side), f"{matrix} {self.relation} {_triangle(side, products)}"))
+            rows += equation(function, [*squares, *values], self.relation)
+        return rows, matrices
+
+
+def _listed(name: str, items: Sequence[str]) -> list[str]:
+    rows = [f"&{name} = ("]
+    for item in items:
+        if width(rows[-1]) + width(item) > ROW_WIDTH:
+            rows.append(r"&\qquad ")
+        rows[-1] += rf"{item},\ "
+    return [*rows[:-1], rows[-1].removesuffix(r",\ ") + ")"]
+
+
+def _triangle(side: Sequence[int], products: Mapping[Pair, str]) -> str:
+    """The weights as an upper triangular matrix, so that each stands once."""
+    rows = (" & ".join(products.get((i, j), "0") if i <= j else "" for j in side) for i in side)
+    return r"\left(\begin{smallmatrix}" + r" \\ ".join(rows) + r"\end{smallmatrix}\right)"
+
+
+def _side_by_side(matrices: Sequence[tuple[int, str]], room: float) -> list[str]:
+    """The rows of the page that hold the matrices; none if they do not fit."""
+    rows: list[list[tuple[int, str]]] = []
+    for order, text in sorted(matrices, key=lambda matrix: -matrix[0]):
+        short = [row for row in rows if sum(size for size, _ in row) + order <= MOST_COLUMNS]
+        if short:
+            short[0].append((order, text))
+        else:
+            rows.append([(order, text)])
+    if rows[0][0][0] > MOST_COLUMNS or MATRIX_ROW * sum(row[0][0] for row in rows) > room:
+        return []
+    return ["&" + r", \quad ".join(text for _, text in row) for row in rows]

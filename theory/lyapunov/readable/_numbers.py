@@ -1,0 +1,135 @@
+"""The proof of a rate at numbers, as the page has it: V to a few digits, and constants that give the theorem."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from decimal import ROUND_CEILING
+from fractions import Fraction
+from typing import NamedTuple
+
+from verify_rates.errors import Unsupported
+from verify_rates.theory.lyapunov.long.long_program import LongProof
+from verify_rates.theory.lyapunov.proof.rate_program import Proof, Take
+from verify_rates.theory.lyapunov.readable._lyapunov import lyapunov_blocks
+from verify_rates.theory.lyapunov.rounds.random_round import Condition, Letter, Name
+from verify_rates.theory.symbolic.vectors.algebra import ZERO
+from verify_rates.theory.typeset import _page
+from verify_rates.theory.typeset.numbers import DIGITS, MAX_DECIMAL_DIGITS, exactly, rounded
+from verify_rates.theory.typeset.setting import Setting
+from verify_rates.theory.typeset.sums import times
+from verify_rates.theory.typeset.text import Environment
+from verify_rates.theory.typeset.theorems import Bound
+
+WEIGHT_DIGITS = 3
+NEGLIGIBLE = Fraction(1, 10**6)  # a weight below this share of the largest is printed as 0
+ROUNDING = "The weights are shown to three digits, and tiny ones as 0."
+
+
+class Cost(NamedTuple):
+    """The right side of an inequality: a multiple of D, and what the other constants add."""
+
+    of_start: Fraction = ZERO
+    rest: Fraction = ZERO
+
+
+class Costs(NamedTuple):
+    """Of the inequality between V and the measure, and of each function's start and descent."""
+
+    above: Cost
+    starts: list[Cost]
+    descents: list[Cost]
+
+    def rounded_up(self, digits: int) -> Costs:
+        """With so many digits."""
+
+        def up(cost: Cost) -> Cost:
+            return Cost(*(rounded(number, digits, ROUND_CEILING) for number in cost))
+
+        return Costs(up(self.above), list(map(up, self.starts)), list(map(up, self.descents)))
+
+
+def costs_of(proof: Proof) -> Costs:
+    """What the multipliers of a proof charge."""
+    program, count = proof.program, len(proof.weights)
+
+    def cost(conditions: Iterable[Condition], multipliers: dict[Name, Fraction]) -> Cost:
+        charges = [(one.letter, multipliers[one.name] * one.size) for one in conditions if one.letter]
+        of_start = sum((c for letter, c in charges if letter is Letter.D), ZERO)
+        return Cost(
+            of_start, sum((c * program.letters[letter] for letter, c in charges if letter is not Letter.D), ZERO)
+        )
+
+    if not isinstance(proof, LongProof):
+        above, *others = map(cost, (one.conditions for one in program.inequalities), proof.multipliers)
+        return Costs(above, others[:count], others[count : 2 * count])  # all choices of an adversary cost the same
+    above, *others = map(cost, (posed.table.conditions for posed in proof.program.posed), proof.multipliers)
+    links = list(zip(proof.program.posed[1 + count :], others[count:], strict=True))
+    length = len(links) // count
+    chains = [links[first : first + length] for first in range(0, len(links), length)]
+    in_floor = [sum((posed.in_floor * link.rest for posed, link in chain), ZERO) for chain in chains]
+    descents = [Cost(rest=total / chain[0][0].in_floor) for total, chain in zip(in_floor, chains, strict=True)]
+    return Costs(above, others[:count], descents)
+
+
+def bound_from(proof: Proof, costs: Costs) -> tuple[Fraction, Fraction, Fraction]:
+    """The constant, the offset and the floor that the last lines of the page derive."""
+    constant, offset = (sum(parts, ZERO) for parts in zip(*costs.starts, strict=True))
+    first, *second = (descent.rest for descent in costs.descents)
+    if proof.program.shape.take is not Take.LAST:
+        return constant, offset + costs.above.rest, first
+    q, *faster = proof.program.shape.factors
+    level = first / (1 - q)
+    for r, cost in zip(faster, second, strict=True):
+        level = (cost + (q - r) * level) / (1 - r)
+    lead = q**-proof.program.first_round
+    return lead * constant, lead * offset, level + costs.above.rest
+
+
+def printed_costs(proof: Proof, stated: Bound) -> Costs:
+    """With the fewest digits from which the numbers of the theorem follow."""
+    exact = costs_of(proof)
+    constant, offset, floor = bound_from(proof, exact)
+    if (constant * proof.program.letters[Letter.D] + offset, floor) == (proof.start, proof.floor):
+        for costs in (*map(exact.rounded_up, range(DIGITS, MAX_DECIMAL_DIGITS + 1)), exact):
+            constant, offset, floor = bound_from(proof, costs)
+            beyond = max(offset - Fraction(stated.offset), ZERO)  # a tiny offset is counted in the floor
+            if constant <= stated.constant and floor + beyond <= stated.floor:
+                return costs
+    raise Unsupported("a proof of this rate on one page; its certificate proves it")
+
+
+def _weight(number: Fraction, largest: Fraction) -> str:
+    if abs(number) <= NEGLIGIBLE * largest:
+        return "0"
+    return exactly(rounded(number, WEIGHT_DIGITS))
+
+
+def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound) -> Environment:
+    """The proof of the theorem that states these numbers."""
+    program, costs = proof.program, printed_costs(proof, stated)
+    letter = _page.size_of_start(setting.statement)
+
+    def text(cost: Cost) -> str:
+        terms = [times(exactly(cost.of_start), letter)] * bool(cost.of_start) + [exactly(cost.rest)] * bool(cost.rest)
+        return " + ".join(terms)
+
+    starts = [text(cost) or "0" for cost in costs.starts]
+    q, *faster = map(exactly, program.shape.factors)
+    descent = _page.Descent(
+        start=starts[0],
+        cost=text(costs.descents[0]),
+        factor=q if program.shape.take is Take.LAST else "",
+        slack=text(costs.above),
+        lag=program.shape.lag,
+        first=int(bool(program.round.first_steps)),
+        faster=_page.Faster(faster[0], starts[1], text(costs.descents[1])) if faster else None,
+    )
+    largest = _largest(proof.weights)
+    lyapunov = lyapunov_blocks(
+        setting, program.round, program.pairs, proof.weights, lambda c: _weight(c, largest), remark=ROUNDING
+    )
+    return _page.proof(setting, lyapunov, descent)
+
+
+def _largest(weights: Sequence[Sequence[Fraction]]) -> Fraction:
+    return max(abs(weight) for function in weights for weight in function)
