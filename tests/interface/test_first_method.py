@@ -105,7 +105,7 @@ def test_every_word_of_the_catalogue_can_be_read_on_numbers():
     assert not [
         m.name
         for m in shipped().values()
-        if inferred._movement(m, inferred.sample_hypers(m.hyper, False), m.start) == np.inf
+        if inferred._movement(m, inferred._Trial(inferred.sample_hypers(m.hyper, False), 1.0), m.start) == np.inf
     ]
 
 
