@@ -76,6 +76,27 @@ def test_a_closed_pipe_ends_quietly(more):
     assert (done.returncode, done.stderr) == (141, b"")
 
 
+@pytest.mark.parametrize(
+    "command",
+    [
+        "rate gd gamma=0.5 --mu 0.1 --sigma2 1 --workers 2 --certificate proof.json --latex theorem.tex",
+        pytest.param(
+            "worst-case gd gamma=1 --steps 2 --certificate proof.json --instance at.json", marks=pytest.mark.slow
+        ),
+        pytest.param("check rates.1 --jobs 1 --json report.json --junit report.xml", marks=pytest.mark.slow),
+    ],
+)
+def test_files_are_written_although_nobody_reads_the_answer(command, tmp_path):
+    reader, writer = os.pipe()
+    os.close(reader)
+    words = command.split()
+    program = [sys.executable, "-m", "verify_rates.cli"]
+    done = subprocess.run([*program, *words], stdout=writer, stderr=writer, cwd=tmp_path, timeout=300)
+    os.close(writer)
+    assert done.returncode == 141
+    assert all((tmp_path / word).stat().st_size for word in words if word.endswith((".json", ".tex", ".xml")))
+
+
 @pytest.mark.parametrize("pack", [gzip.compress, bz2.compress, lzma.compress])
 def test_compressed_data_are_read_and_damage_is_named(tmp_path, pack):
     file = tmp_path / "data"

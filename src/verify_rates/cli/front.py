@@ -17,7 +17,8 @@ import click
 
 from verify_rates import __version__
 from verify_rates.arguments.userfile import loaded
-from verify_rates.cli.common.output import say
+from verify_rates.cli.common.options import Output
+from verify_rates.cli.common.output import _answer_after_files, say
 from verify_rates.cli.common.waiting import waiting
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.method import methods
@@ -47,6 +48,7 @@ SECTIONS = {  # of the help; the last one also takes every command that is not n
     ),
     "Look things up": ("list", "show"),
 }
+WRITING = ("check", "docs", "figures", "new", "trace")  # they write files that no option of the type Output names
 _CONTEXT = {"help_option_names": ["-h", "--help"], "max_content_width": 110}
 
 
@@ -91,11 +93,18 @@ class Command(click.Command):
     def invoke(self, ctx: click.Context) -> Any:
         try:
             has_bar = self.name in ("check", "plan") and sys.stderr.isatty()
-            with nullcontext() if has_bar else waiting(str(self.name)):
+            with (
+                _answer_after_files() if self._writes_files(ctx) else nullcontext(),
+                nullcontext() if has_bar else waiting(str(self.name)),
+            ):
                 return super().invoke(ctx)
         except (UsageError, Unsupported) as error:
             error.args = (self.typed(str(error)), *error.args[1:])
             raise
+
+    def _writes_files(self, ctx: click.Context) -> bool:
+        named = any(isinstance(p.type, Output) and ctx.params.get(str(p.name)) for p in self.params)
+        return named or self.name in WRITING
 
     def typed(self, sentence: str) -> str:
         """Replace Python's arguments in a sentence by the options."""

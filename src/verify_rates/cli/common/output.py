@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
-from collections.abc import Mapping, Sequence
+import stat
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, redirect_stdout
 from pathlib import Path
-from typing import Any
+from typing import Any, TextIO
 
 import click
 
@@ -30,8 +34,32 @@ SHORT_CELL, LEAST_TEXT = (
 
 
 def say(sentence: str) -> None:
-    """One line on stderr."""
-    click.echo(" ".join(sentence.split()), err=True)
+    """One line on stderr.  The work goes on if nobody reads it any more."""
+    try:
+        click.echo(" ".join(sentence.split()), err=True)
+    except BrokenPipeError:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
+
+
+@contextmanager
+def _answer_after_files() -> Iterator[None]:
+    """Hold back what goes into a pipe until the block ends.  The reader may leave after one line, as ``head`` does."""
+    if not _is_pipe(sys.stdout):
+        yield
+        return
+    answer = io.StringIO()
+    try:
+        with redirect_stdout(answer):
+            yield
+    finally:
+        click.echo(answer.getvalue(), nl=False)
+
+
+def _is_pipe(stream: TextIO) -> bool:
+    try:
+        return not (stream.isatty() or stat.S_ISREG(os.fstat(stream.fileno()).st_mode))
+    except (OSError, ValueError):  # it is no stream of the system
+        return False
 
 
 def writable(path: str | None) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 from typing import Any, Self
 
+from verify_rates.cli.common.output import say
 from verify_rates.support.later import later
 
 with later():
@@ -62,7 +63,7 @@ class Progress:
         now = time.monotonic()
         if now - self._last >= PLAIN_EVERY or self._done == event["total"]:
             self._last = now
-            self._console.print(f"{self._done} of {event['total']} claims checked, last {event['id']}", soft_wrap=True)
+            say(f"{self._done} of {event['total']} claims checked, last {event['id']}")
 
     def _attacked(self, event: dict[str, Any]) -> None:
         left = "" if event["left"] is None else f", {max(event['left'], 0):.0f} s left"
@@ -72,4 +73,4 @@ class Progress:
             self._bar.update(self._task, description=told)
         elif not self._quiet and time.monotonic() - self._last >= PLAIN_EVERY:
             self._last = time.monotonic()
-            self._console.print(told, soft_wrap=True)
+            say(told)
