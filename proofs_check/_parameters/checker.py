@@ -13,7 +13,7 @@ Three conditions differ from those at numbers, so that none divides by L - mu or
 
     pair i j        that of smooth convex functions, whatever mu is; or that of smooth nonconvex ones
     strong i j      f_i >= f_j + <g_j, x_i - x_j> + mu/2 |x_i - x_j|^2
-    across i j      a pair at two different workers, and "strong across" likewise; where n is a formula, times 1 - 1/n
+    across i j      a pair at two different workers, and "strong across" likewise; where n is a formula, that of any n
 
 Use: ``python -m verify_rates.proofs_check._parameters.checker FILE``; exit code 0 (accepted) or 1 (refused).
 """
@@ -27,7 +27,7 @@ from fractions import Fraction
 from typing import cast
 
 from verify_rates.proofs_check._parameters.formulas import Values, value_of
-from verify_rates.proofs_check._parameters.matrices import Matrix, is_shown_semidefinite, matrix_of
+from verify_rates.proofs_check._parameters.matrices import is_shown_semidefinite, matrix_of
 from verify_rates.proofs_check._parameters.region import Parameter, Piece, covers, parameters_of, piece_of, steps_of
 from verify_rates.proofs_check._parameters.scalars import Quotient, Scalar, is_shown
 from verify_rates.proofs_check._parameters.sentence import told
@@ -61,23 +61,25 @@ from verify_rates.proofs_check.rate_checker import (
 
 FORMAT = "verify-rates theorem 1"
 FIELDS = "format about parameters problem start steps measure lag take bound pieces sha256".split()  # noqa: SIM905
-OPTIONAL_FIELDS = ("coins", "first")
+OPTIONAL_FIELDS = ("coins", "first", "one matrix")
 OF_A_PIECE = ("steps", "spans", "features", "functions", "multipliers", "bases")
 OF_THE_PROBLEM = {"mu": 1, "n": 0, "delta": 0, "omega": 0}  # formulas, and their units
 ERRORS = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2")  # the bound is linear in these, and in D
 ANY, NONE = "any", "0"  # what is assumed of such a constant, if anything
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "gossip", *SAMPLES)  # those whose units are known
+CONDITIONS = ("pair", "across", "noise", "compressor", "absolute", "gossip", "sector", "symmetry", "sample square")
+CONDITIONS += ("sample symmetry", "at minimiser", "heterogeneity", "gradient", "infimum", "initial")
 MAX_PIECES = 64
 
 Charges = dict[str, Scalar]  # multiples of D and of the constants
 
 
-def _evaluated(data: object, values: Values) -> object:
+def evaluated(data: object, values: Values) -> object:
     """Nested lists and fields, with the value of every formula."""
     if isinstance(data, dict):
-        return {name: _evaluated(part, values) for name, part in data.items()}
+        return {name: evaluated(part, values) for name, part in data.items()}
     if isinstance(data, list):
-        return [_evaluated(part, values) for part in data]
+        return [evaluated(part, values) for part in data]
     return value_of(data, values) if isinstance(data, str) else data
 
 
@@ -87,15 +89,29 @@ def _script(script: object, values: Values) -> dict[str, object]:
     for call in _list(data["calls"], "calls"):
         word, *details = _list(call, "a call")
         _need(word in WORDS, f"a call here must be one of {', '.join(WORDS)}")
-        calls.append([word, *(_evaluated(detail, values) for detail in details)])
-    return {"calls": calls} | {name: _evaluated(data[name], values) for name in ("vectors", "forms")}
+        calls.append([word, *(evaluated(detail, values) for detail in details)])
+    return {"calls": calls} | {name: evaluated(data[name], values) for name in ("vectors", "forms")}
 
 
-def _scripts(scripts: object, values: Values) -> list[dict[str, object]]:
+def scripts_at(scripts: object, values: Values) -> list[dict[str, object]]:
+    """Scripts with the value of every formula."""
     return [_script(script, values) for script in _list(scripts, "steps")]
 
 
 # --- units ------------------------------------------------------------------------------------------------------------
+
+
+def units_of_bound(certificate: dict, units: Units) -> dict[str, int]:
+    """The unit that the multiple of D and of each constant must have.  Refused unless the step scales with L."""
+    problem = certificate["problem"]
+    places = len(certificate["start"])
+    steps = scripts_at([*certificate["steps"], *certificate.get("first", [])], units.values)
+    units.follow(certificate["start"], [Script(step, places, WORDS) for step in steps])
+    of_constants = dict.fromkeys(ERRORS, 2 * GRADIENT) | {"D": VALUE if problem["functions"] == "smooth" else POINT}
+    if problem["Delta2"] == ANY:
+        of_constants["Delta2"] = units.of_errors()
+    of_measure = units.of_measure(Script(_script(certificate["measure"], units.values), places, GRADIENTS), places)
+    return {name: of_measure - unit for name, unit in of_constants.items() if name == "D" or problem[name] == ANY}
 
 
 def _check_units(certificate: dict, parameters: dict[str, Parameter]) -> None:
@@ -111,16 +127,10 @@ def _check_units(certificate: dict, parameters: dict[str, Parameter]) -> None:
         units.require(formula, 0, "a share")
     for formula in certificate["about"]["hyper"].values():
         value_of(formula, units.values)
-    places = len(certificate["start"])
-    steps = _scripts([*certificate["steps"], *certificate.get("first", [])], units.values)
-    units.follow(certificate["start"], [Script(step, places, WORDS) for step in steps])
-    of_constants = dict.fromkeys(ERRORS, 2 * GRADIENT) | {"D": VALUE if problem["functions"] == "smooth" else POINT}
-    if problem["Delta2"] == ANY:
-        of_constants["Delta2"] = units.of_errors()
-    of_measure = units.of_measure(Script(_script(certificate["measure"], units.values), places, GRADIENTS), places)
+    needed = units_of_bound(certificate, units)
     for name, formula in (*bound["start"].items(), *bound["floor"].items()):
-        _need(name == "D" or (name in ERRORS and problem[name] == ANY), "the bound has a constant that is not assumed")
-        units.require(formula, of_measure - of_constants[name], f"the bound's multiple of {name}")
+        _need(name in needed, "the bound has a constant that is not assumed")
+        units.require(formula, needed[name], f"the bound's multiple of {name}")
 
 
 # --- one piece --------------------------------------------------------------------------------------------------------
@@ -130,7 +140,7 @@ def _problem(stated: dict, values: Values) -> dict[str, object]:
     """As the checker of rates reads it.  There mu is left out, and so is n."""
     problem: dict[str, object] = dict.fromkeys(CONSTANTS)
     problem |= {"functions": stated["functions"], "L": "1", "mu": "0", "n": "any"}
-    problem |= {name: _evaluated(stated[name], values) for name in ("delta", "omega", "mixing")}
+    problem |= {name: evaluated(stated[name], values) for name in ("delta", "omega", "mixing")}
     for name in ERRORS:
         _need(stated[name] in (None, ANY, NONE), f"{name} is '{ANY}', '{NONE}' or null")
         problem[name] = "1" if stated[name] == ANY else stated[name]
@@ -146,18 +156,21 @@ class _Run(Run):
         self.proof = proof
 
     def _across(self, w: Fraction, i: int, j: int) -> None:
-        """For n = 1 all deviations are 0, and so is this condition."""
+        """Where n is a formula, it is the condition for any number of workers.  For one it is a pair."""
         n = self.problem.n
-        if not isinstance(n, Quotient):
-            super()._across(w, i, j)
-            return
-        _need(self.problem.alike, "the workers need not have one function")
-        self.pair(w, i, j, 0)
-        self.pair(-w / n, i, j)
+        self.problem.n = None if isinstance(n, Quotient) else n
+        super()._across(w, i, j)
+        self.problem.n = n
+
+    def _new_sample(self, p: Number) -> None:
+        """Its conditions hold for p = 0 and p = 1 too."""
+        with self.proof.box.inside():
+            super()._new_sample(p)
 
     def condition(self, w: Fraction, name: str, *numbers: int) -> None:
         plain = {"strong": "pair", "strong across": "across"}.get(name)
         if plain is None:
+            _need(name in CONDITIONS, f"there is no condition {name!r} here")
             super().condition(w, name, *numbers)
             return
         _need(self.problem.convex, "nonconvex functions are not strongly convex")
@@ -171,8 +184,8 @@ class _Run(Run):
             self.condition(cast(Fraction, value_of(formula, self.proof.values)), *cast(list, [name, *numbers]))
         left_over = [c for point, c in self.values.items() if point >= self.problem.convex]
         _need(not any(left_over), f"function values are left over in the inequality {what!r}")
-        _need(not self.sectors, "the matrix may change from call to call")
-        self.proof.matrices.append((what, list(map(matrix_of, self._grams()))))
+        of_multipliers = {-k: self.sectors[matrix] for k, matrix in enumerate(sorted(self.sectors), 1)}
+        self.proof.forms.append((what, dict(enumerate(self._grams())) | of_multipliers))
         charges = {name: w for name, w in self.charged.items() if name == "D" or self.problem.constant(name)}
         self.proof.charges.append(defaultdict(Fraction, charges))
         return 0, 0
@@ -182,14 +195,17 @@ class _Proof(Rate):
     """The inequalities on one piece.  Their numbers are functions on its box."""
 
     def __init__(self, certificate: dict, data: dict, piece: Piece) -> None:
+        self.box = piece.box
         self.values = values = piece.values | piece.variables
-        self.matrices: list[tuple[str, list[Matrix]]] = []  # of each inequality, by block
+        self.forms: list[tuple[str, dict[int, dict]]] = []  # of each inequality: by block, and multipliers from -1 down
         self.charges: list[Charges] = []
         stated = certificate["problem"]
-        read = {name: certificate[name] for name in ("start", "lag", "take")}
-        read |= {name: _evaluated(data[name], values) for name in ("spans", "functions")}
-        read |= {name: _scripts(certificate[name], piece.values) for name in _present(certificate, ("steps", "first"))}
-        read |= {name: _evaluated(certificate[name], piece.values) for name in _present(certificate, ("coins",))}
+        read = {name: certificate[name] for name in _present(certificate, ("start", "lag", "take", "one matrix"))}
+        read |= {name: evaluated(data[name], values) for name in ("spans", "functions")}
+        read |= {
+            name: scripts_at(certificate[name], piece.values) for name in _present(certificate, ("steps", "first"))
+        }
+        read |= {name: evaluated(certificate[name], piece.values) for name in _present(certificate, ("coins",))}
         read["measure"] = _script(certificate["measure"], piece.values)
         read["features"] = _script(data["features"], values)
         super().__init__(read | {"problem": _problem(stated, piece.values)})
@@ -201,6 +217,13 @@ class _Proof(Rate):
 
     def _run(self) -> Run:
         return _Run(self.problem, self)
+
+    def _outcomes(self, coins: list | None) -> list[tuple[Fraction, list[Script]]]:
+        if coins is None:
+            return super()._outcomes(None)
+        are_shares = all(p >= 0 for p in coins) and sum(coins) == 1
+        _need(are_shares, "the probabilities must not be negative, and have the sum 1")
+        return [(p, [step]) for p, step in zip(coins, self.steps, strict=True)]
 
     def _check_shape(self) -> None:
         if self.take != "last":
@@ -274,9 +297,9 @@ def _check_piece(certificate: dict, data: dict) -> None:
     _check_bound(certificate["bound"], piece, proof)
     rows = (_list(row, "a basis", 3) for row in _list(data["bases"], "bases"))
     ways = {(inequality, block): way for inequality, block, way in rows}
-    for number, (what, matrices) in enumerate(proof.matrices):
-        for block, matrix in enumerate(matrices):
-            is_semidefinite = is_shown_semidefinite(matrix, ways.get((number, block)), piece)
+    for number, (what, forms) in enumerate(proof.forms):
+        for block, form in forms.items():
+            is_semidefinite = is_shown_semidefinite(matrix_of(form)[1], ways.get((number, block)), piece)
             _need(is_semidefinite, f"a Gram form of the inequality {what!r} is not shown to be positive semidefinite")
 
 

@@ -3,6 +3,7 @@
 Without its denominators it is a polynomial.  It is enough that all its coefficients in Bernstein's basis are
 semidefinite.  A certificate may say how to get there, and nothing that it says has to be trusted:
 
+    times     a positive function that multiplies it
     order     rows and columns of zeros are added up to this order
     expand    pairs of a variable and a degree; the matrix gives way to its coefficients in these variables
     moves     for each such coefficient, by its index, changes of basis [i, [[j, c_j], ...]]: the unknown i gives way
@@ -15,6 +16,7 @@ import itertools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from fractions import Fraction
+from typing import cast
 
 from verify_rates.proofs_check._parameters import polynomials
 from verify_rates.proofs_check._parameters.formulas import value_of
@@ -29,17 +31,18 @@ MAX_ORDER = 100
 Matrix = list[list[Scalar]]
 
 
-def matrix_of(form: Mapping[tuple, Scalar]) -> Matrix:
-    """Twice the symmetric matrix of a form.  Its rows are the unknowns that occur, in their order."""
+def matrix_of(form: Mapping[tuple, Scalar]) -> tuple[list, Matrix]:
+    """The unknowns that occur in a form, in their order, and twice its symmetric matrix."""
     zero = Fraction(0)
     entries = {(a, b): form.get((a, b), zero) + form.get((b, a), zero) for a, b in map(sorted, form)}
     unknowns = sorted({unknown for pair, c in entries.items() if c for unknown in pair})
-    return [[entries.get((min(a, b), max(a, b)), zero) for b in unknowns] for a in unknowns]
+    return unknowns, [[entries.get((min(a, b), max(a, b)), zero) for b in unknowns] for a in unknowns]
 
 
 def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece) -> bool:
     """Whether the stated way shows it."""
-    data = _keys(way or {"order": len(matrix), "expand": [], "moves": []}, ("order", "expand", "moves"), "a basis")
+    plain = {"times": "1", "order": len(matrix), "expand": [], "moves": []}
+    data = _keys(plain | cast(dict, way or {}), plain, "a basis")
     order = _index(data["order"], MAX_ORDER + 1, "the order of a matrix")
     _need(len(matrix) <= order, "a matrix has more rows than its basis")
     padded = [[*row, *[Fraction(0)] * (order - len(row))] for row in (*matrix, *[[]] * (order - len(matrix)))]
@@ -48,7 +51,9 @@ def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece) -> bool:
     rows = (_list(row, "an index and its moves", 2) for row in _list(data["moves"], "moves"))
     moves = {tuple(_list(index, "an index")): _list(own, "moves") for index, own in rows}
     with piece.box.inside():
-        for index, coefficient in _coefficients(padded, degrees, piece.box):
+        factor = value_of(data["times"], piece.variables)
+        _need(factor > 0, "a matrix is multiplied by a positive function")
+        for index, coefficient in _coefficients([[factor * c for c in row] for row in padded], degrees, piece.box):
             for move in moves.get(index, []):
                 _move(coefficient, move, piece)
             if not _has_semidefinite_coefficients(coefficient, piece.box):

@@ -29,7 +29,8 @@ def told(certificate: dict, parameters: Sequence[Parameter]) -> str:
     method = f"the method written in it, called {about['method']}" + (hyper and f", with {hyper}")
     D = "f(x_0) - inf f" if problem["functions"] == "smooth" else "|x_0 - x*|^2"
     region = ", ".join(["L > 0", *map(str, parameters)])
-    return f"for all {region}: {_inequality(certificate)}, of {method}; D = {D}; for {_problem(problem)}"
+    assumed = _problem(problem, "one matrix" in certificate)
+    return f"for all {region}: {_inequality(certificate)}, of {method}; D = {D}; for {assumed}"
 
 
 def _equation(name: str, formula: str) -> str:
@@ -63,7 +64,7 @@ def _inequality(certificate: dict) -> str:
     )
 
 
-def _problem(problem: dict) -> str:
+def _problem(problem: dict, has_one_matrix: bool) -> str:
     kind = "convex" if problem["mu"] == "0" else f"{_bracketed(problem['mu'])}-strongly convex"
     functions = f"L-smooth {'nonconvex' if problem['functions'] == 'smooth' else kind} functions"
     workers = "one worker" if problem["n"] == "1" else f"{_bracketed(problem['n'])} workers"
@@ -73,7 +74,8 @@ def _problem(problem: dict) -> str:
         if problem[name] is not None
     ]
     if problem["mixing"] is not None:
-        limits.append(f"mixing is symmetric with eigenvalues in [{', '.join(problem['mixing'])}] on deviations")
+        matrices = "all steps mix by one symmetric matrix" if has_one_matrix else "mixing is symmetric"
+        limits.append(f"{matrices} with eigenvalues in [{', '.join(problem['mixing'])}] on deviations")
     for name, assumption in ASSUMPTIONS.items():
         if problem[name] is not None:
             limits.append(assumption.format(name if problem[name] == "any" else 0))

@@ -1,0 +1,157 @@
+"""Certificates of theorems for all parameters: the proof that the search found, as data for the independent checker."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.proofs_check import rates
+from verify_rates.proofs_check._parameters.checker import FORMAT, check_theorem, evaluated, scripts_at, sums_of
+from verify_rates.proofs_check._parameters.matrices import matrix_of
+from verify_rates.proofs_check._parameters.region import parameters_of
+from verify_rates.proofs_check._parameters.stating import (
+    expression,
+    formula,
+    stated,
+    statement_of,
+    variable,
+    without_roots,
+)
+from verify_rates.proofs_check._parameters.units import Units
+from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.proofs_check.rates import Data, Measure
+from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov._letters.charts import Chart
+from verify_rates.theory.lyapunov._letters.pieces import Division, Exchange
+from verify_rates.theory.lyapunov._letters.proof import ChartProof, Evidence, LetterProof
+from verify_rates.theory.lyapunov._letters.scalars import Laurent, from_laurent
+from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Range, symbol
+
+SETTLED_BLOCKS = 2  # their columns are unknowns; those of a draw's block are an unknown and a side
+
+
+def certificate_of(proof: LetterProof) -> Data:
+    """The certificate, accepted by the checker.
+
+    Errors: Unsupported for a statement that the format cannot hold; Refused if the checker does not accept it.
+    """
+    certificate = {"format": FORMAT, **stated(proof.statement)}
+    certificate["pieces"] = [_piece(certificate, chart) for chart in proof.charts]
+    certificate["sha256"] = seal(certificate)
+    check_theorem(certificate)
+    return certificate
+
+
+def confirm_theorem(certificate: Data, method: str | Method | None = None, measure: Measure | None = None) -> str:
+    """Check a certificate, and trace the method again to see that the scripts are its steps on the whole region.
+
+    Returns the proved sentence.
+    """
+    sentence = check_theorem(certificate)
+    try:
+        traced = stated(statement_of(certificate, method, measure))
+        own, again = (_read(fields, certificate) for fields in (certificate, traced))
+    except (Refused, UsageError, Unsupported, ValueError, TypeError, ArithmeticError, LookupError) as error:
+        raise Refused(f"the method it names cannot be traced again: {error}") from None
+    for name, value in again.items():
+        if own[name] != value:
+            raise Refused(f"its field {name!r} is not that of {traced['about']['method']}")
+    return sentence
+
+
+def _read(fields: Data, certificate: Data) -> Data:
+    """The values of the fields that describe the method, since one function has many formulas.
+
+    A certificate may leave out more faces than the step treats apart.
+    """
+    own = parameters_of(certificate["parameters"])
+    values = Units({name: parameter.unit for name, parameter in own.items()}).values
+    region = []
+    for name, unit, low, highs in parameters_of(fields["parameters"]).values():
+        limits = list(zip([low, *highs], [own[name].low, *own[name].highs], strict=True))
+        limits = limits[name == STEP_SIZE and own[name].low in own[name].highs :]
+        ends = [(evaluated(one.formula, values), one.is_included and other.is_included) for one, other in limits]
+        region.append((name, unit, ends))
+    about = fields["about"]
+    return {
+        "parameters": region,
+        "about": about | {"hyper": evaluated(about["hyper"], values)},
+        "start": fields["start"],
+        "coins": evaluated(fields.get("coins"), values),
+        "measure": scripts_at([fields["measure"]], values),
+        **{name: scripts_at(fields.get(name, []), values) for name in ("steps", "first")},
+    }
+
+
+# --- the proof on one piece -------------------------------------------------------------------------------------------
+
+
+def _piece(certificate: Data, own: ChartProof) -> Data:
+    proof = own.proof
+    count = len(proof.weights)
+    above, *others = map(rates._multipliers, proof.multipliers)
+    piece = {
+        "steps": list(_steps(own.chart)),
+        "spans": [list(map(rates._combination, span)) for span in own.spans],
+        "features": rates._script(proof.program.round.features),
+        "functions": [rates._function(proof, k) for k in range(count)],
+        "multipliers": {"above": above, "start": others[:count], "descent": others[count:]},
+    }
+    _, sums = sums_of(certificate, piece)
+    piece["bases"] = []
+    for number, (_, forms) in enumerate(sums.forms):
+        for block, form in forms.items():
+            unknowns, _ = matrix_of(form)
+            if len(unknowns) > 1 and (number, block) in own.matrices:
+                evidence = own.matrices[number, block]
+                rows = _rows(evidence, unknowns, block, has_minimiser=sums.problem.convex)
+                piece["bases"].append([number, block, _way(evidence, rows, own)])
+    return piece
+
+
+def _steps(chart: Chart) -> Iterator[list[str]]:
+    """The step size gets its variable as late as possible, so that each piece may take its own limit."""
+    written = dict(zip(chart.statement.parameters, without_roots(chart.statement).parameters, strict=True))
+    for k, parameter in enumerate(chart.parameters, 1):
+        name, kind, _ = written[parameter]
+        if kind in (Range.SHARE, Range.COMPLEMENT):
+            yield ["from below" if kind is Range.SHARE else "from above", name, variable(k), "1"]
+        else:
+            yield ["reciprocal", name, variable(k)]
+    first = next((k for k, cut in enumerate(chart.cuts) if 0 in cut), len(chart.cuts))
+    cuts = [["smaller", variable(i), variable(j)] for i, j in chart.cuts]
+    values = {name: symbol(name) for name in map(variable, range(chart.count))}
+    for _, smaller, larger in cuts[first:]:
+        values[smaller] /= values[larger]
+    yield from cuts[:first]
+    yield ["from below", STEP_SIZE, variable(0), formula(expression(str(chart.limit), values).cancel())]
+    yield from cuts[first:]
+
+
+def _rows(evidence: Evidence, unknowns: list, block: int, has_minimiser: bool) -> list[int]:
+    """The checker's row for each column of the search.  Without a minimiser, the checker has one unknown more."""
+    if block < 0:
+        return list(range(len(unknowns)))
+    labels = [(k + (not has_minimiser), side) for k, side in evidence.columns]
+    columns = [k for k, _ in labels] if block < SETTLED_BLOCKS else labels
+    order = [*unknowns, *(column for column in columns if column not in unknowns)]
+    return list(map(order.index, columns))
+
+
+def _way(evidence: Evidence, rows: Sequence[int], own: ChartProof) -> Data:
+    count = own.chart.count
+
+    def text(polynomial: Laurent) -> str:
+        return str(from_laurent({(*e, *[0] * (count - len(e))): c for e, c in polynomial.items()}))
+
+    def move(one: Exchange | Division) -> list:
+        if isinstance(one, Division):
+            return [rows[one.column], [[rows[one.column], f"1/({text(one.factor)})"]]]
+        return [rows[one.column], [[rows[j], text(share)] for j, share in one.row.items()]]
+
+    moves = []
+    for index, piece in evidence.pieces.items():
+        changes = [[i, terms] for i, terms in map(move, piece.moves) if terms != [[i, "1"]]]
+        moves += [[list(index), changes]] if changes else []
+    expand = [[variable(k), degree] for k, degree in enumerate(evidence.degrees, count - own.plain)]
+    return {"times": str(evidence.scale), "order": 1 + max(rows), "expand": expand, "moves": moves}

@@ -1,0 +1,278 @@
+"""From a rate in letters to the fields of a certificate that state it, and back.
+
+The search works at L = 1, in variables between 0 and 1.  A certificate states formulas in the parameters and L.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from fractions import Fraction
+from functools import cache
+from typing import cast
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.proofs_check import rates
+from verify_rates.proofs_check._parameters import checker
+from verify_rates.proofs_check._parameters.checker import ANY, ERRORS, NONE, OF_THE_PROBLEM
+from verify_rates.proofs_check._parameters.formulas import value_of
+from verify_rates.proofs_check._parameters.region import parameters_of
+from verify_rates.proofs_check._parameters.scalars import Box, Ends, is_shown
+from verify_rates.proofs_check._parameters.units import Units
+from verify_rates.proofs_check.checker import Refused
+from verify_rates.proofs_check.rates import Data, Measure
+from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov._letters.charts import Chart
+from verify_rates.theory.lyapunov._letters.statement import (
+    STEP_SIZE,
+    Parameter,
+    Range,
+    RateStatement,
+    substituted,
+    symbol,
+)
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds.round_question import rate_question
+from verify_rates.theory.symbolic.vectors.algebra import exact
+
+L = symbol("L")
+ENDS = {  # the low end and whether it is included; the same of the high end
+    Range.SHARE: (0, False, 1, True),
+    Range.COMPLEMENT: (0, True, 1, False),
+    Range.ODDS: (0, True, None, False),
+    Range.RECIPROCAL: (1, True, None, False),
+}
+NUMBER = r"[-0-9/]+|\(.*"  # as the search prints a fraction, or a quotient of polynomials
+UNITS = (0, -1, 1)  # that are tried for a parameter of a method
+SOME_VARIABLE = sp.Rational(1, 4)  # at which a question is asked, before functions take the place of its numbers
+
+
+def variable(number: int) -> str:
+    """The name of a variable, as the search prints it.  Number 0 is that of the step size."""
+    return f"u{number}"
+
+
+def expression(formula: str, values: Mapping[str, sp.Expr]) -> sp.Expr:
+    """A formula of a certificate, in SymPy."""
+    return sp.S.One * value_of(formula, values)
+
+
+def formula(value: sp.Expr) -> str:
+    """The other way round.  Each term is factored, and a sum begins with a positive term.
+
+    >>> formula(-1 + symbol("a") / (symbol("b") - 1) ** 3 / -2)
+    'a/(2*(1 - b)^3) - 1'
+    """
+    terms = sorted(map(_product, sp.Add.make_args(sp.S.One * value)), key=lambda term: (term[0] == "-", len(term)))
+    return " + ".join(terms).replace("+ -", "- ")
+
+
+def _product(term: sp.Expr) -> str:
+    number, factors = sp.S.One, []
+    for base, power in (part.as_base_exp() for part in sp.Mul.make_args(sp.factor(term))):
+        sign = -1 if base.is_Add and base.as_coeff_Add()[0] < 0 else 1
+        number *= base**power if base.is_Rational else sp.Integer(sign) ** power
+        if not base.is_Rational:
+            text = f"({formula(sign * base)})" if base.is_Add else str(base)
+            factors.append((power > 0, text if abs(power) == 1 else f"{text}^{abs(power)}"))
+    top, bottom = (
+        [str(whole)] * (whole != 1) + [text for is_above, text in factors if is_above == side]
+        for whole, side in ((abs(number.p), True), (number.q, False))
+    )
+    divisor = f"/({'*'.join(bottom)})" if len(bottom) > 1 else "".join(f"/{one}" for one in bottom)
+    return "-" * bool(number < 0) + ("*".join(top) or "1") + divisor
+
+
+def without_roots(statement: RateStatement) -> RateStatement:
+    """A formula has no roots, so a parameter that needs one gives way to its variable."""
+    roots = {one.name: Parameter(f"root_{one.name}") for one in statement.parameters if one.root}
+    values = {one.name: one.value(roots[one.name].symbol) for one in statement.parameters if one.root}
+
+    def written(value: sp.Expr) -> sp.Expr:
+        return tuple(map(written, value)) if isinstance(value, tuple) else substituted(value, values)
+
+    parts = {
+        part: {k: written(v) for k, v in getattr(statement, part).items()} for part in ("values", "start", "floor")
+    }
+    parameters = tuple(roots.get(one.name, one) for one in statement.parameters)
+    return replace(
+        statement, parameters=parameters, limits=written(statement.limits), factor=written(statement.factor), **parts
+    )
+
+
+def _in_parameters(chart: Chart) -> Callable[[object], object]:
+    """A function that writes the texts of the search in the parameters."""
+    values = {variable(k): one.variable for k, one in enumerate(chart.parameters, 1)}
+    values[variable(0)] = symbol(STEP_SIZE) / expression(str(chart.limit), values)
+
+    @cache
+    def written(text: str) -> str:
+        return formula(sp.cancel(expression(text, values)))
+
+    def walk(data: object) -> object:
+        if isinstance(data, dict):
+            return {name: walk(part) for name, part in data.items()}
+        if isinstance(data, list):
+            return list(map(walk, data))
+        return written(data) if isinstance(data, str) and re.fullmatch(NUMBER, data) else data
+
+    return walk
+
+
+def _faces_left_out(chart: Chart) -> set[int]:
+    """The variables at whose end 1 the step goes another way, as it may for ``beta == 0``."""
+    names = list(map(variable, range(chart.count)))
+    tested = list(map(str, chart.tested()))
+    for count in range(chart.count + 1):
+        for faces in itertools.combinations(range(chart.count), count):
+            box = Box([Ends(False, k not in faces) for k in range(chart.count)])
+            with suppress(Refused):
+                values = [value_of(text, dict(zip(names, box.variables, strict=True))) for text in tested]
+                if all(is_shown(value, strictly=True) or is_shown(-value, strictly=True) for value in values):
+                    return set(faces)
+    raise Unsupported("a theorem for all parameters, if the step compares one with a number inside its range")
+
+
+def _traced(chart: Chart) -> Data:
+    """The method and its problems, at L = 1."""
+    scripted = chart.round
+    problem = rates._problem(scripted.setting) | {"mu": str(scripted.strong)}
+    known = {"functions", "L", "mixing", *OF_THE_PROBLEM, *ERRORS}
+    if unknown := [name for name, value in problem.items() if value and name not in known]:
+        raise Unsupported(f"a certificate for all parameters with {unknown[0]}")
+    if problem["n"] == "any":
+        raise Unsupported("a certificate for all parameters, if n is neither a parameter nor a number")
+    fields: Data = {
+        "hyper": {name: str(exact(value)) for name, value in scripted.question.hyper._asdict().items()},
+        "problem": {name: problem[name] for name in ("functions", *OF_THE_PROBLEM, "mixing")},
+        "start": scripted.start,
+        "steps": list(map(rates._script, scripted.all_steps)),
+        "measure": rates._script(scripted.measure),
+    }
+    if scripted.first_steps:
+        fields["first"] = list(map(rates._script, scripted.first_steps))
+    if scripted.has_coins:
+        fields["coins"] = [str(outcome.probability) for outcome in scripted.outcomes]
+    if scripted.one_matrix:
+        fields["one matrix"] = True
+    fields = cast(Data, _in_parameters(chart)(fields))
+    fields["problem"] |= {name: problem[name] and (NONE if problem[name] == "0" else ANY) for name in ERRORS}
+    named = chart.statement.question.statement
+    return {
+        "about": {"method": str(named["method"]), "hyper": fields.pop("hyper"), "measure": named["measure"]}
+    } | fields
+
+
+def _guesses(chart: Chart) -> Iterator[dict[str, int]]:
+    """Units of the parameters.  Those of the problem have none, but for mu."""
+    values = chart.statement.values
+    hyper = {
+        s.name for name in values.keys() & chart.question.hyper._fields for s in sp.Tuple(values[name]).free_symbols
+    }
+    of_mu = {s.name for s in sp.Tuple(values.get("mu", 0)).free_symbols}
+    names = [parameter.name for parameter in chart.parameters]
+    choices = [(1,) if {name} == of_mu else UNITS if name in hyper else (0,) for name in names]
+    for units in itertools.product(*choices):
+        yield dict(zip(names, units, strict=True)) | {STEP_SIZE: -1}
+
+
+def stated(statement: RateStatement) -> Data:
+    """The fields that say what is proved.  Unsupported for what a certificate cannot state."""
+    statement = without_roots(statement)
+    step_size = statement.values.get(STEP_SIZE, getattr(statement.question.hyper, STEP_SIZE, 1))
+    chart = Chart(replace(statement, limits=statement.limits or (sp.S.One * step_size,)))
+    fields = _traced(chart)
+    for units in _guesses(chart):
+        with suppress(Refused):
+            of_bound = checker.units_of_bound(fields, Units(units))
+            break
+    else:
+        raise Unsupported("a theorem for all L, if the step or the measure does not scale with L")
+
+    def with_L(value: sp.Expr, unit: int) -> str:
+        scaled = substituted(value, {name: symbol(name) / L**own for name, own in units.items()})
+        return formula(sp.Add(*(term * L**unit for term in sp.Add.make_args(scaled))))
+
+    def limit(value: sp.Expr, is_included: bool, name: str) -> list[str]:
+        return ["<=" if is_included else "<", with_L(value, units[name])]
+
+    left_out = _faces_left_out(chart)
+    parameters = []
+    for k, (name, kind, _) in enumerate(chart.parameters, 1):
+        low, has_low, high, has_high = ENDS[kind]
+        highs = [] if high is None else [limit(high, has_high and k not in left_out, name)]
+        parameters.append({"name": name, "low": limit(low, has_low and k not in left_out, name), "highs": highs})
+    highs = [limit(high, 0 not in left_out, STEP_SIZE) for high in chart.statement.limits]
+    parameters.append({"name": STEP_SIZE, "low": ["<", "0"] if statement.limits else highs[0], "highs": highs})
+    symbols = {name: symbol(name) for name in units}
+    fields["problem"]["mu"] = with_L(expression(fields["problem"]["mu"], symbols), OF_THE_PROBLEM["mu"])
+    bound: Data = {"factor": with_L(statement.factor, 0)}
+    for part, terms in (("start", statement.start), ("floor", statement.floor)):
+        bound[part] = {str(name): with_L(term, of_bound[name]) for name, term in terms.items() if name in of_bound}
+    parameters = [parameter | {"unit": units[parameter["name"]]} for parameter in parameters]
+    return fields | {"parameters": parameters, "lag": statement.lag, "take": str(statement.take), "bound": bound}
+
+
+def statement_of(certificate: Data, method: str | Method | None, measure: Measure | None) -> RateStatement:
+    """What an accepted certificate says about the method that it names, at L = 1."""
+    *others, step_size = parameters_of(certificate["parameters"]).values()
+    symbols = {one.name: symbol(one.name) for one in (*others, step_size)} | {"L": sp.S.One}
+
+    def read(text: str) -> sp.Expr:
+        return expression(text, symbols)
+
+    parameters = []
+    for name, _, low, highs in others:
+        if not highs:
+            parameters.append(Parameter(name, Range.RECIPROCAL if read(low.formula) else Range.ODDS))
+        else:
+            parameters.append(Parameter(name, Range.SHARE if highs[0].is_included else Range.COMPLEMENT))
+    about, problem, bound = certificate["about"], certificate["problem"], certificate["bound"]
+    texts = {name: problem[name] for name in OF_THE_PROBLEM if problem[name] is not None} | about["hyper"]
+    values = {name: read(text) for name, text in texts.items()}
+    if problem["mixing"]:
+        values["mixing"] = tuple(map(read, problem["mixing"]))
+    limits = tuple(read(high.formula) for high in step_size.highs)
+    assumed = {name: int(problem[name] == ANY) for name in ERRORS if problem[name] is not None}
+    assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
+    return statement_with(
+        method or about["method"],
+        assumed,
+        values | {STEP_SIZE: limits[0]},
+        take=Take(certificate["take"]),
+        parameters=tuple(parameters),
+        limits=limits,
+        factor=read(bound["factor"]),
+        start={name: read(text) for name, text in bound["start"].items()},
+        floor={name: read(text) for name, text in bound["floor"].items()},
+        lag=certificate["lag"],
+        one_matrix="one matrix" in certificate,
+    )
+
+
+def statement_with(
+    method: str | Method, assumed: Mapping[str, object], values: Mapping[str, sp.Expr], **fields: object
+) -> RateStatement:
+    """The statement with these values of the method's and the problem's numbers.  Its question is made for it."""
+    parameters: tuple[Parameter, ...] = fields["parameters"]
+    point = {one.name: one.value(SOME_VARIABLE) for one in parameters}
+
+    def number(value: sp.Expr) -> object:
+        if isinstance(value, tuple):
+            return tuple(map(number, value))
+        exact = substituted(value, point)
+        return int(exact) if exact.is_Integer else Fraction(int(exact.p), int(exact.q))
+
+    hyper = {name: number(value) for name, value in values.items()}
+    problem = {**assumed, **{name: hyper.pop(name) for name in (*OF_THE_PROBLEM, "mixing") if name in hyper}}
+    if values["n"].free_symbols:
+        problem["n"] = 4
+    compressor = {name: problem.pop(name) for name in ("delta", "omega", "Delta2") if name in problem}
+    question = rate_question(method, hyper, problem | {"compressor": compressor or None})
+    changing = {name: value for name, value in values.items() if sp.Tuple(value).free_symbols and name != STEP_SIZE}
+    return RateStatement(question, values=changing, **fields)
