@@ -82,7 +82,7 @@ gallery-check: $(VENV)/.installed
 	$(BIN)/python website/gallery.py --check
 
 # The manual as a site.  It takes the stored pages and notebooks as they are, and any warning is an error.
-site: $(VENV)/.installed-dev
+site: $(VENV)/.installed-docs
 	NO_MKDOCS_2_WARNING=1 $(BIN)/python -m mkdocs build
 	@echo "Open build/site/index.html."
 
@@ -101,9 +101,13 @@ $(VENV)/.installed: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) $(EDITABLE) . pytest
 	touch $@
 
+$(VENV)/.installed-docs: pyproject.toml constraints.txt | $(VENV)/bin/python
+	$(PIP) $(EDITABLE) ".[docs]"
+	touch $@
+
 $(VENV)/.installed-dev: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) $(EDITABLE) ".[dev,docs]"
-	touch $@ $(VENV)/.installed
+	touch $@ $(VENV)/.installed $(VENV)/.installed-docs
 
 clean:
 	rm -rf $(VENV) build src/*.egg-info .mypy_cache .ruff_cache .pytest_cache

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 import tempfile
 from pathlib import Path
@@ -21,7 +22,7 @@ def executed(path: Path, folder: Path) -> nbformat.NotebookNode:
         coalesce_streams=True,
         resources={"metadata": {"path": str(folder)}},
     )
-    return client.execute()
+    return client.execute(env=os.environ | {"VERIFY_RATES_PROGRESS": "0"})  # a bar depends on the machine's speed
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ import re
 import textwrap
 from collections.abc import Callable, Iterator
 from functools import cached_property
+from typing import Annotated, get_origin
 
 import click
 from docstrings import fenced, markdown, prose
@@ -18,11 +19,18 @@ from docstrings import fenced, markdown, prose
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.cli.front import SECTIONS
+from verify_rates.solvers.words import Kind
 
 NAMES = re.compile(r"^`[\w.]+`(?:,\s`[\w.]+`)*$", re.MULTILINE)
 LISTED_KIND = re.compile(r"^    verify-rates list (\w+)$", re.MULTILINE)
 EXAMPLE = re.compile(r"^Example: (.+?)(?=\n\n|\Z)", re.MULTILINE | re.DOTALL)
 SIGNATURE_WIDTH = 76
+FIELDS = {
+    Kind.SHARED: "one vector that all workers know, such as the server's model. In a run it has the shape `(d,)`.",
+    Kind.PER_WORKER: "one vector at each worker, such as an error memory. In a run it has the shape `(n, d)`.",
+    Kind.SHARED_QUEUE: "the last `tau` shared messages, which `delay` stores and returns.",
+    Kind.PER_WORKER_QUEUE: "the last `tau` messages of each worker, which `delay` stores and returns.",
+}
 
 
 # --- Python ----------------------------------------------------------------------------------------------------------
@@ -55,6 +63,8 @@ def _entry(name: str) -> str:
         blocks.append(_signature(f"vr.{name}", value))
     if inspect.isfunction(value) or inspect.isclass(value):
         blocks.append(markdown(value.__doc__))
+    elif get_origin(value) is Annotated:
+        blocks.append(f"Marks a field of the state: {FIELDS[value.__metadata__[0]]}")
     answer = _answer_class(value)
     if answer:
         blocks.append(f"It returns [`{answer.__name__}`](#{_anchor(answer)}).")

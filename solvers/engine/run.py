@@ -20,6 +20,7 @@ from verify_rates.solvers.engine.preparation import objects as objects
 from verify_rates.solvers.engine.summary import history_of
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.own import blamed
+from verify_rates.support._progress import doing, has_bar
 
 
 def simulate(
@@ -117,9 +118,13 @@ def simulate(
     jobs = None if jobs is None else whole(jobs, "jobs", 1)
     began = time.perf_counter()
     with blamed():
-        trials, notes = run_on(engine, dtype, plan, pairs, jobs, progress)
+        trials, notes = run_on(engine, dtype, plan, pairs, jobs, progress or (_on_the_bar if has_bar() else None))
     notes |= {"seconds": time.perf_counter() - began, "seed": seed, "trials": trial_numbers}
     return history_of(plan, trials, notes)
+
+
+def _on_the_bar(share: float) -> None:
+    doing(f"{share:.0%} of the steps are done" if share else "compiling or loading machine code", share)
 
 
 def _trial_numbers(seeds: int | Sequence[int]) -> list[int]:

@@ -28,6 +28,7 @@ from verify_rates.solvers.kernels import cache
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.specs import comma_parts, option
 from verify_rates.solvers.sums import names_in_problem
+from verify_rates.support._progress import doing, shown
 from verify_rates.support.later import later
 
 with later():
@@ -144,6 +145,7 @@ def axes_of(method: Method, measure: str, grid: Mapping[str, Any], fixed: Mappin
     return axes
 
 
+@shown("sweep")
 def rows_of(
     method: str | Method,
     grid: Mapping[str, Any],
@@ -186,10 +188,12 @@ def rows_of(
         results[k] = row or _row(math.nan, math.nan, math.nan, f"failed: {KILLED}")
         if reusable and row and not row["status"].startswith(REFUSED):
             _keep(task, row)
-        progress(
+        told = (
             f"{len(results)} of {len(tasks)} points are done, "
             f"about {(time.monotonic() - began) * (len(left) / done - 1):.0f} s left"
         )
+        doing(told, len(results) / len(tasks))
+        progress(told)
     if all(row["status"].startswith(REFUSED) for row in results.values()):
         raise UsageError(results[0]["status"].removeprefix(REFUSED))
     columns = dict.fromkeys((name for k in sorted(results) for name in results[k]), math.nan)

@@ -405,9 +405,7 @@ def test_tune_takes_the_options_of_worst_case():
 
 def test_help_says_where_to_begin_and_where_the_letters_are():
     text = run("--help").stdout
-    assert all(
-        part in text for part in ("Check claims:", "your own method:", "network:", "new my_method.py", "list letters")
-    )
+    assert all(part in text for part in ("Main commands:", "More on networks:", "new my_method.py", "list letters"))
     assert all(f"    {name} " in text for name in main.commands) and "..." not in text.split("Commands:")[1]
     assert "smoothness" in run("show L").stdout and "zeta2_star" in run("list letters").stdout
     assert "Fall" in vr.__all__

@@ -18,6 +18,7 @@ from verify_rates.solvers.engine.run import make_plan
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import split_spec
+from verify_rates.support import _progress
 from verify_rates.theory.choose._problems import require_plannable
 from verify_rates.theory.choose.forecast import Constants, Forecast, forecast
 from verify_rates.theory.choose.guarantee import STREAMED, Guarantee, guarantee
@@ -399,6 +400,7 @@ class _Comparison:
         return [self._option(entry) for entry in sorted(entries, key=lambda entry: (entry.run, entry.guarantee))]
 
     def _tell(self, done: int, total: int, doing: str) -> None:
+        _progress.doing(f"{doing}, {done} of {total}", done / total)
         if self.progress:
             self.progress(done, total, doing)
 

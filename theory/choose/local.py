@@ -16,6 +16,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates.solvers.method import Method
+from verify_rates.support._progress import doing
 from verify_rates.theory.lyapunov.numerical.descent import GAIN, Candidate, best_candidate, margin
 from verify_rates.theory.lyapunov.numerical.programs import pose, round_of
 from verify_rates.theory.sdp.conic import Conic
@@ -127,8 +128,10 @@ class Space:
         """Try a place, and record it."""
         made = self.evaluate(self.fixed | self.point(place), near)
         self.tried.append((self.point(place), made.value))
+        told = f"{len(self.tried)} settings tried, the best value is {min(v for _, v in self.tried):.6g}"
+        doing(told)
         if self.progress:
-            self.progress(f"{len(self.tried)} settings tried, the best value is {min(v for _, v in self.tried):.6g}")
+            self.progress(told)
         return made
 
 

@@ -16,6 +16,7 @@ from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.specs import comma_parts, option
 from verify_rates.solvers.sums import SMOOTH_CONVEX, objective_of, require_names
+from verify_rates.support._progress import shown
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions._table import TABLE, Written
 
@@ -207,7 +208,8 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
                 given["hyper"], _together(_fixed(given, "over" in parameters), known, given["hyper"])
             )
         try:
-            return function(**given)
+            with shown(function.__name__):
+                return function(**given)
         except Nonlinear as error:
             if letters is over_a_class:
                 error.args = (

@@ -21,11 +21,13 @@ from verify_rates.checks.evidence import Suite as Suite
 from verify_rates.checks.evidence import evidence as evidence
 from verify_rates.checks.evidence import mutated as mutated
 from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
+from verify_rates.checks.reports._events import on_the_bar
 from verify_rates.checks.reports.keys import key, reusable
 from verify_rates.checks.reports.report import Report
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.store import Store, remembered
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
+from verify_rates.support._progress import shown as with_bar
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, claims, collect, papers
 from verify_rates.theory.symbolic.vectors.errors import NoCompressor, NoMixing
@@ -72,6 +74,7 @@ class _Outcomes:
         return len(self.results) + len(self.failures)
 
 
+@with_bar("check")
 def check(
     globs: Iterable[str | Claim] = (),
     *,
@@ -115,7 +118,7 @@ def check(
         raise nearest(str(suite), SUITES, "suite")
     seed = whole(seed, "seed", 0)
     jobs = cpu_count() if jobs is None else whole(jobs, "jobs")
-    progress = progress or (lambda event: None)
+    progress = on_the_bar(progress)
     file_names = [str(file) for file in files]
     wanted: list[str | Claim] = [globs] if isinstance(globs, (str, Claim)) else list(globs)
     patterns = [entry for entry in wanted if not isinstance(entry, Claim)]

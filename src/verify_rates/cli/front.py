@@ -33,19 +33,21 @@ EXIT_CODES = """Exit codes: 0 all verdicts are as expected, 1 a verdict is not, 
 4 a result is
 inconclusive, 5 nothing was selected, 130 interrupted."""
 SECTIONS = {  # of the help; the last one also takes every command that is not named here
-    "Check claims": ("theorems", "check", "replay", "check-certificate", "prove"),
-    "Study your own method": ("new", "worst-case", "rate", "contraction", "tune", "simulate", "sweep", "figures"),
-    "Check real code": ("conforms", "read"),
-    "Choose a method for a network": (
+    "Main commands": (
+        "new",
+        "rate",
+        "worst-case",
+        "tune",
+        "simulate",
         "timeline",
-        "traffic",
         "plan",
-        "compare",
-        "trace",
-        "collective",
-        "pipeline",
-        "fit",
+        "check",
+        "conforms",
+        "prove",
     ),
+    "More on methods": ("contraction", "sweep", "figures", "read"),
+    "More on claims and proofs": ("theorems", "replay", "check-certificate"),
+    "More on networks": ("traffic", "trace", "collective", "pipeline", "fit"),
     "Look things up": ("list", "show"),
 }
 WRITING = ("check", "docs", "figures", "new", "trace")  # they write files that no option of the type Output names
@@ -92,10 +94,9 @@ class Command(click.Command):
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
-            has_bar = self.name in ("check", "plan") and sys.stderr.isatty()
             with (
                 _answer_after_files() if self._writes_files(ctx) else nullcontext(),
-                nullcontext() if has_bar else waiting(str(self.name)),
+                waiting(str(self.name)),
             ):
                 return super().invoke(ctx)
         except (UsageError, Unsupported) as error:

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import math
-import sys
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from pathlib import Path
 from types import ModuleType
 
@@ -16,7 +14,6 @@ from verify_rates.arguments.values import hyper, number, split
 from verify_rates.cli.common.measured import Measured, network, network_with_places
 from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NUMBER, PICTURE, Output
 from verify_rates.cli.common.output import say
-from verify_rates.cli.common.waiting import doing
 from verify_rates.cli.front import main
 from verify_rates.cli.times import NETWORK
 from verify_rates.errors import UsageError
@@ -26,12 +23,8 @@ from verify_rates.support.later import later
 from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 with later():
-    from rich.console import Console
-    from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsedColumn
-    from rich.progress import Progress as Bar
-
     from verify_rates.theory.choose import planner
-    from verify_rates.theory.choose.decision import Progress, decide
+    from verify_rates.theory.choose.decision import decide
     from verify_rates.theory.letters.units import model_bytes, number_bytes
 
 OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
@@ -102,8 +95,7 @@ def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensit
                 "--letter, --claim, --compressor and --sensitivity are about one method; name it, as in plan dd_ef_sgd."
             )
         options |= network_with_places(measured, latency=latency, bandwidth=bandwidth)
-        with _progress() as progress:
-            answer = decide(size=size, methods=_joining(joining, modules), progress=progress, **options)
+        answer = decide(size=size, methods=_joining(joining, modules), **options)
     else:
         options |= network(measured, None, latency=latency, bandwidth=bandwidth)
         if joining or options.keys() & OF_THE_COMPARISON:
@@ -143,16 +135,3 @@ def _joining(specs: Sequence[str], modules: Sequence[ModuleType]) -> list[str]:
         else:
             joining.append(name)
     return joining
-
-
-@contextmanager
-def _progress() -> Iterator[Progress]:
-    """A bar on a terminal.  Elsewhere, the lines of a waiting command say how far it is."""
-    if not sys.stderr.isatty():
-        yield lambda done, total, what: doing(f"{what}, {done} of {total}")
-        return
-    columns = BarColumn(bar_width=24), MofNCompleteColumn(), TimeElapsedColumn()
-    text = TextColumn("{task.description}", markup=False)
-    with Bar(*columns, text, console=Console(stderr=True), transient=True) as bar:
-        task = bar.add_task("reading the problem", total=None)
-        yield lambda done, total, what: bar.update(task, completed=done, total=total, description=what)

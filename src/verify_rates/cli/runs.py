@@ -17,6 +17,7 @@ from verify_rates.cli.common.waiting import doing
 from verify_rates.cli.front import main
 from verify_rates.errors import UsageError, found
 from verify_rates.plots.history import X_LABELS, draw_history
+from verify_rates.support._progress import doing as counting
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.vectors.hints import in_shell
 
@@ -165,11 +166,8 @@ def _print_answer(history: History, proved: Guarantee | None) -> None:
 
 
 def _progress(share: float) -> None:
-    doing(
-        f"{share:.0%} of the steps are done"
-        if share
-        else "compiling or loading machine code (it is kept for later runs)"
-    )
+    compiling = "compiling or loading machine code (it is kept for later runs)"
+    counting(f"{share:.0%} of the steps are done" if share else compiling, share)
 
 
 def _print_history(history: History) -> None:

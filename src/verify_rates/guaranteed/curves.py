@@ -25,6 +25,7 @@ from verify_rates.theory.letters.told import Told
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rate import rate
 from verify_rates.theory.lyapunov.rate_result import Rate
+from verify_rates.theory.symbolic.assumptions._record import Key
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -214,7 +215,7 @@ def _rate(history: History, setup: Setup, of_run: ClassOfRun, claim: Claim | Non
 
 def _skips_start(proved: Rate) -> bool:
     """Whether a mean over N steps counts the states 1 to N, instead of 0 to N - 1."""
-    return "mean over" in proved.statement
+    return Key.MEAN_OVER in proved.statement
 
 
 def _beside_runs(history: History, setup: Setup, proved: Rate, start: float) -> Guarantee:

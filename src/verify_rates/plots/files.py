@@ -13,6 +13,7 @@ from typing import Any
 from verify_rates.errors import UsageError, nearest
 from verify_rates.plots import comparison, data
 from verify_rates.plots.data import Frame
+from verify_rates.support._progress import doing, shown
 from verify_rates.support.later import later
 from verify_rates.support.plain import Plain
 
@@ -111,6 +112,7 @@ class Made(Plain):
         return png.read_bytes() if png else None
 
 
+@shown("figures")
 def figures(
     out: str | Path,
     *,
@@ -176,14 +178,10 @@ def figures(
     else:
         make_folder(folder)
     made = []
+    tell = progress or doing
     for name in chosen:
-        if progress:
-            progress(name)
-        frame = (
-            comparison.data_methods(**setting, progress=progress or (lambda text: None))
-            if setting
-            else FIGURES[name].make()
-        )
+        tell(name)
+        frame = comparison.data_methods(**setting, progress=tell) if setting else FIGURES[name].make()
         recipe = FIGURES[name]
         if check:
             made.append(Made(name, recipe.caption, (), frame.difference(stored[name], recipe.rtol)))

@@ -21,6 +21,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov.contraction import contraction
 from verify_rates.theory.lyapunov.numerical.lower_end import on_quadratics
 from verify_rates.theory.lyapunov.numerical.programs import round_of
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 
 
@@ -42,7 +43,7 @@ def with_contraction(
     ends = f"the factor {stated.period} lies in [{lower:.9g}, {proved.upper:.9g}]"
     message = ", ".join(filter(None, (ends, stated.expectation, f"the claim says {check.bound:.9g}")))
     check = replace(check, lower=lower, upper=proved.upper, seconds=proved.seconds, message=message)
-    if not proved.statement.get("bounds x", True):
+    if not proved.statement.get(Key.BOUNDS_X, True):
         message = f"a Lyapunov function falls by {proved.upper:.9g}, but it does not show that x nears x*"
         return replace(check, upper=math.inf, message=message)
     if not proved.ok:
@@ -55,7 +56,7 @@ def with_contraction(
     if outcome(check) is not Verdict.HOLDS or check.relation != "<=":
         return check
     V = Stated.of(proved.lyapunov, method)
-    falls = {"steps": proved.statement["steps per round"], "start": "reachable", "measure": V, "initial": V}
+    falls = {"steps": Statement(proved.statement).steps_per_round, "start": "reachable", "measure": V, "initial": V}
     try:
         certify(method, hyper, bound=check.bound, inflate=inflate, **falls, **problem)
     except (Refused, UsageError, Unsupported):

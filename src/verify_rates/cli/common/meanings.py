@@ -8,6 +8,7 @@ from typing import Any
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import get_method
 from verify_rates.support.later import later
+from verify_rates.theory.symbolic.assumptions._record import Key
 
 with later():
     from verify_rates.theory.symbolic.assumptions.classes import get_class
@@ -24,7 +25,7 @@ MEANINGS = {
     "delta": "every compressor with E||C(v) - v||^2 <= (1 - delta) ||v||^2",
     "Delta2": "every compressor with E||C(v) - v||^2 <= Delta2",
     "omega": "every unbiased compressor with E||C(v) - v||^2 <= omega ||v||^2",
-    "reached after rounds": "the rate holds from this round on; 0 is the start",
+    Key.WARM_UP_ROUNDS: "the rate holds from this round on; 0 is the start",
     "slowest quadratic": (
         "it reaches the lower end; the class allows it, but a particular problem or compressor may do better"
     ),
@@ -52,7 +53,7 @@ def explained(found: Any, with_V: bool = True) -> dict[str, str]:
     of_V = {k: facts.pop(k) for k in list(facts) if k.startswith("V: ")}
     rows = {k: f"{v}  ({meanings[k]})" if meanings.get(k) else v for k, v in facts.items() if with_V or k != "control"}
     if not found.ok:
-        rows = {k: v for k, v in rows.items() if k not in ("gap", "reached after rounds")}
+        rows = {k: v for k, v in rows.items() if k not in ("gap", Key.WARM_UP_ROUNDS)}
     if "groups" in rows:  # each group shows its own constants
         rows = {k: v for k, v in rows.items() if k not in ("n", "L", "mu", "delta")}
     if "sigma2" not in rows:

@@ -1,0 +1,113 @@
+"""Work that lasts shows a bar in a terminal and in a notebook, and none in a pipe."""
+
+import io
+import sys
+import time
+
+import pytest
+
+import verify_rates as vr
+from verify_rates.support import _progress
+from verify_rates.support._progress import best, doing, shown
+
+ERASE_LINE = "\x1b[2K"
+
+
+class Terminal(io.StringIO):
+    def isatty(self):
+        return True
+
+
+@pytest.fixture
+def quick(monkeypatch):
+    monkeypatch.delenv("VERIFY_RATES_PROGRESS")
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setenv("COLUMNS", "120")
+    monkeypatch.setattr(_progress, "PATIENCE", 0.01)
+    monkeypatch.setattr(_progress, "REFRESH", 0.01)
+
+
+def wait_for(text, screen):
+    deadline = time.monotonic() + 60
+    while text not in screen.getvalue() and time.monotonic() < deadline:
+        time.sleep(0.01)
+    assert text in screen.getvalue()
+
+
+def test_a_terminal_sees_what_is_tried_and_the_best_answer(quick, monkeypatch):
+    monkeypatch.setattr(sys, "stderr", screen := Terminal())
+    with shown("rate"):
+        doing("trying [bold]0.9")
+        best("0.95^k")
+        wait_for("trying [bold]0.9; best so far: 0.95^k", screen)
+    assert screen.getvalue().endswith(ERASE_LINE)
+    assert sys.stderr is screen
+
+
+def test_the_bar_leaves_before_an_answer_is_printed(quick, monkeypatch):
+    monkeypatch.setattr(sys, "stderr", screen := Terminal())
+    monkeypatch.setattr(sys, "stdout", screen)
+    with shown("rate"):
+        wait_for("working", screen)
+        sys.stdout.write("the answer\n")
+    assert f"{ERASE_LINE}the answer\n" in screen.getvalue()
+
+
+def test_a_pipe_gets_no_bar(quick, capsys):
+    with shown("rate"):
+        time.sleep(0.1)
+    assert capsys.readouterr() == ("", "")
+
+
+def test_parts_of_counted_work_stay_silent():
+    with shown("plan"):
+        doing("row 1 of 2", 0.5)
+        with shown("rate"):
+            doing("trying 0.9")
+            assert _progress.status == ("row 1 of 2", 0.5, "")
+    assert _progress.status == _progress.Status()
+
+
+@pytest.mark.parametrize(
+    ("work", "words"),
+    [
+        (lambda: vr.tune("gd", mu=0.1, L=1, by="quadratic"), "settings tried"),
+        (lambda: vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=5, engine="numpy"), "% of the steps are done"),
+    ],
+)
+def test_the_analyses_report(quick, monkeypatch, work, words):
+    reports = []
+
+    class Heard(_progress.Status):
+        def _replace(self, **fields):
+            reports.append(str(new := Heard(*super()._replace(**fields))))
+            return new
+
+    monkeypatch.setattr(sys, "stderr", Terminal())
+    monkeypatch.setattr(_progress, "status", Heard())
+    work()
+    assert any(words in report for report in reports)
+
+
+@pytest.mark.slow
+def test_a_notebook_gets_a_bar_that_is_emptied(monkeypatch):
+    nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
+    monkeypatch.delenv("VERIFY_RATES_PROGRESS")
+    code = """
+import time
+from verify_rates.support import _progress
+_progress.PATIENCE = 0.01
+with _progress.shown("sweep"):
+    _progress.doing("<b> 1 of 4", 0.25)
+    time.sleep(1.5)
+"""
+    pages = []
+
+    class Client(nbclient.NotebookClient):
+        def process_message(self, message, cell, cell_index):
+            pages.append(message["content"].get("data", {}).get("text/html"))
+            return super().process_message(message, cell, cell_index)
+
+    (cell,) = Client(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(code)])).execute().cells
+    assert any(page and '<progress value="0.250">' in page and "&lt;b&gt; 1 of 4" in page for page in pages)
+    assert [output.data["text/html"] for output in cell.outputs] == [""]
