@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from verify_rates.errors import found
+from verify_rates.solvers._operators.measures import measure_of, size_of
 from verify_rates.solvers.traced.measure import TracedMeasure
 from verify_rates.solvers.traced.program import is_ours
 from verify_rates.solvers.words import consensus, gap, grad, mean, optimum, spread, sqnorm
@@ -113,4 +114,6 @@ def get_measure(measure: str | Callable[..., Any]) -> Callable[..., Any]:
         function = getattr(function, "__func__", function)  # of a bound method
         trusted = isinstance(measure, TracedMeasure) or is_ours(function)
         return measure if trusted else TracedMeasure(measure)
+    if size_of(measure):
+        return measure_of(measure)
     return MEASURES[found(measure, MEASURES, "measure")]

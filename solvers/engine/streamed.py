@@ -35,7 +35,7 @@ MIN_TOTAL_ENTRIES = 2**22  # of all workers' vectors
 
 _WORDS_WITHOUT_OTHER_WORKERS = (
     *("sign", "clip", "rescale", "sqrt", "log", "times", "divide", "outside"),
-    *("coordinate_mean", "dct", "idct", "part", "newton_schulz"),
+    *("coordinate_mean", "dct", "idct", "part", "newton_schulz", "orthogonalise"),
 )
 
 # It gets the state and the world of a tape, and returns targets and the results to write into them.
@@ -250,9 +250,6 @@ class Recorder(World):
         if count > self.n:
             raise UsageError(TOO_MANY_FLIPS)
         return self.tape.apply(flipped, WORKER, v, draws=True)
-
-    def orthogonalise(self, v: Value, rows: int, eps: float) -> Value:
-        return self.tape.apply(self.w.orthogonalise, self._of_kind(v, per_worker=False), rows, eps)
 
     def low_rank_mean(self, v: Value, q: Value, rank: int, rows: int) -> tuple[Value, Value]:
         both = self.tape.apply(power_step, self.mean(v), q, int(rank), int(rows))

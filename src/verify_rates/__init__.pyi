@@ -19,6 +19,10 @@ from verify_rates.problems.local import on_ball as on_ball
 from verify_rates.proofs_check.guess import guess_closed_form as guess_closed_form
 from verify_rates.proofs_check.lean.prove import prove_certificate as prove_certificate
 from verify_rates.proofs_check.lean.source import Theorem
+from verify_rates.solvers._operators.built_in import add_noise as add_noise
+from verify_rates.solvers._operators.built_in import robust_mean as robust_mean
+from verify_rates.solvers._operators.declared import Operator as Operator
+from verify_rates.solvers._operators.trials import check_operator as check_operator
 from verify_rates.solvers.compressors import compressor as compressor
 from verify_rates.solvers.compressors.check import check_compressor as check_compressor
 from verify_rates.solvers.engine.history import History
@@ -128,6 +132,7 @@ __all__ = [
     "Fall",
     "Flaw",
     "Found",
+    "Operator",
     "PerWorker",
     "PerWorkerQueue",
     "Reading",
@@ -137,6 +142,7 @@ __all__ = [
     "Source",
     "Unsupported",
     "UsageError",
+    "add_noise",
     "adjoint",
     "apply",
     "catalogue",
@@ -148,6 +154,7 @@ __all__ = [
     "check",
     "check_compressor",
     "check_constants",
+    "check_operator",
     "clip",
     "collective",
     "collective_table",
@@ -221,6 +228,7 @@ __all__ = [
     "require",
     "require_in",
     "rescale",
+    "robust_mean",
     "rule_latex",
     "run_along",
     "sample",

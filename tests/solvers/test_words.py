@@ -158,7 +158,7 @@ def test_attackers_flip_and_coins_are_the_workers_own():
         lambda s, w, h, t: s._replace(x=times(w, s.x, s.y)),
         lambda s, w, h, t: s._replace(y=outside(w, s.x, s.y)),
         lambda s, w, h, t: s._replace(x=mean_sent(w, s.x)),
-        lambda s, w, h, t: s._replace(y=orthogonalise(w, s.y, 2, 0.1)),
+        lambda s, w, h, t: s._replace(x=orthogonalise(w, s.y, 2, 0.1)),
         lambda s, w, h, t: s._replace(y=each(w, 0.5, s.x, s.y)),
         lambda s, w, h, t: s._replace(x=full_grad(w, s.x)),
     ],

@@ -7,6 +7,7 @@ import math
 from verify_rates.solvers.sums import unused_terms
 from verify_rates.theory.sdp.backends import version
 from verify_rates.theory.sdp.strategy import MAX_PRECISE_UNKNOWNS
+from verify_rates.theory.symbolic.assumptions._of_operators import told_of
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
@@ -54,7 +55,7 @@ def answer_of(ends: Ends) -> WorstCase:
         solver_version=version(question.solver),
         seconds=0.0,
         size=_size(bounding.program),
-        statement=question.statement,
+        statement=question.statement | told_of(bounding.world.operator_calls.operators, question.setting.d),
         multipliers=_multipliers(bounding) if is_solved else {},
         instance=instances[-1] if instances else None,
         message=bounding.message if is_solved else " ".join(_without_value(ends)),

@@ -275,14 +275,18 @@ def _idct(w, v, chunk):
 def _orthogonalise(w, v, rows, eps):
     def orthogonalise(w, v, rows, eps):
         r = divisor(w.d, int(rows))
-        M = v.copy().reshape((r, w.d // r))
-        lam, V = np.linalg.eigh(M.T @ M)
-        scaled = M @ V
-        for j in range(lam.size):
-            scaled[:, j] /= np.sqrt(max(lam[j], 0.0) + eps)
-        return (scaled @ V.T).reshape(w.d)
+        matrices = v.copy().reshape((-1, r, w.d // r))
+        if not np.isfinite(v).all():
+            return np.nan * v
+        for i in range(len(matrices)):
+            left, s, right = np.linalg.svd(matrices[i], full_matrices=False)
+            least = max(r, w.d // r) * np.finfo(np.float64).eps * s[0]
+            for j in range(s.size):
+                left[:, j] *= s[j] / np.hypot(s[j], np.sqrt(eps)) if s[j] > least else 0.0
+            matrices[i] = np.ascontiguousarray(left) @ np.ascontiguousarray(right)
+        return matrices.reshape(v.shape)
 
-    return orthogonalise if _ndim(v) == 1 else None
+    return orthogonalise if _ndim(v) else None
 
 
 @meaning(words.flip)

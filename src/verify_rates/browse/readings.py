@@ -24,6 +24,7 @@ with later():
     from verify_rates.theory.timeline.traffic import traffic
     from verify_rates.theory.worst_case import solve
 
+SAMPLE_DIMENSION = 4  # signs and matrices need one
 TIMES = (
     "T_comp is the time of a gradient, T_tx is bytes/bandwidth of what a worker sends at once, and lat is the latency."
 )
@@ -84,7 +85,7 @@ def how_it_runs(method: Method) -> str:
 def _worst_case(method: Method) -> str:
     require_words(world.PepWorld, method)
     sample, problem = _small(method)
-    missing = solve.worst_case(method, sample, steps=1, **problem).no_instance
+    missing = solve.worst_case(method, sample, steps=1, d=SAMPLE_DIMENSION, **problem).no_instance
     return "all words of the step are supported" + (f"; {missing}" if missing else "")
 
 

@@ -15,11 +15,13 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown
 from verify_rates.theory.symbolic.interpreters.points import Answer, Part, Point
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Form, Vec, combination, exact, sqnorm
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Form, Vec, combination, exact, sqnorm, unshared
 from verify_rates.theory.symbolic.vectors.rationals import probability
 from verify_rates.theory.symbolic.vectors.records import State, across_states
 
@@ -113,6 +115,17 @@ class MeanSquareWorld(PepWorld):
         with self.past.reading(v):
             return super()._answer(v)
 
+    @property
+    def takes_operators(self) -> bool:
+        return self.whole
+
+    def result_of(self, operator: Operator, unit: float, wanted: Unknown) -> Vec:
+        self.shaped = self.shaped or "the results of nonlinear words"
+        everything = Vec(dict.fromkeys(range(len(self.mean_units)), ONE))
+        with self.past.reading(*wanted.after, *[everything] * wanted.sees_all):
+            unknown = self.basis(unit, shared=False, dev=not wanted.common)
+        return unshared(self._draw(operator, unknown, unit, wanted.common, [])) if wanted.is_draw else unknown
+
     def gossip(self, v: Vec) -> Vec:
         with self.past.reading(v):
             return super().gossip(v)
@@ -197,7 +210,8 @@ class MeanSquareWorld(PepWorld):
 
     def finish(self, objective: Form) -> None:
         super().finish(objective)
-        self.relaxed = BY_VARIANCE.format(self.shaped) if self.shaped else ON_AVERAGE
+        if not self.operator_calls.operators:
+            self.relaxed = BY_VARIANCE.format(self.shaped) if self.shaped else ON_AVERAGE
 
     # --- shared coins ------------------------------------------------------------------------------------------------
 

@@ -13,8 +13,9 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.sdp.rows import RowKind
 from verify_rates.theory.symbolic.assumptions.setting import INFIMUM
+from verify_rates.theory.symbolic.interpreters._operating import Operating
 from verify_rates.theory.symbolic.interpreters.conditions import in_hull, state_conditions
-from verify_rates.theory.symbolic.interpreters.oracles import NECESSARY, Oracles
+from verify_rates.theory.symbolic.interpreters.oracles import NECESSARY
 from verify_rates.theory.symbolic.interpreters.points import Answer, Part
 from verify_rates.theory.symbolic.vectors.algebra import Form, Vec, combination, sqnorm
 from verify_rates.theory.symbolic.vectors.errors import NoCompressor, NoMixing
@@ -30,7 +31,7 @@ class Copy(NamedTuple):
 
 
 @dataclass
-class PepWorld(Oracles):
+class PepWorld(Operating):
     """Adds messages, coins, stated conditions, measures and the first state to the functions of a worst case.
 
     Attributes
@@ -64,6 +65,10 @@ class PepWorld(Oracles):
     def needs_minimiser(self) -> bool:
         """Whether x* says anything: a measure used it, or the workers' gradients there are restricted."""
         return self.asked_for_minimiser or (self.setting.n != 1 and self.setting.zeta2_star is not None)
+
+    @property
+    def takes_operators(self) -> bool:
+        return self.whole and type(self) is PepWorld
 
     @property
     def delta(self) -> Fraction | float:
@@ -296,6 +301,7 @@ class PepWorld(Oracles):
         for part in self.parts.values():
             state_conditions(self, part)
         self._bound_below(objective)
+        self.state_operators()
 
     def _has_few_points(self, part: Part) -> bool:
         """Whether the necessary inequalities of its class are sufficient for so few points."""

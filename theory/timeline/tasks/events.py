@@ -16,8 +16,10 @@ from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from verify_rates.solvers._operators.built_in import OPERATORS, ThroughOperate
+from verify_rates.solvers._operators.declared import DENSE_BITS
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.words import Kind, World, of_each_worker
+from verify_rates.solvers.words import Kind, of_each_worker
 from verify_rates.theory.timeline.tasks.load import Load
 from verify_rates.theory.timeline.tasks.periods import words_used
 from verify_rates.theory.timeline.tasks.transfers import LOCAL, Transfer
@@ -159,7 +161,7 @@ Stream = tuple[str, int]
 
 
 @dataclass
-class EventWorld(World):
+class EventWorld(ThroughOperate):
     """Follows the events of a method.  A subclass defines the type of a moment."""
 
     workers: Workers = ALONE
@@ -339,14 +341,12 @@ class EventWorld(World):
     def sample(self, v, p):
         return self.each(p, v, 0 * v)
 
-    def sign(self, v):
-        return self._fresh(v.ready) if v.private else v
-
-    def clip(self, v, c):
-        return self.sign(v)
-
-    def rescale(self, v, low, high):
-        return self.sign(v)
+    def operate(self, v, name, more, numbers):
+        operator = OPERATORS[name]
+        read = sum(more, v)
+        if read.private or (operator.draws and not v.shared):
+            return self._fresh(read.ready, of=DENSE_BITS // operator.bits)
+        return read
 
     def masked(self, v):
         return v if v.shared else self._fresh(v.ready, dense=False, mask=self._atom(False).number)
@@ -355,7 +355,7 @@ class EventWorld(World):
         """The value restricted to a shared mask."""
         return self._fresh(v.ready, dense=False, mask=mask) if v.private else v
 
-    sqrt = log = coordinate_mean = sign
+    sqrt = log = coordinate_mean = ThroughOperate.sign
 
     def times(self, a, b):
         return self.sign(a + b)
@@ -369,11 +369,6 @@ class EventWorld(World):
     def flip(self, v, count, p):
         """Flipping signs does not change the length of a message.  What was sent before the flip must be sent again."""
         return self._fresh(v.ready) if count and p and self._known(v) else v
-
-    def orthogonalise(self, v, rows, eps=0):
-        return self.sign(v)
-
-    newton_schulz = orthogonalise
 
     def part(self, v, k, count):
         return self._fresh(v.ready, of=count) if v.private else v

@@ -1,0 +1,109 @@
+"""The measures that suit steps of bounded length: the product of the gradient with its own image under a word."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from functools import lru_cache
+from typing import NamedTuple
+
+from verify_rates.errors import UsageError
+from verify_rates.solvers.chunks import largest_divisor
+from verify_rates.solvers.specs import read_value, split_spec
+from verify_rates.solvers.traced.graph import Hyper, State
+from verify_rates.solvers.words import World
+
+PARAMETERS = {
+    "grad_l1": (),
+    "grad_l2": (),
+    "grad_nuclear": ("rows",),
+    "grad_clipped": ("c", "low"),
+    "grad_clipped_entries": ("c",),
+}
+GRADIENT = r"\nabla f(@)"
+
+
+class Size(NamedTuple):
+    """A size of the gradient.  In its texts, @ stands for the model.
+
+    Attributes
+    ----------
+    word, numbers : the size is the product of the gradient with its image under this word.
+    """
+
+    word: str
+    numbers: tuple[float, ...]
+    text: str
+    latex: str
+
+    def largest(self, length: float, d: int | None) -> float:
+        """Over the gradients of this Euclidean length."""
+        if self.word == "rescale":
+            low, high = self.numbers
+            return length * min(max(length, low), high)
+        assert d is not None
+        if self.word == "clip":
+            return length * min(length, self.numbers[0] * math.sqrt(d))
+        rows = largest_divisor(d, int(self.numbers[0])) if self.numbers else 0
+        return length * math.sqrt(min(rows, d // rows) if rows else d)
+
+
+def _parameters(spec: str) -> tuple[str, dict[str, float]]:
+    name, by_place, named = split_spec(spec, "measure")
+    known = PARAMETERS[name]
+    texts = dict(zip(known, by_place, strict=False)) | named
+    numbers = {key: read_value(name, key, text, int if key == "rows" else float) for key, text in texts.items()}
+    is_complete = len(by_place) <= len(known) and {*known[:1]} <= numbers.keys() <= {*known}
+    if not is_complete or any(numbers[key] <= 0 for key in known[:1]):
+        example = f"{name}({known[0]}=...), with a positive number" if known else name
+        raise UsageError(f"write the measure as {example}, not as {spec!r}.")
+    if not 0 <= numbers.get("low", 0) <= numbers.get("c", 0):
+        raise UsageError(f"low of {name} must lie between 0 and c.")
+    return name, numbers
+
+
+def size_of(spec: object) -> Size | None:
+    """The size that a text such as ``grad_clipped(c=1)`` names; None for any other measure."""
+    if not isinstance(spec, str) or spec.replace(":", "(").partition("(")[0].strip() not in PARAMETERS:
+        return None
+    name, numbers = _parameters(spec)
+    c = numbers.get("c", 0)
+    g = "grad f(@)"
+    length = rf"\|{GRADIENT}\|"
+    if name == "grad_l1":
+        return Size("sign", (), f"||{g}||_1", length + "_1")
+    if name == "grad_l2":
+        return Size("rescale", (1, 1), f"||{g}||", length)
+    if name == "grad_nuclear":
+        return Size("orthogonalise", (numbers["rows"], 0), f"||{g}||_nuclear", length + r"_{\mathrm{nuclear}}")
+    if name == "grad_clipped_entries":
+        entry = r"\lvert \partial_l f(@) \rvert"
+        text = f"[sum_l min(d_l f(@)^2, {c:.10g} |d_l f(@)|)]"
+        return Size("clip", (c,), text, rf"\textstyle\sum_l \min\{{{entry}^2, {_decimal(c)}\,{entry}\}}")
+    if low := numbers.get("low", 0):
+        text = f"[||{g}|| min(max(||{g}||, {low:.10g}), {c:.10g})]"
+        latex = rf"{length} \min\{{\max\{{{length}, {_decimal(low)}\}}, {_decimal(c)}\}}"
+        return Size("rescale", (low, c), text, latex)
+    text = f"[min(||{g}||^2, {c:.10g} ||{g}||)]"
+    return Size("rescale", (0, c), text, rf"\min\{{{length}^2, {_decimal(c)}\,{length}\}}")
+
+
+def _decimal(number: float) -> str:
+    mantissa, _, exponent = f"{number:.10g}".partition("e")
+    return rf"{mantissa} \cdot 10^{{{int(exponent)}}}" if exponent else mantissa
+
+
+@lru_cache(maxsize=256)
+def measure_of(spec: str) -> Callable[[State, World, Hyper], object]:
+    """The measure of a text that names a size."""
+    size = size_of(spec)
+    assert size is not None
+
+    def measure(s: State, w: World, h: Hyper) -> object:
+        typed = getattr(type(w), "literal", lambda number: number)
+        g = w.mean(w.grad(w.consensus(s.x)))
+        return w.inner(g, getattr(w, size.word)(g, *map(typed, size.numbers)))
+
+    measure.__name__ = spec
+    measure.__doc__ = f"``{size.text.replace('@', 'x')}`` (at the mean model)."
+    return measure

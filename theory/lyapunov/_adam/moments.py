@@ -1,0 +1,153 @@
+"""The method that a proof reads: running means and standard deviations stand in the place of squares."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from fractions import Fraction
+from typing import Annotated, NamedTuple
+
+from verify_rates.solvers._operators.built_in import AdamQuotient, CorrectedQuotient, RunningSpread, root_above
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.traced.clock import clock_of
+from verify_rates.solvers.traced.graph import Hyper, Path, State
+from verify_rates.solvers.traced.program import Program
+from verify_rates.solvers.words import World
+from verify_rates.theory.lyapunov._adam.corrections import (
+    HALF,
+    USUAL,
+    Correction,
+    Factor,
+    combined,
+    refuse,
+    uncorrected,
+)
+from verify_rates.theory.lyapunov._adam.laws import SAME_GRADIENT, Laws, Momentum, Numerator, made_of_squares
+from verify_rates.theory.lyapunov._adam.squares import Root, Squares
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
+
+MOST_DIGITS = 2  # decimals of the bound on the quotient's entries
+EPS_DIGITS = 30
+
+
+def _halves_of(field: str) -> tuple[str, str]:
+    return f"{field}_running_mean", f"{field}_running_spread"
+
+
+class _Step:
+    """One step in a world."""
+
+    def __init__(self, laws: Laws, w: World, s: Mapping[str, Vec], t: int) -> None:
+        self.laws = laws
+        self.w = w
+        self.s = s
+        self.t = t
+        self.before = laws.method.state(*map(s.get, laws.method.kinds))
+        self._spreads: dict[object, Vec] = {}
+
+    def fields(self) -> dict[str, Vec]:
+        """After the step."""
+        after = self.laws.run(self.before, self.w, self.t, self._quotient)
+        self.laws.check(self.t, self.before, after)
+        fields = after._asdict()
+        for field in self.laws.fields:
+            fields.update(zip(_halves_of(field), self._halves(fields.pop(field)), strict=True))
+        return dict(fields)
+
+    def _halves(self, squares: Squares) -> tuple[Vec, Vec]:
+        """The running mean and the running standard deviation."""
+        a, z = (self.s[name] for name in _halves_of(squares.field))
+        theta, g = squares.theta, squares.g
+        if theta is None or g is None:
+            return a, z
+        key = (squares.field, g.key)
+        if key not in self._spreads:
+            self._spreads[key] = RunningSpread(theta)(self.w, z, g - a)
+        return theta * a + (1 - theta) * g, self._spreads[key]
+
+    def _quotient(self, m: Vec, root: Root, correction: Correction) -> Vec:
+        squares = root.squares
+        numerator = self.laws.numerator(m, squares, self.before)
+        if numerator.name and (squares.field, numerator.name) not in self.laws.divided:
+            refuse(SAME_GRADIENT)
+        theta, momenta = self.laws.of[squares.field]
+        momentum = momenta.get(numerator.name, Momentum(ZERO, ZERO))
+        gain = numerator.of_momentum * momentum.weight / (1 - momentum.beta) + numerator.of_newest  # of a constant
+        if not gain:
+            refuse(SAME_GRADIENT)
+        most = root_above(max(ONE, _largest_square(numerator, momentum, theta, squares) / gain**2), MOST_DIGITS)
+        quotient = AdamQuotient(root.eps + self._root_of_constant(squares), most)
+        if correction.of_quotient:
+            self._check_correction(correction, numerator, momentum, squares)
+            quotient = CorrectedQuotient(self._corrected_eps(root, correction, theta), most)
+        return quotient(self.w, m / gain, *self._halves(squares)) * (gain / root.scale)
+
+    def _root_of_constant(self, squares: Squares) -> Fraction:
+        """Numbers under the root count as a larger eps: those of the first round, and one that is not stored."""
+        stored = [self.laws.constant_at(squares.field, t) for t in range(self.laws.period)]
+        unstored = max(ZERO, squares.constant - self.laws.constant_at(squares.field, self.t))
+        return root_above(sum(stored) + unstored, EPS_DIGITS)
+
+    def _factor(self, base: Fraction, field: str) -> Factor:
+        return Factor(float(base), self.laws.squares_before(field, self.t) + 1)
+
+    def _check_correction(
+        self, correction: Correction, numerator: Numerator, momentum: Momentum, squares: Squares
+    ) -> None:
+        """The usual correction of the newest m and v keeps the bound on the quotient's entries."""
+        of_m, of_v = ({self._factor(base, squares.field): ONE} for base in (momentum.beta, squares.kept))
+        is_newest = momentum.beta * numerator.of_newest == momentum.weight * numerator.of_momentum
+        if not (is_newest and squares.g and correction.of_quotient == combined((-1, of_m), (HALF, of_v))):
+            refuse(f"its bias correction is not the usual one; {USUAL}")
+
+    def _corrected_eps(self, root: Root, correction: Correction, theta: Fraction) -> Fraction:
+        """What the correction divides along with the squares is largest in the first step."""
+        constant = self._root_of_constant(root.squares)
+        largest = root_above(1 / (1 - theta), MOST_DIGITS)
+        is_added_later = correction.of_eps.get(self._factor(theta, root.squares.field), ZERO) >= HALF
+        return root.eps + largest * constant if is_added_later else largest * (root.eps + constant)
+
+
+def _largest_square(numerator: Numerator, momentum: Momentum, theta: Fraction, squares: Squares) -> Fraction:
+    """Of the numerator, over the squares.  It follows from the inequality of Cauchy and Schwarz, step by step."""
+    of_field = momentum.weight**2 / (1 - theta) / (1 - momentum.beta**2 / theta)
+    of_newest = numerator.of_newest**2 / squares.weight if numerator.of_newest else ZERO
+    return numerator.of_momentum**2 * of_field / squares.kept + of_newest
+
+
+class _Rewritten(Program):
+    """A step for exact worlds.  Its graphs are those of the method without the bias correction, so they repeat."""
+
+    def __init__(self, laws: Laws, state: type) -> None:
+        super().__init__(laws.method.program, state)
+        self.laws = laws
+
+    def __call__(self, s: State, w: World, h: Hyper, t: int) -> State:
+        return self.state(**_Step(self.laws, w, s._asdict(), t).fields())
+
+    def exact_paths(self, h: Hyper, t: int, *, compare: bool = True) -> list[Path]:
+        paths = self.laws.method.program.exact_paths(h, t, compare=compare)
+        return [uncorrected(path, self.laws.period).path for path in paths]
+
+    def outlines(self, h: Hyper, t: int) -> list[Path]:
+        return self.exact_paths(h, t, compare=False)
+
+
+def with_moments(method: Method, hyper: Hyper, period: int, scratch: Callable[[], tuple[World, State]]) -> Method:
+    """The method for proofs at these exact hyper-parameters; the method itself if it divides by no root of squares.
+
+    ``scratch`` gives a new world, and a state of the method with unknown vectors in it.
+    """
+    graphs = clock_of(method.program, hyper).graphs.values()
+    squared: set[str] = set()
+    for graph in graphs:
+        nodes = made_of_squares(graph)
+        squared.update(name for name, i in zip(method.kinds, graph.results, strict=False) if i in nodes)
+    if not squared or not any({"sqrt", "divide"} <= graph.words for graph in graphs):
+        return method
+    fields = []
+    for name, kind in method.kinds.items():
+        fields += [(new, Annotated[object, kind]) for new in (_halves_of(name) if name in squared else [name])]
+    state: type = NamedTuple("Moments", fields)  # type: ignore[misc]  # its fields follow from the method
+    laws = Laws(method, hyper, period, tuple(name for name in method.kinds if name in squared), scratch)
+    return replace(method, step=_Rewritten(laws, state), state=state, start=method.start)
