@@ -12,7 +12,6 @@ from hard_runs import hard_run
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.proofs_check.checker import Refused
 from verify_rates.sweeps import rows_of
 from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
 
@@ -298,7 +297,6 @@ def test_the_command():
         ("gd", {"gamma": 0.1}, {"target": 1, "rounds": 5}, vr.UsageError, "give one"),
         ("gd", {"gamma": 0.1}, {"take": "best"}, vr.UsageError, "unknown take"),
         ("gd", {"gamma": "1/(t+1)"}, {}, vr.UsageError, "must be constant"),
-        ("gd", {"gamma": 0.1}, {"mu": 1}, vr.Unsupported, "mu < L"),
         ("gd", {"gamma": 0.1}, NONCONVEX | {"measure": "distance"}, vr.Unsupported, "minimiser"),
         ("ef_sgd", {"gamma": 0.1}, {}, vr.UsageError, "compresses"),
         ("local_sgd", {"gamma": 0.1, "H": 50_000}, {}, vr.Unsupported, "at most 10000 steps"),
@@ -344,13 +342,12 @@ def test_a_sum_gets_the_factor_of_its_contraction():
     assert vr.certify_rate(**job)["problem"]["others"] == [{"name": "h", "mu": "0", "L": None}]
 
 
-def test_an_operator_gets_a_rate_without_a_certificate_and_without_noise():
+def test_an_operator_gets_a_rate_with_a_certificate_and_with_noise():
     job = {"method": "gd", "hyper": {"gamma": 0.1}, "functions": "lipschitz_monotone", "mu": 0.5, "n": 1}
-    assert vr.rate(**job).factor == pytest.approx(1 - 2 * 0.1 * 0.5 + 0.1**2, rel=1e-6)
-    with pytest.raises(Refused, match="verified numerically"):
-        vr.certify_rate(**job)
-    with pytest.raises(vr.Unsupported, match="with noise"):
-        vr.rate(**job, sigma2=1)
+    factor = 1 - 2 * 0.1 * 0.5 + 0.1**2
+    assert vr.rate(**job).factor == pytest.approx(factor, rel=1e-6)
+    assert vr.certify_rate(**job)["problem"]["functions"] == "lipschitz_monotone"
+    assert vr.rate(**job, sigma2=1).floor == pytest.approx(0.1**2 / (1 - factor), rel=2e-2)
 
 
 def test_a_convex_sum_gets_a_rate_of_order_one_over_k():

@@ -295,7 +295,6 @@ def tosses_four_coins(s, w, h, t):
     ("method", "problem", "words"),
     [
         ("proximal_gradient", {"functions": "f: smooth + h: convex"}, "a sum of convex functions"),
-        ("proximal_gradient", {"functions": "f: smooth_strongly_convex + h: monotone"}, "a sum of convex functions"),
         ("gd", {"functions": "f: smooth_strongly_convex + h: convex"}, "may be infinite"),
         ("fedprox", {"functions": "smooth"}, "below 1/L"),
         (tosses_four_coins, {}, "at most 8 ways"),

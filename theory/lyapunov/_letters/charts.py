@@ -31,9 +31,10 @@ from verify_rates.theory.lyapunov._letters.scalars import (
 )
 from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, RateStatement
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds._classes import Relation, relations_of
 from verify_rates.theory.lyapunov.rounds.random_round import Condition, Point, Products, RandomRound
-from verify_rates.theory.lyapunov.rounds.script import Curvatures
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
+from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.symbolic.vectors.elimination import added, scaled
@@ -58,12 +59,12 @@ class WorldInLetters(RandomRound):
     def _new_gradient(self, at: Vec, function: int) -> Vec:
         return self.unknown(at, deviation=bool(at.dev) or not self._is_common(function))
 
-    def _across(self, p: Point, q: Point) -> Products:
+    def _across(self, relation: Relation, p: Point, q: Point) -> Products:
         """Where n is a parameter, the inequality for any number of workers."""
         setting = self.setting
         if isinstance(setting.n, Sym):
             self.setting = replace(setting, n=None)
-        rise = super()._across(p, q)
+        rise = super()._across(relation, p, q)
         self.setting = setting
         return rise
 
@@ -71,10 +72,10 @@ class WorldInLetters(RandomRound):
         yield from super().interpolation(band)
         if not self.strong:
             return
-        smooth = self.curvatures
-        self.curvatures = [Curvatures(self.strong, None)]
+        smooth = self.relations
+        self.relations = [relations_of(self.terms[0]._replace(functions=get_class("strongly_convex"), mu=self.strong))]
         conditions = list(super().interpolation(band))
-        self.curvatures = smooth
+        self.relations = smooth
         names = {"pair": "strong", "across": "strong across"}
         for condition in conditions:
             kind, *points = condition.name

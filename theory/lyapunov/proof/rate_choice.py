@@ -27,6 +27,9 @@ PROGRESS_SHARES = (1 - 1e-6, 0.99, 0.9, 0.75, 0.6, 0.45, 0.3, 0.15, 0.05, 0.01)
 CLAIM_SHARES = (0.2, 0.5, 0.9)  # are tried for a claim with a slower factor
 MUCH_SLOWER = 0.8  # below this share, a factor that is asked for may be proved by a faster one
 MAX_BISECTIONS = 10
+FACTOR_RESOLUTION = 5e-7  # of a bisection where the factor is all that counts
+FACTOR_DIGITS = 9  # of 1 - q there
+WIDE_BAND = 8  # neighbours of a point there, in rounds of up to so many steps
 LEAST_GAIN = 1e-3  # a bisection ends when it can gain less than this share of the progress
 LEAST_GAIN_WITH_FLOOR = 1e-2
 START_EXPONENT = 0.02  # without a goal, the bound has the least floor * start^START_EXPONENT / (1 - q)
@@ -162,26 +165,34 @@ class Bounds:
     def shape(self, factor: Fraction) -> Shape:
         """A second function is never worse than none, and a lag suits a delay."""
         least_lag = int(self.round.measure_needs_a_step)
+        band = WIDE_BAND if self.round.is_thorough and self.round.period <= WIDE_BAND else 1
         if self.take is not Take.LAST:
-            return Shape(self.take, (factor,), least_lag)
+            return Shape(self.take, (factor,), least_lag, band)
         faster = self._settling_before(min(factor, self.quadratics.likely_factor))
         outlasts_delay = (self.goal.rounds or math.inf) >= self.round.delay
         lag = max(least_lag, self.round.delay if outlasts_delay else 0)
         if self.round.setting.consensus:  # the matrices of a second round may depend on the draws of the first
             lag = min(lag, 1)
-        return Shape(self.take, (factor, *faster), lag)
+        return Shape(self.take, (factor, *faster), lag, band)
 
     def _settling_before(self, factor: Fraction | float) -> tuple[Fraction, ...]:
-        """The slowest of the fields that settle sooner than this, if there is one."""
+        """The slowest of the fields that settle sooner than this, if there is one.  It only lowers a floor."""
+        if self.round.is_thorough:
+            return ()
         settling = [1 - _rounded_down(1 - r, 2) for r in self.quadratics.settling if r < 1]
         faster = [r for r in settling if r < factor]
         return (max(faster),) if faster else ()
 
     def shapes(self, factor: Fraction) -> list[Shape]:
-        """The usual shape first.  Far below the progress on quadratics, the model may count as a fast field too."""
+        """The usual shape first.
+
+        A mean may count the states after the steps.  Far below the progress on quadratics, the model may count as a
+        fast field too.
+        """
         usual = self.shape(factor)
         if self.take is not Take.LAST:
-            return [usual]
+            may_lag = self.round.is_thorough and not self.round.setting.adversary
+            return list(dict.fromkeys([usual, usual._replace(lag=int(may_lag) or usual.lag)]))
         return list(dict.fromkeys([usual, usual._replace(factors=(factor, *self._settling_before(factor)))]))
 
     def program(self, shape: Shape) -> RateProgram:
@@ -234,6 +245,8 @@ class Bounds:
 
     def candidates(self) -> list[Proof]:
         """Bounds with different factors, the best first.  Rough solves choose the factor, and a fine one follows."""
+        if self.round.is_thorough and self.take is Take.LAST and self.goal == Goal():
+            return self._fastest()
         if self.starts_roughly and self.take is Take.LAST and self.round.question.solver == DEFAULT_SOLVER:
             rough = self._walk(ROUGH)
             if rough:
@@ -242,6 +255,27 @@ class Bounds:
             if self.goal.target is None and self.at_share(PROGRESS_SHARES[-1]) is None:
                 return []
         return list(self._walk(ACCURACY).values())
+
+    def _fastest(self) -> list[Proof]:
+        """The bounds that a bisection meets on its way to the least factor, the fastest first."""
+
+        def proved(factor: Fraction, accuracy: float = ROUGH) -> Proof | None:
+            proof = self.program(self.shape(factor)).least_start(accuracy)
+            return proof if proof and proof.holds else None
+
+        if self.quadratics.likely_factor >= 1:
+            return []
+        refuted = self._factor_at(PROGRESS_SHARES[0])
+        best = proved(refuted) or proved(self._factor_at(PROGRESS_SHARES[-1]))
+        if best is None:
+            return []
+        while best.factor - refuted > min(FACTOR_RESOLUTION, LEAST_GAIN * (1 - best.factor)):
+            between = 1 - _rounded_down(float(1 - (best.factor + refuted) / 2), FACTOR_DIGITS)
+            if proof := proved(between):
+                best = proof
+            else:
+                refuted = between
+        return [proved(best.factor, ACCURACY) or best]
 
     def _walk(self, accuracy: float) -> dict[float, Proof]:
         """The bounds by their shares, the best first."""

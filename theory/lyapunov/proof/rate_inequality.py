@@ -104,7 +104,10 @@ class RateInequality:
                     table.append((row, number_of(u), number_of(v), EVERY_BLOCK if block is None else block))
                     factors.append(c)
         if any(self.world.origin.mean.keys() & v.mean.keys() for v in vectors):
-            raise Unsupported("the rate of a step or a measure that depends on where the origin is: x* may be anywhere")
+            raise Unsupported(
+                "the rate of a step or a measure that depends on where the origin is: x* may be anywhere; "
+                "if a field is a copy of the model, name it in start= of @vr.method"
+            )
         rows, left, right, counted_in = np.array(table, int).reshape(-1, 4).T
         return _Terms(vectors, rows, left, right, counted_in, factors)
 

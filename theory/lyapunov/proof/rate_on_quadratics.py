@@ -19,6 +19,7 @@ import scipy.linalg
 from flint import acb, fmpq, fmpq_mat, fmpq_poly
 
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds._classes import holds_quadratics
 from verify_rates.theory.lyapunov.rounds.random_round import NOTHING
 from verify_rates.theory.lyapunov.rounds.script import (
     COMPRESSIONS,
@@ -245,7 +246,7 @@ class Quadratics:
         """Whether they belong to the problems, and the measure is a known multiple of the squared distance on them."""
         setting = self.round.setting
         measure = self.round.question.measure
-        if Word.OPERATE in self.round.words:
+        if Word.OPERATE in self.round.words or not holds_quadratics(setting):
             return False
         return setting.G2 is None and measure in MEASURES and not (setting.others and measure == "grad_norm")
 

@@ -27,14 +27,12 @@ import numpy as np
 
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.lyapunov.rounds.random_round import (
-    NOTHING,
     Condition,
     Letter,
     Name,
     Products,
     RandomRound,
     product,
-    square,
 )
 from verify_rates.theory.lyapunov.rounds.script import Script
 from verify_rates.theory.lyapunov.rounds.scripted_round import Outcome, ScriptedRound
@@ -166,7 +164,9 @@ class RateProgram:
         world = self.round.world()
         places, _ = self.round.any_state(world)
         vectors, _ = world.read(self.round.features, places)
-        symmetries = [condition.form for condition in world.matrix_conditions if condition.entry is None]
+        symmetries = [
+            condition.form for condition in world.matrix_conditions if not (condition.entry or condition.form.values)
+        ]
         forms = [*symmetries, *(product(vectors[i], vectors[j]) for i, j in pairs)]
         independent = echelon(transposed([form.entries for form in forms]))
         return [pair for k, pair in enumerate(pairs, len(symmetries)) if k in independent]
@@ -218,18 +218,14 @@ class RateProgram:
         if of_last_state:
             conditions += world.gradient_bounds()
         forms = [*parts * len(self.shape.factors), -1 * measure]
-        return RateInequality(world, forms, [*conditions, *world.matrix_conditions])
+        return RateInequality(world, forms, [*conditions, *world.matrix_conditions], flats=self.round.flats(world))
 
     def _starts(self) -> list[RateInequality]:
         world = self.round.world()
-        convex = self.round.setting.minimiser
-        distance = world.unknown(deviation=False) if convex else NOTHING
-        places = self.round.first_state(world.origin + distance)
-        for step in self.round.first_steps:
-            places = world.run(step, places)
-        world.end_round()
+        places, D = self.round.beginning(world)
         parts = self._parts(world, places)
-        D = square(distance) if convex else world.value(world.point(world.origin))
+        if not self.round.setting.minimiser:
+            D = world.value(world.point(world.origin))
         conditions = [
             Condition(("initial",), D, Letter.D),
             *world.conditions,
@@ -243,7 +239,7 @@ class RateProgram:
         for function in range(count):
             forms = [Products()] * (count * len(parts) + 1)
             forms[function * len(parts) : (function + 1) * len(parts)] = [-1 * part for part in parts]
-            inequalities.append(RateInequality(world, forms, conditions))
+            inequalities.append(RateInequality(world, forms, conditions, flats=self.round.flats(world, at_start=True)))
         return inequalities
 
     def _run(self, world: RandomRound, places: Sequence[Vec], steps: Sequence[Script]) -> tuple[list[Vec], Products]:
@@ -251,8 +247,12 @@ class RateProgram:
         measured = {Take.LAST: 0, Take.MEAN: 1, Take.MEAN_OF_STEPS: len(steps)}[self.shape.take]
         first = len(steps) + 1 - measured if self.shape.lag else 0
         gain = Products()
+        before = places
         for t in range(len(steps) + 1):
             if first <= t < first + measured:
+                if self.round.measures_moves:
+                    gain += self._measure(world, [new - old for old, new in zip(before, places, strict=True)])
+                    break
                 gain += Fraction(1, measured) * self._measure(world, places)
             if t < len(steps):
                 places = world.run(steps[t], places)
@@ -265,12 +265,14 @@ class RateProgram:
         before = self._parts(world, places)
         after = [Products()] * len(before)
         expected_gain = Products()
+        moves = []
         for probability, steps in outcomes:
             if self.round.keeps_outcomes_apart:
                 world.firsts.append(len(world.points))
             end, gain = self._run(world, places, steps)
             after = [total + probability * part for total, part in zip(after, self._parts(world, end), strict=True)]
             expected_gain += probability * gain
+            moves += [end[k] - places[k] for k in self.round.heard]
         conditions = [
             *(Condition(("spare", letter), Products(), letter) for letter in self._tied_letters),
             *world.conditions,
@@ -282,12 +284,15 @@ class RateProgram:
         flat = next(iter(distance.mean)) if is_flat else None
         if self.round.steady is not None:
             (flat,) = world.points[0].g.mean
+        flats = self.round.flats(world)
+        if self.shape.take is not Take.LAST:
+            flats += self.round.other_fixed_points(world, moves, expected_gain)
         apart = self.round.keeps_outcomes_apart and all(condition.block is None for condition in conditions)
         falls = [q * old - new for q in self.shape.factors for old, new in zip(before, after, strict=True)]
         inequalities = []
         for count in range(len(before), len(falls) + 1, len(before)):
             forms = [*falls[:count], *[Products()] * (len(falls) - count), -1 * expected_gain]
-            inequalities.append(RateInequality(world, forms, conditions, flat, outcomes_apart=apart))
+            inequalities.append(RateInequality(world, forms, conditions, flat, outcomes_apart=apart, flats=flats))
         return inequalities
 
     @cached_property

@@ -13,9 +13,12 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
+from functools import cached_property
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers.words import of_each_worker
+from verify_rates.theory.lyapunov.rounds._classes import LinearMap, Relation, linear_map_of, relations_of, terms_of
 from verify_rates.theory.lyapunov.rounds.facts import Fact, Uses
 from verify_rates.theory.lyapunov.rounds.script import (
     COMPRESSIONS,
@@ -133,6 +136,13 @@ class Point(NamedTuple):
     function: int = OWN
 
 
+def _rise(relation: Relation, p: Point, q: Point) -> Products:
+    """The products of an inequality of two points at one worker.  A function rises by that much from q to p."""
+    move, excess = p.x - q.x, p.excess - q.excess
+    rise = relation.tangent * product(q.g, move) + relation.moves * square(move)
+    return rise + relation.mixed * product(excess, move) + relation.excesses * square(excess)
+
+
 class Mixing(NamedTuple):
     """A call of a linear map, such as gossip: a vector before and after it."""
 
@@ -160,7 +170,9 @@ class RandomRound:
     def __init__(self, setting: Setting, one_matrix: bool = False) -> None:
         self.setting = setting
         self.one_matrix = one_matrix
+        self.terms = terms_of(setting)
         self.curvatures = curvatures_of(setting)
+        self.takes_subgradients = False  # the workers' functions have corners, and a subgradient at every point
         self.mu = self.curvatures[OWN].mu
         self.alike = setting.zeta2_sup == 0  # all workers have one function
         self.past = Past()
@@ -182,15 +194,18 @@ class RandomRound:
         self.draws: list[Vec] = []
         self.noises: list[Vec] = []  # the draws of the gradients
         self._numbers: dict[tuple[int, Hashable], int] = {}
-        self.slopes = [self.unknown(deviation=False) for _ in setting.others]  # of the further functions at x*
+        self._proximal: dict[tuple[int, Fraction, Hashable], Vec] = {}  # the proximal points that V reads
+        self._reads_features = False
+        self.slopes = [self.unknown(deviation=of_each_worker(name)) for name, *_ in setting.others]  # at x*
+        self.heterogeneity = NOTHING  # the sum of each worker's gradients at x*
         if setting.minimiser:
             self._place_minimiser()
 
     def _place_minimiser(self) -> None:
         """Point k is x* for function k.  The mean gradients there add up to 0."""
         is_common = self.alike or self.setting.zeta2_star == 0
-        heterogeneity = NOTHING if is_common else self.unknown(mean=False)
-        own_gradient = heterogeneity - sum(self.slopes, NOTHING)
+        self.heterogeneity = NOTHING if is_common else self.unknown(mean=False)
+        own_gradient = self.heterogeneity - sum(self.slopes, NOTHING)
         for function, g in enumerate([own_gradient, *self.slopes]):
             self.anchors.add(self._store(self.origin, g, function))
 
@@ -225,11 +240,13 @@ class RandomRound:
         excess = g - self.curvatures[function].mu * (x - self.origin)
         self.points.append(Point(x, g, excess, function))
         self._numbers[function, x.key] = number
+        if linear := linear_map_of(self.terms[function]):
+            self.matrix_conditions += self._of_linear_map(number, linear)
         return number
 
     def _is_common(self, function: int) -> bool:
         """Whether all workers have this one function."""
-        return function != OWN or self.alike
+        return self.alike if function == OWN else not of_each_worker(self.terms[function].name)
 
     def _are_apart(self, i: int, j: int) -> bool:
         return 0 < bisect(self.firsts, min(i, j)) < bisect(self.firsts, max(i, j))
@@ -248,7 +265,7 @@ class RandomRound:
         """The number of a point."""
         if (function, x.key) in self._numbers:
             return self._numbers[function, x.key]
-        if self.curvatures[function].L is None:
+        if self.curvatures[function].L is None and not (function == OWN and self.takes_subgradients):
             raise Unsupported("the rate of a value that may be infinite: only a proximal step stays in the domain")
         return self._store(x, self._new_gradient(x, function), function)
 
@@ -285,9 +302,14 @@ class RandomRound:
         return g + noise
 
     def _proximal_point(self, call: Call, v: Vec) -> Vec:
+        key = (call.function, call.step_size, v.key)
+        if key in self._proximal:
+            return self._proximal[key]
         g = self._new_gradient(v, call.function)
         x = v - call.step_size * g
         self._store(x, g, call.function)
+        if self._reads_features:
+            self._proximal[key] = x
         return x
 
     def _compressed(self, call: int, v: Vec, shared: bool) -> Vec:
@@ -448,16 +470,17 @@ class RandomRound:
 
     def read(self, script: Script, places: Sequence[Vec], anchored: bool = False) -> tuple[list[Vec], list[Products]]:
         """The vectors and the forms of a script that draws nothing."""
-        self.uses.anchoring = anchored
+        self.uses.anchoring = self._reads_features = anchored
         registers = script.registers(self.origin, places, self.answer)
-        self.uses.anchoring = False
+        self.uses.anchoring = self._reads_features = False
         points = {
             register: self.point(substituted(call.argument, registers), call.function)
             for register, call in enumerate(script.calls, 1 + len(places))
-            if call.word not in (Word.GOSSIP, Word.OPERATE)
+            if call.word not in (Word.GOSSIP, Word.OPERATE, Word.PROX)
         }
         if anchored:
             self.anchors.update(points.values())
+            self.anchors.update(self._numbers[function, x.key] for (function, *_), x in self._proximal.items())
         forms = []
         for form in script.forms:
             squares = [(c, substituted(v, registers)) for c, v in form.squares]
@@ -471,19 +494,29 @@ class RandomRound:
         """The mean of the workers' values, less that at x* or the infimum."""
         return Products(values=((ONE, point),))
 
-    def _rise(self, g: Vec, move: Vec, excess: Vec, function: int = OWN) -> Products:
-        """``f(y + move) - f(y)`` is at least this, where g is the gradient at y (Taylor, Hendrickx, Glineur 2017)."""
-        mu, L = self.curvatures[function]
-        from_convexity = product(g, move) + mu / 2 * square(move)
-        if L is None:
-            return from_convexity
-        return from_convexity + 1 / (2 * (L - mu)) * square(excess)
+    @cached_property
+    def relations(self) -> list[list[Relation]]:
+        """The inequalities of two points, for every function."""
+        return [relations_of(term, mu) for term, (mu, _) in zip(self.terms, self.curvatures, strict=True)]
 
-    def _rise_between(self, p: Point, q: Point) -> Products:
-        """The rise from q to p at one worker."""
-        return self._rise(q.g, p.x - q.x, p.excess - q.excess, p.function)
+    def _of_linear_map(self, latest: int, linear: LinearMap) -> Iterator[Condition]:
+        """What the latest point of a function with linear gradients has to do with itself and with the earlier ones."""
+        function = self.points[latest].function
+        _, *numbers = (k for k, point in enumerate(self.points) if point.function == function)
+        low, high, symmetry = linear
+        slope = self.points[function].g
+        v, Mv = self.points[latest].x - self.origin, self.points[latest].g - slope
+        for row, k in enumerate(numbers):
+            u, Mu = self.points[k].x - self.origin, self.points[k].g - slope
+            form = product(Mu, Mv) - (low + high) / 2 * (product(Mu, v) + product(u, Mv)) + low * high * product(u, v)
+            entry, matrix = (row, len(numbers) - 1), ("spectrum", function)
+            yield Condition(("spectrum", k, latest), (1 if k == latest else 2) * form, None, None, False, entry, matrix)
+            if symmetry < 0 or (symmetry and k != latest):
+                yield Condition(("adjoint", k, latest), product(Mu, v) - symmetry * product(u, Mv), signed=False)
+        if numbers and self.terms[function].functions.values:
+            yield Condition(("trapezoid", latest), self.value(latest) - product(slope + Mv / 2, v), signed=False)
 
-    def _across(self, p: Point, q: Point) -> Products:
+    def _across(self, relation: Relation, p: Point, q: Point) -> Products:
         """The rise from q to p, averaged over two different workers.
 
         Their deviations meet with the factor -1/(n-1).
@@ -493,9 +526,9 @@ class RandomRound:
         mean_p, mean_q = (Point(means(r.x), means(r.g), means(r.excess), r.function) for r in (p, q))
         own_p, own_q = (Point(deviations(r.x), deviations(r.g), deviations(r.excess), r.function) for r in (p, q))
         centre = Point(NOTHING, NOTHING, NOTHING, p.function)
-        together = self._rise_between(own_p, own_q)
-        apart = self._rise_between(own_p, centre) + self._rise_between(centre, own_q)
-        return self._rise_between(mean_p, mean_q) + meeting * together + (1 - meeting) * apart
+        together = _rise(relation, own_p, own_q)
+        apart = _rise(relation, own_p, centre) + _rise(relation, centre, own_q)
+        return _rise(relation, mean_p, mean_q) + meeting * together + (1 - meeting) * apart
 
     def _compared(self, function: int, band: int) -> Iterator[tuple[int, int]]:
         """A point meets all anchors, and so many neighbours on each side."""
@@ -507,23 +540,26 @@ class RandomRound:
 
     def interpolation(self, band: int) -> Iterator[Condition]:
         """The inequalities of two points of one function."""
-        for function in range(len(self.curvatures)):
-            for i, j in self._compared(function, band):
-                if self._are_apart(i, j):
+        for function, relations in enumerate(self.relations):
+            for (i, j), (number, relation) in itertools.product(self._compared(function, band), enumerate(relations)):
+                if self._are_apart(i, j) or (relation.is_symmetric and i > j) or (relation.at_minimiser and i != OWN):
                     continue
                 p, q = self.points[i], self.points[j]
-                fall = self.value(j) - self.value(i)
+                fall = relation.sign * (self.value(j) - self.value(i))
+                own, across = ("pair", "across") if relation.tangent else ("relation", "relation across")
+                numbers = (i, j) if relation.tangent else (i, j, function, number)
                 if i != j:
-                    yield Condition(("pair", i, j), fall + self._rise_between(p, q))
+                    yield Condition((own, *numbers), fall + _rise(relation, p, q))
                 if self._is_common(function) and p.x.dev and q.x.dev:
-                    yield Condition(("across", i, j), fall + self._across(p, q))
+                    yield Condition((across, *numbers), fall + self._across(relation, p, q))
         yield from itertools.starmap(_as_condition, [*self.uses.pairs(band), *self.uses.facts])
 
     def gradient_bounds(self) -> Iterator[Condition]:
         """The bounds on the heterogeneity and on the gradients along the run."""
         setting = self.setting
-        if setting.zeta2_star and self.points[0].g.dev:
-            yield Condition(("at minimiser",), square(deviations(self.points[0].g)), Letter.ZETA2_STAR)
+        at_minimiser = deviations(sum((point.g for point in self.points[: len(self.terms)]), NOTHING))
+        if setting.zeta2_star and at_minimiser.dev:
+            yield Condition(("at minimiser",), square(at_minimiser), Letter.ZETA2_STAR)
         for k, point in enumerate(self.points):
             if setting.zeta2_sup and point.function == OWN and point.g.dev and not point.x.dev:
                 yield Condition(("heterogeneity", k), square(deviations(point.g)), Letter.ZETA2_SUP)

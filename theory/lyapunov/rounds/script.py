@@ -13,7 +13,8 @@ from typing import NamedTuple
 
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers.operators import OPERATORS, Operator, check_operator
-from verify_rates.solvers.words import World
+from verify_rates.solvers.words import World, of_each_worker
+from verify_rates.theory.lyapunov.rounds._classes import has_corners, has_one_proximal_point, terms_of
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.vectors.algebra import (
     KINDS_MEET,
@@ -77,9 +78,10 @@ class Curvatures(NamedTuple):
 
 def curvatures_of(setting: Setting) -> list[Curvatures]:
     """For every function, by its number.  A set counts as any convex function."""
-    own = Curvatures(setting.mu if setting.minimiser else -setting.L, setting.L)
-    further = [Curvatures(term.mu, term.L if term.functions.takes_L else None) for term in setting.others]
-    return [own, *further]
+    own, *further = (
+        Curvatures(term.mu, None if has_corners(term.functions.name) else term.L) for term in terms_of(setting)
+    )
+    return [own if setting.minimiser else own._replace(mu=-setting.L), *further]
 
 
 class Script(NamedTuple):
@@ -192,7 +194,7 @@ class Writer(World):
         function = self._function(of)
         if curvatures_of(self.setting)[function].L is None:
             self.refuse("grad_of", f"nothing bounds the subgradients of {of}")
-        return self._result(Call(Word.FULL_GRAD, x, function), x.shared)
+        return self._result(Call(Word.FULL_GRAD, x, function), x.shared and not of_each_worker(of))
 
     def prox(self, v: Vec, gamma: Fraction) -> Vec:
         return self.prox_of(v, gamma, "", ZERO)
@@ -204,10 +206,10 @@ class Writer(World):
             raise UsageError("a proximal step needs a positive step size.")
         if error:
             self.refuse("prox", "with noise or a certificate it must be exact")
-        if function == OWN and v.shared and self.setting.n != 1:
+        if (function == OWN or of_each_worker(of)) and v.shared and self.setting.n != 1:
             self.refuse("prox", "the workers' functions need a per-worker vector")
-        if step_size * curvatures_of(self.setting)[function].mu <= -1:
-            self.refuse("prox", "a nonconvex function needs a step size below 1/L")
+        if not has_one_proximal_point(terms_of(self.setting)[function], step_size):
+            self.refuse("prox", "its result must be unique; a nonconvex function needs a step size below 1/L")
         return self._result(Call(Word.PROX, v, function, step_size), v.shared)
 
     def mean(self, v: Vec) -> Vec:
@@ -336,7 +338,11 @@ class Writer(World):
         return _register(0, True)
 
     def gap(self, x: Vec) -> Form:
-        gap = Form(f=self.full_grad(x).mean)
+        for _, functions, *_ in terms_of(self.setting):
+            if not functions.values:
+                self.refuse("gap", f"the class {functions.name!r} says nothing of function values")
+        word = Word.FULL_GRAD if curvatures_of(self.setting)[OWN].L else Word.VALUE
+        gap = Form(f=self._result(Call(word, x)).mean)
         for function, _ in enumerate(self.setting.others, 1):
             gap += Form(f=self._result(Call(Word.VALUE, x, function)).mean)
         return gap

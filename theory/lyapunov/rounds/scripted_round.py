@@ -19,9 +19,10 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers.kinds import instead_of_repeating, repeats
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.operators import Operator
-from verify_rates.solvers.words import Kind, of_each_worker
+from verify_rates.solvers.words import Kind
+from verify_rates.theory.lyapunov.rounds._classes import is_smooth, terms_of, why_not_covered
 from verify_rates.theory.lyapunov.rounds.facts import near
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, RandomRound, coordinates
+from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Products, RandomRound, coordinates, square
 from verify_rates.theory.lyapunov.rounds.script import (
     COMPRESSIONS,
     GRADIENTS,
@@ -60,8 +61,6 @@ PIECES = 4  # of such a queue; on each the weights of V are affine in the item's
 APART_FROM = 3  # outcomes from which each has its own inequalities alone
 MAX_OUTCOMES = 8  # of the coins of a step
 MAX_CHOICES = 17  # of an adversary in a round; each has an inequality of its own
-CLASSES = ("smooth_strongly_convex", "smooth")  # of the workers' function
-FURTHER_CLASSES = ("convex", "strongly_convex", "smooth_strongly_convex", "indicator")
 SCRIPTED = "a rate with noise or a certificate"
 Spans = tuple[list[Coefficients], list[Coefficients]]  # directions of the means and of the deviations, over the places
 
@@ -155,10 +154,10 @@ class ScriptedRound:
 
     @property
     def is_plain(self) -> bool:
-        """Whether the round has one function, no proximal step and no coin, and V does not read the matrix."""
+        """Whether the round has one smooth function, no proximal step and no coin, and V does not read the matrix."""
         if self.setting.others or Word.PROX in self.words or self.has_coins or self.one_matrix:
             return False
-        return not (self.setting.consensus or self.first_steps)
+        return is_smooth(self.setting) and not (self.setting.consensus or self.first_steps)
 
     @property
     def changes(self) -> bool:
@@ -167,7 +166,20 @@ class ScriptedRound:
 
     def world(self) -> RandomRound:
         """A new world in which the scripts can run."""
-        return RandomRound(self.setting, self.one_matrix)
+        world = RandomRound(self.setting, self.one_matrix)
+        world.takes_subgradients = self.takes_subgradients
+        return world
+
+    @cached_property
+    def takes_subgradients(self) -> bool:
+        """Whether the workers' functions may have corners, and a step asks for a subgradient."""
+        if curvatures_of(self.setting)[OWN].L is not None:
+            return False
+        words = {call.word for step in (*self.first_steps, *self.all_steps) for call in step.calls if not call.function}
+        is_asked = not words.isdisjoint(GRADIENTS)
+        if is_asked and (Word.PROX in words or self.setting.functions.indicator):
+            raise Unsupported(f"{SCRIPTED} takes subgradients of a finite function, or proximal steps, and not both")
+        return is_asked
 
     # --- scripts -----------------------------------------------------------------------------------------------------
 
@@ -281,7 +293,8 @@ class ScriptedRound:
         """Whether points of different outcomes are not compared.  With noise, no two outcomes share a new point."""
         if self.item_by_item or self.setting.adversary:
             return False
-        return len(self.outcomes) >= APART_FROM and Word.GRAD in self.words
+        is_linear = any(term.functions.linear for term in terms_of(self.setting))
+        return len(self.outcomes) >= APART_FROM and Word.GRAD in self.words and not is_linear
 
     @property
     def all_steps(self) -> list[Script]:
@@ -306,13 +319,22 @@ class ScriptedRound:
         only_reads = not writer.tosses and all(map(_only_reads, writer.calls))
         if not (isinstance(form, Form) and only_reads) or form.const:
             raise Unsupported("the rate of this measure: it must be a sum of gaps and products, without a constant")
+        if any(call.word is Word.FULL_GRAD and self._may_be_infinite(call.function) for call in writer.calls):
+            raise Unsupported("the rate of a measure that reads a subgradient, where the steps take none")
         return writer.script(forms=[form])
+
+    def _may_be_infinite(self, function: int) -> bool:
+        return curvatures_of(self.setting)[function].L is None and not (function == OWN and self.takes_subgradients)
+
+    @property
+    def measures_moves(self) -> bool:
+        """Whether the measure is that of a round's move, and not of a state."""
+        return False
 
     @property
     def measure_needs_a_step(self) -> bool:
         """Whether the measure may be infinite before a proximal step has led into the domain."""
-        curvatures = curvatures_of(self.setting)
-        return any(curvatures[call.function].L is None for call in self.measure.calls)
+        return any(self._may_be_infinite(call.function) for call in self.measure.calls)
 
     @cached_property
     def delay(self) -> int:
@@ -345,6 +367,38 @@ class ScriptedRound:
     def first_state(self, x: Vec) -> list[Vec]:
         """The state of a run that starts at x."""
         return [x if starts else NOTHING for starts in self.start]
+
+    def beginning(self, world: RandomRound) -> tuple[list[Vec], Products]:
+        """The state from which the rounds are counted, and D if there is a minimiser."""
+        distance = world.unknown(deviation=False) if self.setting.minimiser else NOTHING
+        places = self.first_state(world.origin + distance)
+        for step in self.first_steps:
+            places = world.run(step, places)
+        world.end_round()
+        return places, square(distance)
+
+    @property
+    def initial(self) -> Script | None:
+        """D as a form of the first state, if it is not the usual one."""
+        return None
+
+    def flats(self, world: RandomRound, at_start: bool = False) -> list[Vec]:
+        """Directions of the unknowns that must cancel in every inequality, beside the slopes of a sum."""
+        return []
+
+    def other_fixed_points(self, world: RandomRound, moves: Iterable[Vec], gain: Products) -> list[Vec]:
+        """Directions along which a round with these moves does nothing, so that a mean's descent is flat."""
+        return []
+
+    @property
+    def is_shifted(self) -> bool:
+        """Whether the workers' gradients at x* differ, and cancel."""
+        return False
+
+    @property
+    def is_thorough(self) -> bool:
+        """Whether the search should spend more inequalities and more solves on the least factor."""
+        return False
 
     def _moved(self, world: RandomRound, spans: Spans, x: Vec) -> list[Vec]:
         """The first state at x, moved by any combination of the directions."""
@@ -462,21 +516,21 @@ class ScriptedRound:
 
     # --- features ----------------------------------------------------------------------------------------------------
 
+    def places_in(self, vectors: Iterable[Vec]) -> set[int]:
+        """The places that these vectors of a script read."""
+        registers = {k for v in vectors for k in (*v.mean, *v.dev)}
+        return {k - 1 for k in registers if 1 <= k <= len(self.names)}
+
     @cached_property
     def heard(self) -> set[int]:
         """The places on which the model, a call or the measure depends.  V cannot pay for the others."""
-
-        def places_in(vectors: Iterable[Vec]) -> set[int]:
-            registers = {k for v in vectors for k in (*v.mean, *v.dev)}
-            return {k - 1 for k in registers if 1 <= k <= len(self.names)}
-
         steps = self.all_steps
-        heard = {self.model}
-        heard |= places_in(call.argument for script in (*steps, self.measure) for call in script.calls)
-        heard |= places_in(v for script in (*steps, self.measure) for call in script.calls for v in call.more)
-        heard |= places_in(v for _, v in self.measure.forms[0].squares)
+        measures = [] if self.measures_moves else [self.measure]
+        calls = [call for script in (*steps, *measures) for call in script.calls]
+        heard = {self.model} | self.places_in(v for call in calls for v in (call.argument, *call.more))
+        heard |= self.places_in(v for measure in measures for _, v in measure.forms[0].squares)
         while True:
-            sources = places_in(step.vectors[k] for step in steps for k in heard)
+            sources = self.places_in(step.vectors[k] for step in steps for k in heard)
             if sources <= heard:
                 return heard
             heard |= sources
@@ -585,25 +639,40 @@ class ScriptedRound:
         distinct = [candidates.forms[k] for k, value in enumerate(generic_values) if generic_values.index(value) == k]
         return Script(candidates.calls, (*independent, *self.sums, *itertools.chain(*self._items)), tuple(distinct))
 
-    def _candidate_features(self) -> Script:
-        writer = self._writer()
-        places = [unshared(v) for v in writer.places]
-        x = places[self.model]
+    def _fields(self, writer: Writer, places: Sequence[Vec]) -> list[Vec]:
+        """The places that V reads one by one, from the virtual model; and that model from x*."""
         centre = self._centre(places)
         single = self.heard.difference(*self._summed_queues)
         fields = [v for k, v in enumerate(self._less_start(places, centre)) if k in single]
-        gradients = [writer.full_grad(point) for point in (centre, means(x), x, *self._coming(places))]
-        values = [Form(f=g.mean) for g in gradients]
-        at_minimiser = []
-        if self.setting.minimiser:
-            fields.append(centre - unshared(writer.optimum()))
-            at_minimiser.append(writer.full_grad(writer.optimum()))
+        return [*fields, centre - unshared(writer.optimum())] if self.setting.minimiser else fields
+
+    def _points(self, writer: Writer) -> list[Vec]:
+        """Where V reads the workers' gradients and values.  The first two points are shared."""
+        places = [unshared(v) for v in writer.places]
+        x = places[self.model]
+        return [] if self._may_be_infinite(OWN) else [self._centre(places), means(x), x, *self._coming(places)]
+
+    def _further_features(self, writer: Writer) -> tuple[list[Vec], list[Form]]:
+        """More vectors and values."""
+        return [], []
+
+    def _candidate_features(self) -> Script:
+        writer = self._writer()
+        fields = self._fields(writer, [unshared(v) for v in writer.places])
+        gradients = [writer.full_grad(point) for point in self._points(writer)]
+        values = [Form(f=g.mean) for g in gradients if terms_of(self.setting)[OWN].functions.values]
+        at_minimiser = [writer.full_grad(writer.optimum())] if self.setting.minimiser else []
         gradients += at_minimiser
-        if self.workers_differ_freely:  # nothing could pay for one worker's gradient or value
+        if self.is_shifted:
+            at_minimiser = []
+        elif self.workers_differ_freely:  # nothing could pay for one worker's gradient or value
             gradients = [means(g) for g in gradients]
             values = values[:2]
             at_minimiser = []
-        vectors = [side(v) for side in (means, deviations) for v in (*fields, *gradients, *self._probes(writer))]
+        further, further_values = self._further_features(writer)
+        values += further_values
+        whole = (*fields, *gradients, *self._probes(writer), *further)
+        vectors = [side(v) for side in (means, deviations) for v in whole]
         if self.one_matrix:
             vectors += [writer.gossip(deviations(v)) for v in (*fields, *at_minimiser) if v.dev]
         return writer.script(vectors, values)
@@ -643,16 +712,7 @@ def _only_reads(call: Call) -> bool:
 
 def _check_setting(setting: Setting) -> None:
     """Raise Unsupported for problems that scripts do not cover."""
-    if setting.functions.name not in CLASSES:
-        raise Unsupported(f"{SCRIPTED} needs workers' functions of the class {' or '.join(CLASSES)}")
     if setting.functions.minimiser and not setting.objective:
         raise Unsupported("a rate with an empty objective: nothing defines x*; leave objective out")
-    if setting.groups:
-        raise Unsupported(f"{SCRIPTED} needs workers that are alike")
-    for name, functions, *_ in setting.others:
-        if functions.name not in FURTHER_CLASSES or of_each_worker(name) or not setting.functions.minimiser:
-            raise Unsupported(f"{SCRIPTED} takes a sum of convex functions, of which only the first differs by worker")
-        if name not in setting.objective or setting.name not in setting.objective:
-            raise Unsupported(f"{SCRIPTED} needs all functions in the objective")
-    if any(mu == L for mu, L in curvatures_of(setting)):
-        raise Unsupported(f"{SCRIPTED} needs mu < L; a slightly smaller mu covers mu = L")
+    if why := why_not_covered(setting):
+        raise Unsupported(f"{SCRIPTED} {why}")

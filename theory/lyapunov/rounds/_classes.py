@@ -1,0 +1,173 @@
+"""What the prover of rates needs of a class of functions.  All of it is read from the class's own inequalities."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from fractions import Fraction
+from functools import cache
+from typing import TYPE_CHECKING, NamedTuple, cast
+
+from verify_rates.solvers.words import of_each_worker
+from verify_rates.theory.symbolic.assumptions.classes import FunctionClass, Linear, get_class
+from verify_rates.theory.symbolic.assumptions.interpolation import Rule
+from verify_rates.theory.symbolic.assumptions.setting import Setting, Term
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
+
+if TYPE_CHECKING:
+    from verify_rates.theory.symbolic.assumptions.interpolation import Rows
+
+SMOOTH_CLASSES = ("smooth_strongly_convex", "smooth")
+GRADIENT, MOVE, EXCESS = range(3)  # the formal vectors on which a rule runs
+SYMMETRIES = {Linear.SYMMETRIC: 1, Linear.SKEW: -1, Linear.ANY: 0}
+
+
+class Relation(NamedTuple):
+    """``sign (f_j - f_i) + tangent <g_j, dx> + moves |dx|^2 + mixed <e, dx> + excesses |e|^2 <= 0``.
+
+    Here ``dx = x_i - x_j``, and e is the excess ``g_i - g_j - shift dx``.  With ``at_minimiser``, point i must be x*.
+    """
+
+    sign: int
+    tangent: Fraction
+    moves: Fraction
+    mixed: Fraction
+    excesses: Fraction
+    at_minimiser: bool
+
+    @property
+    def is_symmetric(self) -> bool:
+        """Whether the inequality of j and i is that of i and j."""
+        return not (self.sign or self.tangent or self.at_minimiser)
+
+
+class LinearMap(NamedTuple):
+    """The gradients are ``g* + M (x - x*)``.  ``M' = symmetry M`` unless that is 0; the ends bound M as a spectrum."""
+
+    low: Fraction
+    high: Fraction
+    symmetry: int
+
+
+class _AtTwoPoints(Vec):
+    """What a rule takes for all rows: the vector at point j, whose item is that at point i."""
+
+    __slots__ = ("at_first",)
+
+    def __init__(self, at_first: Vec, at_second: Vec) -> None:
+        super().__init__(at_second.mean)
+        self.at_first = at_first
+
+    def __getitem__(self, _: int) -> Vec:
+        return self.at_first
+
+
+def _read(rule: Rule, kappa: Fraction, shift: Fraction, unit: Fraction, at_minimiser: bool) -> Iterator[Relation]:
+    """Run a rule on formal vectors.  It has gradients in the given unit."""
+    gradient, move, excess = (Vec({k: ONE}) for k in (GRADIENT, MOVE, EXCESS))
+    change = excess + shift / unit * move
+    x = _AtTwoPoints(move, Vec())
+    g = _AtTwoPoints(Vec(), -change) if at_minimiser else _AtTwoPoints(gradient + change, gradient)
+    for sign, products in rule(cast("Rows", x), cast("Rows", g), 0, kappa):
+        factors = dict.fromkeys([(GRADIENT, MOVE), (MOVE, MOVE), (MOVE, EXCESS), (EXCESS, EXCESS)], ZERO)
+        for u, v in cast("list[tuple[Vec, Vec]]", products):
+            for i, a in u.mean.items():
+                for j, b in v.mean.items():
+                    factors[min(i, j), max(i, j)] += a * b
+        tangent, moves, mixed, excesses = factors.values()
+        yield Relation(sign, tangent, moves * unit, mixed, excesses / unit, at_minimiser)
+
+
+def relations_of(term: Term, shift: Fraction = ZERO) -> list[Relation]:
+    """The inequalities of two points of a function."""
+    functions = term.functions
+    unit = term.L if functions.takes_L else ONE
+    relations = [*_read(functions.pairs, term.mu / unit, shift, unit, at_minimiser=False)]
+    if functions.at_minimiser:
+        relations += _read(functions.at_minimiser, term.mu / unit, shift, unit, at_minimiser=True)
+    return relations
+
+
+def linear_map_of(term: Term) -> LinearMap | None:
+    """None unless the gradients are linear."""
+    functions = term.functions
+    if not functions.linear:
+        return None
+    is_convex = functions.linear is Linear.SYMMETRIC and functions.convex
+    return LinearMap(term.mu if is_convex else -term.L, term.L, SYMMETRIES[functions.linear])
+
+
+def _on_differences(term: Term) -> Iterator[tuple[Fraction, Fraction, Fraction]]:
+    """a, b and c with ``a |dx|^2 + b <dg, dx> + c |dg|^2 <= 0`` at any two points."""
+    for one in relations_of(term):
+        if not one.at_minimiser:  # the sum of both directions has no values
+            yield one.moves, one.mixed - one.tangent / 2, one.excesses
+    if linear := linear_map_of(term):
+        yield linear.low * linear.high, -linear.low - linear.high, ONE
+        if linear.symmetry < 0:
+            yield ZERO, -ONE, ZERO
+
+
+@cache
+def has_corners(class_name: str) -> bool:
+    """Whether a point may have several gradients."""
+    return not any(c > 0 for *_, c in _on_differences(Term("", get_class(class_name), ONE, ONE / 2)))
+
+
+def is_cocoercive(term: Term) -> bool:
+    """Whether two gradients are equal if their difference is orthogonal to that of their points."""
+    return any(c > 0 and a >= 0 for a, _, c in _on_differences(term))
+
+
+def has_one_proximal_point(term: Term, step_size: Fraction) -> bool:
+    """Whether ``dx = -step_size dg`` leaves only ``dg = 0``."""
+    return any(a * step_size * step_size - b * step_size + c > 0 for a, b, c in _on_differences(term))
+
+
+def _for_rates(term: Term) -> FunctionClass:
+    """A rate holds at every scale, so it has no use for a bound on gradients or on a set."""
+    functions = term.functions
+    if functions.indicator or functions.lipschitz:
+        return get_class("convex")
+    if functions.name == "smooth_strongly_convex" and term.mu == term.L:
+        return get_class("quadratic")
+    return functions
+
+
+def terms_of(setting: Setting) -> list[Term]:
+    """All functions by their numbers, each with the class for which its rate is proved."""
+    return [term._replace(functions=_for_rates(term)) for term in setting.terms]
+
+
+def is_smooth(setting: Setting) -> bool:
+    """Whether the workers have smooth functions with ``mu < L``, and nothing else is known of them."""
+    return terms_of(setting)[0].functions.name in SMOOTH_CLASSES
+
+
+def holds_quadratics(setting: Setting) -> bool:
+    """Whether the workers' class has all curvatures from mu to L, and every further class its mu."""
+    own = setting.functions
+    if own.indicator or own.lipschitz or own.linear is Linear.SKEW or (setting.L > 1 and not own.scales):
+        return False
+    return not any(term.functions.bounded for term in setting.others)
+
+
+def why_not_covered(setting: Setting) -> str | None:
+    """What a rate in fractions needs, and this setting lacks."""
+    own, *others = terms = terms_of(setting)
+    if setting.groups:
+        return "needs workers that are alike"
+    if not setting.minimiser and own.functions.name != "smooth":
+        return "needs a class with minimisers, or smooth functions"
+    if others and not all(term.functions.minimiser for term in terms):
+        return "takes a sum of convex functions or of operators"
+    if others and len(setting.objective) < len(terms):
+        return "needs all functions in the objective"
+    for term in terms:
+        if term.functions.further:
+            return f"knows only inequalities of two points, and not the class {term.functions.name}"
+    has_own_minimisers = setting.n != 1 and setting.zeta2_star != 0
+    if own.functions.at_minimiser and has_own_minimisers:
+        return f"needs a minimiser that all workers share, for the class {own.functions.name}"
+    if setting.zeta2_sup is not None and any(of_each_worker(term.name) for term in others):
+        return "takes zeta2_sup only if the first function alone differs by worker"
+    return None
