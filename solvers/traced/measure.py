@@ -173,13 +173,23 @@ def check_measure(measure: Measure, state: Any, h: Hyper, count: int = 0) -> Non
     _MeasureProgram(getattr(measure, "source", measure), state, count, lambda: 0.5).readable(h)
 
 
-def graphs_of(measure: Measure, state: Any, h: Hyper, delta: float, moving: Sequence[str] = ()) -> list[Graph]:
-    """The graphs of a measure of one state, as :meth:`Program.every` lists those of a step.  Each has one result."""
-    program = _MeasureProgram(getattr(measure, "source", measure), state, 0, lambda: delta)
+def all_graphs(
+    measure: Measure, state: type, h: Hyper, delta: float, moving: Sequence[str] = (), count: int = 0
+) -> list[Graph]:
+    """The graphs of a measure, as :meth:`Program.every` lists those of a step.  Each has one result.
+
+    With ``count``, the measure gets a list of so many states.
+    """
+    program = _MeasureProgram(getattr(measure, "source", measure), state, count, lambda: delta)
     try:
-        graphs = program.every(h, moving)
+        return program.every(h, moving)
     except (UsageError, AttributeError, TypeError) as error:  # as for a root of a norm, which a run can take
         raise Untraceable(str(error)) from error
+
+
+def graphs_of(measure: Measure, state: Any, h: Hyper, delta: float, moving: Sequence[str] = ()) -> list[Graph]:
+    """The graphs of a measure of one state, if it gives every word a value of the right kind."""
+    graphs = all_graphs(measure, state, h, delta, moving)
     for graph in graphs:
         if any(_doubts(graph)) or any(
             op == "mean" and graph.nodes[args[0]].type is Kind.SHARED for op, args, *_ in graph.nodes

@@ -194,7 +194,7 @@ def test_a_claim_takes_one_line_of_a_narrow_terminal():
         console.print(Report([result(sourced), refuted("fails")]).table(100))
     lines = capture.get().rstrip().splitlines()
     assert len(lines) == 4 and all(len(line) <= 100 for line in lines)
-    assert "demo.1.repaired" in lines[2] and "worst case x1" in lines[2] and "Somebody" not in lines[2]
+    assert "demo.1.repaired" in lines[2] and "worst case at 1 point" in lines[2] and "Somebody" not in lines[2]
 
 
 def test_the_table_shows_what_matters():
@@ -203,16 +203,15 @@ def test_the_table_shows_what_matters():
     for wanted in (
         "demo.1",
         "0.5",
-        "worst case x1",
-        "NOT AS EXPECTED",
+        "worst case at 1 point",
         "refuted (expected)",
         "without evidence",
-        "runs x1",
+        "runs at 1 point",
         "warning: careful",
     ):
         assert wanted in text
     assert report.summary() == (
-        "6 claims: 1 holds, 1 consistent, 2 refuted, 1 inconclusive, 1 not checkable; 1 NOT as expected."
+        "6 claims: 1 holds, 1 consistent, 2 refuted, 1 inconclusive, 1 not checkable; 1 needs attention."
     )
     assert "cached" in str(Report([result(cached=True)], {}))
 

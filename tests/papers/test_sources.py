@@ -165,4 +165,4 @@ def test_a_report_shows_sources_first_and_folds_our_own_failures(tmp_path):
 def test_a_surprise_is_never_folded_away():
     ours = [claims()[name] for name in ("acco.6", "acco.7", "acco.9", "zen.4", "zen.12", "poplar.3")]
     surprise = replace(claims()["poplar.3.proportional"], expect="holds")
-    assert "NOT AS EXPECTED" in str(vr.check([*ours, surprise], jobs=1))
+    assert "1 needs attention" in str(vr.check([*ours, surprise], jobs=1))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import math
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 from functools import cache
@@ -33,6 +33,25 @@ Measure = Callable[..., Number]
 
 class TooLarge(Unsupported):
     """The value would take too long to compute."""
+
+
+def workers_in_words(n: int) -> str:
+    """A number of workers in words.
+
+    >>> workers_in_words(1), workers_in_words(1200)
+    ('one worker', '1,200 workers')
+    """
+    return {1: "one worker", 2: "two workers"}.get(n, f"{n:,} workers")
+
+
+def parabola_in_words(curvature: float, slope: float = 0.0) -> str:
+    """A parabola with this slope at 0.
+
+    >>> parabola_in_words(1), parabola_in_words(0.5, -2)
+    ('0.5 x^2', '0.25 x^2 - 2 x')
+    """
+    linear = f" {'+' if slope > 0 else '-'} {abs(slope):.6g} x" if slope else ""
+    return f"{curvature / 2:.6g} x^2{linear}"
 
 
 @dataclass(frozen=True)
@@ -94,6 +113,47 @@ class Parabolas:
     def to_dict(self) -> dict[str, float]:
         """The numbers that differ from their defaults."""
         return {f.name: value for f in fields(self) if (value := getattr(self, f.name)) != f.default or f.name == "n"}
+
+    @staticmethod
+    def from_dict(numbers: Mapping[str, Number]) -> Parabolas:
+        """The problem that :meth:`to_dict` has written."""
+        return Parabolas(**{name: value for name, value in numbers.items() if name != "name"})
+
+    def in_words(self) -> str:
+        """The workers with their functions, noise, compressor and start.
+
+        >>> Parabolas(n=2, x0=1, zeta2_star=4, scale=0.5).in_words()
+        'two workers with f_1(x) = 0.5 x^2 + 2 x and f_2(x) = 0.5 x^2 - 2 x, the compressor C(v) = 0.5 v, and x0 = 1'
+        """
+        parts = [f"{workers_in_words(self.n)} with {self._functions_in_words()}"]
+        if math.isfinite(self.box):
+            parts.append(f"continued with the curvature {self.outside:.6g} beyond |x| = {self.box:.6g}")
+        if self.sigma2:
+            parts.append(f"gradient noise of +-{math.sqrt(self.sigma2):.6g}")
+        if self.sent < 1 or self.scale != 1 or self.bias:
+            parts.append(f"the compressor C(v) = {self._compressor_in_words()}")
+        if self.mixing:
+            parts.append(f"gossip that keeps the share {self.mixing:.6g} of a worker's deviation from the mean")
+        return f"{', '.join(parts)}, and x0 = {self.x0:.6g}"
+
+    def _functions_in_words(self) -> str:
+        if self.kinked:
+            bend = f"whose curvature falls to {self.low:.6g} left of x = {0.0 - self.knee:.6g}"
+            return f"f(x) = {parabola_in_words(self.high)}, {bend}"
+        if self.alike:
+            return f"f(x) = {parabola_in_words(self.high)}"
+        first, second = map(parabola_in_words, (self.high, self.low), self.offsets())
+        if self.n == 2:
+            return f"f_1(x) = {first} and f_2(x) = {second}"
+        return f"f_i(x) = {first} for {self.sizes[0]:,} of them and f_i(x) = {second} for the others"
+
+    def _compressor_in_words(self) -> str:
+        message = "v" if self.scale == 1 else f"{self.scale:.6g} v"
+        if self.one_sided:
+            message += " for v < 0 and v otherwise"
+        if self.sent < 1:
+            message += f" with probability {self.sent:.6g} and 0 otherwise"
+        return message + (f" plus {self.bias:.6g}" if self.bias else "")
 
     def within(self, reach: float) -> Parabolas:
         """The problem with this box and this radius, as far as it has them."""

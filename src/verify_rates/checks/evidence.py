@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import math
 import time
-from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from verify_rates.checks.base.meanings import shared, unused, without_start
 from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import Check, State, Verdict, judge, outcome, undecided
+from verify_rates.checks.base.verdicts import Check, State, Verdict, judge, kinds_in_words, outcome, undecided
 from verify_rates.checks.by_runs.formula import check_formula
 from verify_rates.checks.reports.result import Result
 from verify_rates.solvers.own import blamed
@@ -88,7 +87,7 @@ def _message(result: Result) -> str:
         return "no check applies: " + "; ".join(reasons[:3])
     if verdict is Verdict.INCONCLUSIVE:
         return _why_undecided(*undecided(counted))
-    kinds = ", ".join(f"{kind} x{count}" for kind, count in Counter(check.kind for check in counted).items())
+    kinds = kinds_in_words(counted)
     if refutation := result.refutation:
         return f"{verdict.sentence} at {refutation.where} ({kinds}; {refutation.message or refutation.kind})"
     closest = max(counted, key=_closeness)

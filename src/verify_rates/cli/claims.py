@@ -10,6 +10,7 @@ import shutil
 import sys
 import warnings
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -20,7 +21,7 @@ from verify_rates.arguments.userfile import load_all, measure
 from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NATURAL, OUTPUT
 from verify_rates.cli.common.output import print_json, print_table, say, writable
 from verify_rates.cli.front import main
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.support.later import later
 from verify_rates.support.plain import answer_first, plain
 from verify_rates.theory.symbolic.vectors.hints import in_shell
@@ -31,6 +32,7 @@ with later():
     from verify_rates.checks.pipeline import select
     from verify_rates.checks.reports import store, witness
     from verify_rates.checks.reports.junit import save
+    from verify_rates.checks.reports.result import Result
     from verify_rates.checks.reports.store import write_atomically
     from verify_rates.checks.reports.witness import close, read
     from verify_rates.cli.common.progress import Progress
@@ -80,7 +82,9 @@ REPLAYS_SHOWN = 5  # refuted claims whose replay is spelt out
 )
 @click.option("--fresh", is_flag=True, help="Compute everything, even what is kept from earlier runs.")
 @click.option(
-    "--witness-dir", metavar="DIR", help="Where witnesses of refuted claims are written (default: in the cache)."
+    "--witness-dir",
+    metavar="DIR",
+    help="Write the witnesses of refuted claims here, each with a NumPy script.",
 )
 def check(globs, suite, files, attack, data, json_out, html, junit, seed, jobs, scheduler, strict, fresh, witness_dir):
     """Check claims against exact worst cases and runs.
@@ -144,10 +148,7 @@ def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
     elif len(report):
         click.echo(answer_first(report.summary()))
         print_table(report.table(shutil.get_terminal_size().columns if sys.stdout.isatty() else None))
-        click.echo(
-            "measured/bound is the largest ratio found; * marks a bound that is claimed to be exact. "
-            "The number after x counts points."
-        )
+        click.echo("measured/bound is the largest ratio found; * marks a bound that is claimed to be exact.")
         for verdict in dict.fromkeys(r.verdict for r in report.results):
             click.echo(f"'{verdict.value}' means: {verdict.sentence}.")
         for line in (*report.attacks(), *report.scope()):
@@ -174,9 +175,11 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> No
         if r.verdict is Verdict.REFUTED and r.witness:
             path = Path(folder) / f"{_file_name(r.claim.id)}.json" if folder else _kept(r.claim.id)
             source = owners.get(r.claim.id, "")
-            made = witness.stored(r.claim.id, r.witness, source)
+            made = witness.stored_with_claim(r.claim, r.witness, source)
             try:
                 write_atomically(path, json.dumps(plain(made), indent=1) + "\n")
+                if folder:
+                    _keep_script(r, path.with_suffix(".counterexample.py"))
             except OSError as e:
                 raise UsageError(f"cannot write the witness {str(path)!r}: {e.strerror or e}.") from None
             given = f" --from {source}" if source else ""
@@ -187,6 +190,11 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> No
         say(line)
     if len(told) > REPLAYS_SHOWN:
         say(f"{len(told) - REPLAYS_SHOWN} more are refuted; each replays by its id.")
+
+
+def _keep_script(result: Result, path: Path) -> None:
+    with suppress(Unsupported):  # the witness is no run, or too large
+        write_atomically(path, result.script())
 
 
 def _kept(claim_id: str) -> Path:

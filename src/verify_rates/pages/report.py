@@ -18,16 +18,30 @@ from importlib import resources
 from pathlib import Path
 from string import Template
 
+import sympy as sp
 from matplotlib.figure import Figure
 
+from verify_rates.checks.attacks.orders import at_its_strictest
+from verify_rates.checks.base.records import Json
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks.base.verdicts import shown as point
+from verify_rates.checks.by_runs.parabolas import shorter_runs
 from verify_rates.checks.by_runs.runs import measure_from, problem_of
-from verify_rates.checks.reports.report import HTML_COLOURS, SYMBOLS, Report, save_text, shown, source, tightness
+from verify_rates.checks.reports.notes import decisive, needs_remark
+from verify_rates.checks.reports.report import (
+    HTML_COLOURS,
+    SYMBOLS,
+    Report,
+    save_text,
+    shown,
+    source,
+    surprise,
+    tightness,
+)
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.standing import amounts_to, is_ours, premises_met, verdict_words
 from verify_rates.checks.reports.store import versions
-from verify_rates.checks.reports.witness import stored
+from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.pages import mathml
 from verify_rates.pages.evidence import assumptions, refuting
@@ -38,7 +52,7 @@ from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method, methods
 from verify_rates.support.plain import no_formula
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, claims
-from verify_rates.theory.letters.symbols import parse_condition
+from verify_rates.theory.letters.symbols import parse, parse_condition
 from verify_rates.theory.symbolic.vectors.hints import in_shell
 from verify_rates.theory.worst_case.instances.instance import Instance
 
@@ -66,6 +80,7 @@ def write_html(report: Report, path: str | Path) -> Path:
     page = Template(resources.files("verify_rates.pages").joinpath("report.html").read_text("utf-8")).substitute(
         summary=escape(_title(report)),
         notes="".join(f"<p>{escape(line)}</p>" for line in _notes(report)),
+        scope="".join(f"<p>{escape(in_shell(line))}</p>" for line in _scope(report)),
         verdicts=_options(r.verdict.value for r in order),
         origins=_options(ORIGINS[r.claim.provenance] for r in order),
         claims="\n".join(sections),
@@ -84,14 +99,18 @@ def _title(report: Report) -> str:
 
 
 def _notes(report: Report) -> Iterator[str]:
-    """What concerns the whole check.  The finding on a claim stands in its own section."""
+    """The verdicts that need action, in one sentence each."""
     if report.interrupted:
         yield "The check was interrupted."
-    surprises = [r.claim.id for r in report.results if not r.as_expected]
-    if surprises and len(report) > 1:
-        yield f"Another verdict was expected for {', '.join(surprises)}."
-    yield from map(in_shell, report.scope())
+    for r in sorted(filter(needs_remark, report.results), key=_rank):
+        yield f"{r.claim.id}: {verdict_words(r)}{surprise(r)}; {decisive(r).partition('; ')[0]}."
     yield from replace(report, results=[]).remarks()
+
+
+def _scope(report: Report) -> list[str]:
+    """How far the verdicts reach, without the findings that stand in the claims' own sections."""
+    findings = {f"{r.claim.id}: {r.message}." for r in report.results}
+    return [line for line in report.scope() if line not in findings]
 
 
 def _rank(r: Result) -> tuple[bool, ...]:
@@ -134,9 +153,8 @@ def _claim(r: Result, files: str, unfolded: bool) -> str:
         "Scope": not (r.attack or r.proof or c.covers or witness or c.not_checkable)
         and "the listed points only; the domain was not attacked",
     }
-    parts = [_facts(facts), _theorem(c), _algorithm(c, unfolded)]
-    if witness:
-        parts += ["<h3>Witness</h3>", _bars(witness), _picture(witness), _replay(r, files)]
+    parts = [_counterexample(r, witness, files)] if witness else []
+    parts += [_theorem(c), _algorithm(c, unfolded), "<h3>Evidence</h3>", _facts(facts)]
     if r.attack:
         fronts = [(f.arena, f.domain, f.points, f.undecided, f.ratio or None, point(f.at)) for f in r.attack.fronts]
         parts += ["<h3>Attack</h3>", _table(("by", "domain", "points", "undecided", "largest ratio", "at"), fronts)]
@@ -147,8 +165,7 @@ def _claim(r: Result, files: str, unfolded: bool) -> str:
         ]
         table = _table(("by", "point", "at least", "at most", "bound", "result"), rows)
         parts.append(f"<details><summary>Checked points: {len(rows)}</summary>{table}</details>")
-    surprise = "" if r.as_expected else f", but expected to {c.expect.removesuffix('s')}"
-    verdict = f"{SYMBOLS[r.verdict][0]} {shown(r)}{surprise}"
+    verdict = f"{SYMBOLS[r.verdict][0]} {shown(r)}{surprise(r)}"
     return (
         f'<details class=claim data-verdict="{r.verdict.value}" '
         f'data-origin="{ORIGINS[c.provenance]}"{" open" * unfolded}><summary><b '
@@ -216,10 +233,56 @@ def _rule_and_code(method: Method, noisy: bool) -> str:
     return f"{mathml.aligned(rule.rows)}<p>Here {meanings}.</p><details><summary>Its code</summary>{code}</details>"
 
 
+def _counterexample(r: Result, check: Check, files: str) -> str:
+    """The counterexample in words beside its picture, and the files with which a reader runs it again."""
+    words = r.counterexample
+    text = f"<p>{escape(words)}</p>" if words else _bars(check)
+    text += _family((check.witness or {}).get("family", {})) + _script(r) + _replay(r, files)
+    return f"<h3>Counterexample</h3><div class=beside><div>{text}</div>{_picture(r.claim, check)}</div>"
+
+
+def _family(family: Json) -> str:
+    """Why no constant works: how the ratio grows, and the term that the bound lacks."""
+    sentences = []
+    if "powers" in family:
+        moves = (rf"{tex(sp.Symbol(name))} \propto s^{{{power}}}" for name, power in family["powers"].items())
+        along = ", ".join(mathml.inline(move.removesuffix("^{1}")) for move in moves)
+        growth = mathml.inline(f"s^{{{family['exponent']:.2g}}}")
+        limit = mathml.inline(r"s \to \infty")
+        sentences.append(f"No constant works: with {along} and {limit}, left side over bound grows like {growth}.")
+    if family.get("missing"):
+        sentences.append(f"The bound lacks a term of about {_term(family['missing'])}.")
+    return f"<p>{' '.join(sentences)}</p>" if sentences else ""
+
+
+def _term(text: str) -> str:
+    try:
+        return mathml.inline(tex(sp.N(parse(text), 2)))
+    except UsageError:  # it has a parameter of the user's method
+        return f"<code>{escape(text)}</code>"
+
+
+def _link(text: str, file: str, media_type: str, content: str) -> str:
+    data = base64.b64encode(content.encode()).decode()
+    return f'<a download="{file}" href="data:{media_type};base64,{data}">{text}</a>'
+
+
+def _script(r: Result) -> str:
+    try:
+        link = _link("Save the script", "counterexample.py", "text/x-python", r.script())
+    except (Unsupported, UsageError):
+        return ""
+    return f"<p>{link} and run <code>python counterexample.py</code>. It needs NumPy alone.</p>"
+
+
 def _replay(r: Result, files: str) -> str:
-    """The witness itself, so that a reader can run it again."""
-    data = base64.b64encode(json.dumps(stored(r.claim.id, r.witness or {})).encode()).decode()
-    link = f'<a download="witness.json" href="data:application/json;base64,{data}">Save the witness</a>'
+    """The witness itself.  It replays alone if it can state its claim."""
+    content = stored_with_claim(r.claim, r.witness or {})
+    link = _link("Save the witness", "witness.json", "application/json", json.dumps(content))
+    if "stated" in content or r.claim.id in claims():
+        files = ""
+    elif not files:
+        return f"<p>{link} and call <code>vr.replay('witness.json', claim)</code> where the claim is defined.</p>"
     return f"<p>{link} and run <code>verify-rates replay witness.json{escape(files)}</code></p>"
 
 
@@ -238,7 +301,7 @@ def _bars(check: Check) -> str:
     )
 
 
-def _picture(check: Check) -> str:
+def _picture(claim: Claim, check: Check) -> str:
     """The worst function, or the run.  Some classes of functions have no picture."""
     witness = check.witness or {}
     try:
@@ -248,6 +311,9 @@ def _picture(check: Check) -> str:
         elif witness.get("kind") in ("run", "moments"):
             figure = _run(check)
             caption = "The run that beats the bound."
+        elif witness.get("kind") == "parabolas":
+            figure = _by_length(claim, witness)
+            caption = "Both sides of the bound, for runs of N steps."
         else:
             return ""
     except (Unsupported, UsageError):
@@ -256,6 +322,18 @@ def _picture(check: Check) -> str:
     figure.savefig(png, format="png", dpi=120, bbox_inches="tight", metadata={"Software": None})
     image = f'<img alt="{caption}" src="data:image/png;base64,{base64.b64encode(png.getvalue()).decode()}">'
     return f"<figure>{image}<figcaption>{caption}</figcaption></figure>"
+
+
+def _by_length(claim: Claim, witness: Json) -> Figure:
+    checks = shorter_runs(at_its_strictest(claim), witness)
+    steps = [check.parameters["steps"] for check in checks]
+    left, bounds = [check.lower for check in checks], [check.bound or 0.0 for check in checks]
+    figure = new_figure(4.5, 3)
+    axis = figure.add_subplot(xlabel="N", xscale="log", yscale="log" if min(*left, *bounds) > 0 else "linear")
+    axis.plot(steps, left, ".-", color=HTML_COLOURS[Verdict.REFUTED], label="left side")
+    axis.plot(steps, bounds, ".--", color="black", label="bound")
+    axis.legend()
+    return figure
 
 
 def _run(check: Check) -> Figure:

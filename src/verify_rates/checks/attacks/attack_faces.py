@@ -17,6 +17,7 @@ from verify_rates.checks.base.meanings import without_start
 from verify_rates.checks.base.records import Numbers, Values
 from verify_rates.checks.base.verdicts import RTOL_RUN, Check
 from verify_rates.checks.by_runs.parabolas import (
+    KIND,
     LONG_DELAY,
     check_parabolas,
     constants_of,
@@ -420,7 +421,7 @@ class Face:
     def where(self, point: Numbers) -> Values:
         """The free letters and the problem at a point of the claim, as a report shows them."""
         problem, letters = self._problem_and_letters(point)
-        return {**letters, "problem": problem.to_dict()}
+        return {**letters, "problem": {"name": KIND, **problem.to_dict()}}
 
     def confirm(self, point: Numbers, seed: int, constant: float = 1.0) -> Check:
         """The full check at a point, with this value for the unknown constants."""

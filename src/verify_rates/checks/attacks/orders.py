@@ -28,7 +28,7 @@ from verify_rates.checks.attacks.attack_terms import (
 from verify_rates.checks.attacks.monomial import monomial
 from verify_rates.checks.attacks.summands import least_constant, spelt_out, with_strict_conditions
 from verify_rates.checks.base.arithmetic import hides_a_constant, names_in
-from verify_rates.checks.base.records import Numbers, Values
+from verify_rates.checks.base.records import Json, Numbers, Values
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome, shown
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim, Point
@@ -167,21 +167,26 @@ def _growing_ray(climb: Climb, point: Numbers) -> Ray | None:
 def _without_constant(climb: Climb, point: Numbers, seed: int) -> list[Check]:
     """The refutation and its answer, or an open answer if the growth is only estimated; empty without growth."""
     face = climb.face
+    family: Json
     if ray := _growing_ray(climb, point):
         far_points = _far_points(climb, ray)
-        growth = f"{_growth(ray)}{_missing(face, climb.along(ray, 3))}"
+        growth = _growth(ray)
+        family = {"powers": ray.powers, "exponent": ray.exponent, "missing": monomial(face, climb.along(ray, 3))}
     elif face.ratio(point) >= NO_BOUND:
         far_points = [climb.simplest(point, NO_BOUND, SHRINK_WORK)]
-        growth = f"exceeds {NO_BOUND:g}{_missing(face, point)}"
+        growth = f"exceeds {NO_BOUND:g}"
+        family = {"missing": monomial(face, point)}
     else:
         return []
     reason = f"with {face.name}, measured/bound {growth}"
+    if family["missing"]:
+        reason += f"; the missing term is about {family['missing']}"
     for far in far_points:
         check, _ = confirmed(face, far, seed, TOO_LARGE)
         if check is None:
             break
         if outcome(check) is Verdict.REFUTED:
-            return _refuted(check, reason)
+            return _refuted(replace(check, witness=(check.witness or {}) | {"family": family}), reason)
     doubt = f"no C seems to work: {reason}; this is an estimate, and no witness beats it with C = {TOO_LARGE:g}"
     return [Check(KIND, {}, None, math.nan, math.nan, status=doubt, message=doubt)]
 
@@ -208,11 +213,6 @@ def _far_points(climb: Climb, ray: Ray) -> list[Numbers]:
     first = max(1, math.ceil(lacking_decades / ray.exponent) - 1)
     points = [climb.along(ray, decades) for decades in range(first, MAX_DECADES + 1)[:3]]
     return [point for point in points if climb.face.case(point)]
-
-
-def _missing(face: Face, point: Numbers) -> str:
-    term = monomial(face, point)
-    return term and f"; the missing term is about {term}"
 
 
 def _at_points(claim: Claim, evidence: Evidence) -> list[Need]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import enum
 import math
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any, SupportsFloat
 
@@ -16,6 +17,7 @@ from verify_rates.theory.claims import Claim, Point
 
 with later():
     from verify_rates.checks.base.statistics import e_value
+    from verify_rates.theory.quadratic.parabolas import Parabolas
 
 SCHEMA_VERSION = 1
 WORST_CASE = "worst case"
@@ -29,6 +31,7 @@ RTOL_RUN = 1e-9
 LEVEL = 1e-6
 
 _LIMITED_SIDES = {"<=": (True, False), ">=": (False, True), "==": (True, True)}  # above, below
+_SEARCHES = {"constant": "search for a constant", "terms": "search term by term"}  # kinds that have no single point
 _NOT_FINITE = {"inf": math.inf, "-inf": -math.inf, "nan": math.nan}  # JSON has them as texts
 
 
@@ -182,6 +185,18 @@ def disputed(check: Check, reason: str) -> Check:
     return replace(check, status=State.DISPUTED.because(reason), certified=False, witness=None)
 
 
+def kinds_in_words(checks: Iterable[Check]) -> str:
+    """What the checks are, and at how many points.
+
+    >>> kinds_in_words([Check(kind, {}, None, 0, 0) for kind in ("worst case", "worst case", "constant")])
+    'worst case at 2 points, search for a constant'
+    """
+    counts = Counter(check.kind for check in checks)
+    return ", ".join(
+        _SEARCHES.get(kind) or f"{kind} at {count} point{'s' * (count > 1)}" for kind, count in counts.items()
+    )
+
+
 def shown(point: Mapping[str, object]) -> str:
     """A parameter point as text.
 
@@ -192,6 +207,8 @@ def shown(point: Mapping[str, object]) -> str:
 
 
 def _shown_value(value: object) -> str:
+    if isinstance(value, Mapping) and value.get("name") == "parabolas":
+        return f"({Parabolas.from_dict(value).in_words()})"
     if isinstance(value, Mapping):
         return f"({shown(value)})"
     return f"{value:.6g}" if isinstance(value, float) else f"{value}"

@@ -6,6 +6,7 @@ import functools
 import math
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 import numpy as np
@@ -20,7 +21,7 @@ from verify_rates.checks.base.verdicts import LEVEL, RTOL_RUN, RTOL_SDP, Check, 
 from verify_rates.checks.by_runs.membership import other_letter
 from verify_rates.checks.by_runs.runs import SIGNED, lowered, ratio_text
 from verify_rates.checks.by_runs.signs import never_negative
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
@@ -39,6 +40,7 @@ MANY_WORKERS = 100  # for more, the smallest sample says how large the next one 
 MAX_COST = 1e9  # of a sample, in steps of single workers: about 4 s
 MAX_SCHEDULE = 20_000  # steps
 LONG_DELAY = 20  # from here on a state has too many second moments, and a run goes step by step
+DRAWN_LENGTHS, DRAWN_TRIALS = 14, 8  # of the shorter runs in a picture
 LOOKS = 1000  # an attack draws fewer samples than this, so together they keep the level of one
 NEGLIGIBLE = 1e-18  # a share of the squared size of a problem that the rounding of a step size can cause
 
@@ -244,6 +246,30 @@ def _never_negative(run: Run) -> bool:
 
 def check_witness(claim: Claim, witness: Point) -> Check:
     """The check that a witness records."""
-    point = dict(witness["point"])
-    problem = Parabolas(**{name: value for name, value in point.pop("problem").items() if name != "name"})
+    problem, point = _problem_and_point(witness)
     return check_parabolas(claim, problem, point, seed=witness.get("seed", 0), trials=witness.get("trials", 1))
+
+
+def shorter_runs(claim: Claim, witness: Point) -> list[Check]:
+    """The checks of a witness with fewer steps, as far as the claim admits them, and last the witness's own."""
+    problem, point = _problem_and_point(witness)
+    last = check_witness(claim, witness)
+    period = point.get("H", 1)
+    rounds = np.unique(np.geomspace(1, max(point.get("N", 1) // period, 1), DRAWN_LENGTHS).astype(int))
+    checks = []
+    for count in rounds[:-1].tolist():
+        with suppress(NotApplicable, Unsupported, UsageError):
+            checks.append(check_parabolas(claim, problem, point | {"N": count * period}, trials=DRAWN_TRIALS))
+    return [*checks, last]
+
+
+def run_of_witness(claim: Claim, witness: Point) -> Run:
+    """What a witness runs."""
+    problem, point = _problem_and_point(witness)
+    values = _values(claim, problem, point)
+    return run_of(claim, problem, get_method(claim.method).hypers(**hyper_of(claim, values)), values, start=False)
+
+
+def _problem_and_point(witness: Point) -> tuple[Parabolas, Numbers]:
+    point = dict(witness["point"])
+    return Parabolas.from_dict(point.pop("problem")), point

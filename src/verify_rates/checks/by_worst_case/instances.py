@@ -25,6 +25,12 @@ FIRST_ROUNDS = 3  # whose states are searched for a refutation
 
 def run_on_instance(claim: Claim, point: Point, recorded: Point) -> tuple[float, float]:
     """The measure that the method reaches, and the claim's bound there.  Raises UsageError."""
+    instance, values = instance_of(claim, point, recorded)
+    return instance.replay(claim.method), bound_at(claim, values)
+
+
+def instance_of(claim: Claim, point: Point, recorded: Point) -> tuple[Instance, Values]:
+    """The instance with the claim's measures, and the claim's parameters there.  Raises UsageError."""
     instance = Instance.from_dict(dict(recorded))
     values, problem = _recorded_question(claim, point, instance.statement)
     problem = as_recorded(claim, values, problem, instance)
@@ -34,8 +40,7 @@ def run_on_instance(claim: Claim, point: Point, recorded: Point) -> tuple[float,
             f"it may violate what the claim assumes of {' and '.join(letters)}."
         )
     _require_statement(claim, instance.statement, statement_of(claim.method, hyper_of(claim, values), **problem))
-    instance = replace(instance, measure=get_measure(problem["measure"]), initial=problem["initial"])
-    return instance.replay(claim.method), bound_at(claim, values)
+    return replace(instance, measure=get_measure(problem["measure"]), initial=problem["initial"]), values
 
 
 def _recorded_question(claim: Claim, point: Point, stated: Point) -> tuple[Values, Arguments]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator, Sequence
 
@@ -45,6 +46,23 @@ def on_answers(results: Sequence[Result]) -> Iterator[str]:
         has_answer = result.claim.unknown_constants or result.claim.chooses_points
         if has_answer and not needs_remark(result):
             yield f"{result.claim.id}: {result.message}."
+
+
+def decisive(result: Result) -> str:
+    """What decides a verdict, with the number first."""
+    check = result.refutation
+    if result.claim.unknown_constants or check is None or not check.bound or check.relation != "<=":
+        return result.message or result.verdict.sentence
+    ratio = check.lower / check.bound
+    if not 1 < ratio < math.inf:
+        return result.message
+    digits = max(3, 2 - math.floor(math.log10(ratio - 1)))
+    return f"the left side is {ratio:.{digits}g} times the bound; {result.message}"
+
+
+def finding(result: Result) -> str:
+    """What decides a verdict, and then the counterexample."""
+    return ". ".join(filter(None, (decisive(result), result.counterexample)))
 
 
 def needs_remark(result: Result) -> bool:

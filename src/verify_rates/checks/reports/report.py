@@ -12,7 +12,7 @@ from importlib import resources
 from pathlib import Path
 
 from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import SCHEMA_VERSION, State, Verdict
+from verify_rates.checks.base.verdicts import SCHEMA_VERSION, State, Verdict, kinds_in_words
 from verify_rates.checks.reports import notes
 from verify_rates.checks.reports.keys import versions
 from verify_rates.checks.reports.result import Result
@@ -23,6 +23,7 @@ from verify_rates.support.later import later
 from verify_rates.support.plain import answer_first, plain
 from verify_rates.support.views import Printer
 from verify_rates.theory.claims import ORIGINS, OWN, Point, claims
+from verify_rates.theory.sources import Source
 from verify_rates.theory.symbolic.vectors.hints import Hint
 
 with later():
@@ -187,7 +188,7 @@ class Report:
         if self.mistakes:
             parts.append(f"{len(self.mistakes)} more cannot be checked as written")
         if self._unexpected:
-            parts.append(f"{len(self._unexpected)} NOT as expected")
+            parts.append(f"{len(self._unexpected)} {'needs' if len(self._unexpected) == 1 else 'need'} attention")
         elif self.results and not (self._inconclusive or self.interrupted):
             parts.append("all as expected")
         if self.interrupted:
@@ -200,7 +201,7 @@ class Report:
     def remarks(self) -> list[str]:
         """A sentence for every claim that is not as expected or inconclusive; then mistakes, warnings and errors."""
         lines = [
-            f"{result.claim.id}: {verdict_words(result)}; {result.message or result.verdict.sentence}"
+            f"{result.claim.id}: {verdict_words(result)}; {notes.finding(result)}"
             for result in filter(notes.needs_remark, self)
         ]
         lines += [f"{wrong['claim']} cannot be checked as it is written: {wrong['message']}" for wrong in self.mistakes]
@@ -216,7 +217,7 @@ class Report:
     def scope(self) -> list[str]:
         """Where the refuted statements come from, and how many verdicts cover their listed points only."""
         origins = [f"{count} from {origin}" for origin, count in self.refuted_from.items() if count]
-        lines = [f"Refuted: {'; '.join(origins)}."] if self.counts[Verdict.REFUTED.value] > 1 else []
+        lines = [f"Refuted: {'; '.join(origins)}."] if self._refutes_several_sources() else []
         lines += notes.on_refutations(self.results)
         if folded := self._folded():
             lines.append(
@@ -226,6 +227,10 @@ class Report:
         lines += notes.on_answers(self.results)
         lines += notes.on_coverage(self.results, attacked=bool(self.settings.get("attack")))
         return lines
+
+    def _refutes_several_sources(self) -> bool:
+        refuted = [result for result in self if result.verdict is Verdict.REFUTED]
+        return len(refuted) > 1 and not all(map(_is_submitted, refuted))
 
     def closing(self) -> str:
         """The last sentence of a check that did not succeed: the exit code with its cause."""
@@ -275,7 +280,7 @@ class Report:
         return table
 
     def _sentences(self) -> list[str]:
-        return [*self.remarks(), *self.attacks(), *self.scope()]
+        return [*self.attacks(), *self.scope()]
 
     def __str__(self) -> str:
         """The table as plain text, as wide as it needs to be."""
@@ -283,13 +288,14 @@ class Report:
         with console.capture() as capture:
             console.print(self.table())
         table = "\n".join(line.rstrip() for line in capture.get().splitlines())
-        return "\n".join([answer_first(self.summary()), table, *self._sentences()])
+        return "\n".join([answer_first(self.summary()), *self.remarks(), table, *self._sentences()])
 
     def _repr_pretty_(self, printer: Printer, cycle: bool) -> None:
         printer.text(str(self))
 
     def _repr_html_(self) -> str:
         answer = f"<p><b>{html.escape(self.summary())}</b></p>"
+        answer += "".join(f"<p>{html.escape(remark)}</p>" for remark in self.remarks())
         head = "".join(f"<th style='text-align:left'>{html.escape(name)}</th>" for name in COLUMNS)
         body = "".join(map(_html_row, self._rows()))
         sentences = "".join(f"<p>{html.escape(sentence)}</p>" for sentence in self._sentences())
@@ -307,15 +313,14 @@ def _terminal_row(result: Result) -> list[Text]:
     if result.as_expected:
         verdict = Text(f"{mark} {shown(result)}", style=style)
     else:
-        verdict = Text(f"{mark} {shown(result)}  NOT AS EXPECTED", style="bold red")
+        verdict = Text(f"{mark} {shown(result)}{surprise(result)}", style="bold red")
     return [verdict, *(Text(cell, no_wrap=True, overflow="ellipsis") for cell in cells(result))]
 
 
 def _html_row(result: Result) -> str:
     mark, _ = SYMBOLS[result.verdict]
     colour = HTML_COLOURS[result.verdict] if result.as_expected else UNEXPECTED_COLOUR
-    warning = "" if result.as_expected else " <b>not as expected</b>"
-    verdict = f"<td style='text-align:left;color:{colour}'>{mark} {html.escape(shown(result))}{warning}</td>"
+    verdict = f"<td style='text-align:left;color:{colour}'>{mark} {html.escape(shown(result) + surprise(result))}</td>"
     others = "".join(f"<td style='text-align:left'>{html.escape(cell)}</td>" for cell in cells(result))
     tooltip = html.escape(f"{result.claim.statement} {result.message}", quote=True)
     return f"<tr title='{tooltip}'>{verdict}{others}</tr>"
@@ -343,12 +348,17 @@ def shown(r: Result) -> str:
     return verdict_words(r)
 
 
+def surprise(r: Result) -> str:
+    """What follows a verdict that passes where the claim is known to be false.  A refutation speaks for itself."""
+    return ", but expected to fail" if not r.as_expected and r.claim.expect == "fails" else ""
+
+
 def cells(r: Result) -> list[str]:
     """The table's further columns for one result, as text."""
     evidence = checked_by(r)
     duration = "cached" if r.cached else f"{r.seconds:.1f} s"
     if r.attack:
-        evidence += f", attack x{r.attack.points}"
+        evidence += f", attack at {r.attack.points} points"
         duration += f" + {r.attack.spent:.1f} s"
     return [r.claim.id, r.claim.method or "-", tightness(r), evidence, source(r), duration]
 
@@ -362,17 +372,23 @@ def tightness(r: Result) -> str:
 
 def checked_by(r: Result) -> str:
     """Count the checks of each kind.  Those without evidence are counted apart."""
-    kinds = Counter(check.kind for check in r.checks if check.state is State.OK)
-    parts = [f"{kind} x{count}" for kind, count in kinds.items()]
-    if without_evidence := len(r.checks) - kinds.total():
+    evidence = [check for check in r.checks if check.state is State.OK]
+    parts = [kinds_in_words(evidence)]
+    if without_evidence := len(r.checks) - len(evidence):
         parts.append(f"{without_evidence} without evidence")
-    return ", ".join(parts) or "-"
+    return ", ".join(filter(None, parts)) or "-"
 
 
 def source(r: Result) -> str:
-    """Name the source.  A recalled or derived claim is marked as such."""
+    """Name the source.  A claim that we recalled or derived is marked as such."""
     claim = r.claim
-    return claim.source if claim.provenance in ("paper", claim.source) else f"{claim.provenance}: {claim.source}"
+    is_plain = claim.provenance in ("paper", claim.source) or _is_submitted(r)
+    return claim.source if is_plain else f"{claim.provenance}: {claim.source}"
+
+
+def _is_submitted(r: Result) -> bool:
+    """Whether it is a user's claim that says nothing of how its source was read."""
+    return not isinstance(r.claim.source, Source) and r.claim.provenance == "derived" and r.claim.id not in claims()
 
 
 @lru_cache(maxsize=1)

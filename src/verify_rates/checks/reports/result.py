@@ -8,13 +8,15 @@ from dataclasses import dataclass, replace
 from verify_rates.checks.attacks.attack_record import Attack
 from verify_rates.checks.base.records import Json
 from verify_rates.checks.base.verdicts import PASSES, Check, State, Verdict, outcome
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.support.later import later
 from verify_rates.support.plain import plain
 from verify_rates.support.views import Typeset
 from verify_rates.theory.claims import Claim, claims
 
 with later():
+    from verify_rates.checks.attacks.orders import at_its_strictest
+    from verify_rates.checks.reports._counterexamples.written import in_words, script_of
     from verify_rates.checks.reports.witness import Replay, replay, stored
     from verify_rates.proofs_check.lean import library
 
@@ -87,12 +89,34 @@ class Result(Typeset):
 
     def replay(self) -> Replay:
         """Run the witness of a refuted claim again.  Raises UsageError if there is none."""
+        return replay(stored(self.claim.id, self._required_witness("replay")), self.claim)
+
+    @property
+    def counterexample(self) -> str:
+        """The witness written out, as in a review; empty if there is none, or if it is no run of a step function."""
+        try:
+            return in_words(self._as_refuted, self.witness) if self.witness else ""
+        except (Unsupported, UsageError):
+            return ""
+
+    def script(self) -> str:
+        """A Python program that runs the counterexample with NumPy alone.
+
+        Raises UsageError if there is no witness, and Unsupported if it is no run, or too large for a script.
+        """
+        return script_of(self._as_refuted, self._required_witness("write a script for"))
+
+    @property
+    def _as_refuted(self) -> Claim:
+        return at_its_strictest(self.claim) if self.claim.unknown_constants else self.claim
+
+    def _required_witness(self, purpose: str) -> Json:
         if self.witness is None:
             raise UsageError(
-                f"{self.claim.id} was not refuted, so it has no witness to replay; "
+                f"{self.claim.id} was not refuted, so it has no witness to {purpose}; "
                 f"its verdict is: {self.verdict.value}."
             )
-        return replay(stored(self.claim.id, self.witness), self.claim)
+        return self.witness
 
     def to_json(self) -> Json:
         claim = self.claim

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +27,7 @@ with later():
     from verify_rates.checks.by_runs.parabolas import check_witness
     from verify_rates.checks.by_runs.runs import measured, recipe
     from verify_rates.checks.by_worst_case.exact import check_worst_case, replay_instance
+    from verify_rates.checks.reports._counterexamples.stated import claim_of, stated
 
 VERSION = 2  # of the content of a witness file
 # The release refuted these by misreading their sources.  Its witnesses are about the old readings.
@@ -59,6 +60,7 @@ class Replay:
     relation: str
     refutes: bool
     factor: float = 1.0
+    stated: str = ""  # the claim, if it was taken from the witness itself
 
     @property
     def reproduced(self) -> bool:
@@ -75,10 +77,11 @@ class Replay:
         return (
             f"{self.claim}: {verb}; the {evidence} reaches {self.value:.10g} (stored {self.stored:.10g}), "
             f"the claim says {self.relation} {self.bound:.10g}{scaled}."
-        )
+        ) + (self.stated and f" The claim is the one that this file states: {self.stated}.")
 
     def to_json(self) -> Json:
-        return {**asdict(self), "reproduced": self.reproduced, "sentence": self.sentence}
+        data = {name: value for name, value in asdict(self).items() if name != "stated"}
+        return {**data, "reproduced": self.reproduced, "sentence": self.sentence}
 
     to_dict = to_json
 
@@ -86,6 +89,14 @@ class Replay:
 def stored(claim_id: str, witness: Point, source: str = "") -> Json:
     """Return the content of a witness file.  ``source`` names the user's file that has the claim."""
     return {"schema_version": VERSION, "claim": claim_id, "source": source, **plain(dict(witness))}
+
+
+def stored_with_claim(claim: Claim, witness: Point, source: str = "") -> Json:
+    """The content of a witness file that also states a user's claim, if that can be written as data."""
+    content = stored(claim.id, witness, source)
+    if claim.id not in claims() and (data := stated(claim, witness.get("point", {}))):
+        content["stated"] = data
+    return content
 
 
 def read(path: str | Path) -> Any:
@@ -114,6 +125,7 @@ def replay(witness: Point | str | Path, claim: Claim | None = None) -> Replay:
     witness : the content of a witness file, or its path.
     claim : the claim it refutes, as in a notebook.
         By default it is the one of that id in the package and in the files read so far.
+        If none has it, it is the claim that the witness states; the answer then quotes its bound.
 
     Raises
     ------
@@ -123,9 +135,10 @@ def replay(witness: Point | str | Path, claim: Claim | None = None) -> Replay:
         content = _validated(read(witness), str(witness))
     else:
         content = _validated(witness, "this")
+    is_stated = claim is None and content["claim"] not in _known_claims()
     claim = claim or _claim_of(content)
     try:
-        return _replayed(content, claim)
+        return replace(_replayed(content, claim), stated=_quoted(claim) if is_stated else "")
     except UsageError:
         if claim.id not in CORRECTED:
             raise
@@ -151,8 +164,23 @@ def _validated(content: object, name: str) -> Json:
     return content
 
 
+def _known_claims() -> dict[str, Claim]:
+    return claims() | {claim.id: claim for module in loaded_modules() for claim in collect(module)}
+
+
+def _quoted(claim: Claim) -> str:
+    conditions = [*(f"{name} = {text}" for name, text in claim.lets.items()), *claim.when]
+    where = f", where {' and '.join(conditions)}" if conditions else ""
+    return f"{claim.measure} ({claim.take}) of {claim.method} {claim.relation} {claim.bound}{where}"
+
+
 def _claim_of(witness: Json) -> Claim:
-    known = claims() | {claim.id: claim for module in loaded_modules() for claim in collect(module)}
+    known = _known_claims()
+    if witness["claim"] not in known and witness.get("stated"):
+        try:
+            return claim_of(str(witness["claim"]), witness["stated"])
+        except (KeyError, TypeError, ValueError, AttributeError) as error:
+            raise UsageError(f"the claim in the witness of {witness['claim']} is damaged: {error}") from None
     if witness["claim"] not in known:
         source = f" ({witness['source']})" if witness.get("source") else ""
         raise UsageError(

@@ -1,0 +1,99 @@
+"""A counterexample on two parabolas."""
+
+from __future__ import annotations
+
+import math
+from functools import partial
+
+from verify_rates.checks.by_runs.parabolas import run_of_witness
+from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
+from verify_rates.checks.reports._counterexamples.words import DRAWN, defined
+from verify_rates.errors import Unsupported
+from verify_rates.solvers.method import at
+from verify_rates.theory.claims import Claim, Point
+from verify_rates.theory.quadratic.parabolas import Parabolas, Run
+
+LEAST_RUNS = 16
+MOST_COPIES, MOST_NUMBERS = 2048, 5e8  # of runs side by side: their number, and that times their steps and workers
+COIN_RUNS, COIN_STEPS = 4000, 4e5  # with a shared coin the runs go one by one: the most runs, and their steps in all
+
+FUNCTIONS = """\
+def full_grad(x):
+    inside = np.clip(x, -BOX, BOX)
+    bent = np.maximum(inside, -KNEE)
+    return CURVATURE * bent + LOW * (inside - bent) + OUTSIDE * (x - inside) + SLOPE
+
+
+def gap(x):
+    inside = np.clip(x, -BOX, BOX)
+    bent = np.maximum(inside, -KNEE)
+    near = CURVATURE.mean() * bent * (x - bent / 2)
+    far = LOW * (inside - bent) * (x - (inside + bent) / 2) + OUTSIDE * (x - inside) ** 2 / 2
+    return near + far"""
+PLAIN_FUNCTIONS = """\
+def full_grad(x):
+    return CURVATURE * x + SLOPE
+
+
+def gap(x):
+    return CURVATURE.mean() * x**2 / 2"""
+
+
+def on_parabolas(claim: Claim, witness: Point) -> Example:
+    run = run_of_witness(claim, witness)
+    hyper = {name: _listed(run, name) for name in run.hyper._fields}
+    text = partial(_text, run)
+    return Example(run.problem.in_words(), run.method, hyper, run.steps, run.take, run.measure, run.delta, text)
+
+
+def _listed(run: Run, name: str) -> float | list[float]:
+    constant = getattr(run.constant_hyper, name)
+    return [getattr(at(run.hyper, t), name) for t in range(run.steps)] if constant is None else constant
+
+
+def _text(run: Run, words: set[str]) -> ProblemText:
+    problem = run.problem
+    own = {
+        "optimum": "def optimum():\n    return np.zeros(COPIES)",
+        "gossip": f"def gossip(v):\n    return {problem.mixing!r} * v + {1 - problem.mixing!r} * v.mean(axis=0)",
+        "compress": _compressor(problem),
+    }
+    if unknown := words - {*own, *DRAWN, "full_grad", "gap"}:
+        raise Unsupported(f"a script on parabolas with the word {min(unknown)}")
+    runs, copies = _sample(run, words)
+    halves = list(problem.sizes)
+    constants = [
+        f"N_WORKERS = {problem.n}",
+        f"COPIES = {copies}  # x is a number; an array holds so many independent runs",
+        "SUMMED = 0  # a square is summed over the workers, and not over these runs",
+        f"X0 = np.full(COPIES, {float(problem.x0)!r})",
+        f"CURVATURE = np.repeat({[problem.high, problem.low][: len(halves)]}, {halves})[:, None]",
+        f"SLOPE = np.repeat({problem.offsets()}, {halves})[:, None]  # each worker's gradient at the minimiser 0",
+    ]
+    is_plain = not problem.kinked and math.isinf(problem.box)
+    if not is_plain:
+        knee, box = (problem.knee if problem.kinked else "np.inf"), str(problem.box).replace("inf", "np.inf")
+        constants.append(f"KNEE, LOW = {knee}, {problem.low!r}  # left of -KNEE the curvature is LOW")
+        constants.append(f"BOX, OUTSIDE = {box}, {problem.outside!r}  # beyond |x| = BOX it is OUTSIDE")
+    signs = f"{math.sqrt(problem.sigma2)!r} * rng.choice([-1, 1], (N_WORKERS, COPIES))"
+    noise = f"def noise():\n    return {signs if problem.sigma2 else 0}"
+    functions = [PLAIN_FUNCTIONS if is_plain else FUNCTIONS, noise, *defined(own | DRAWN, words)]
+    return ProblemText("\n\n\n".join(["\n".join(constants), *functions]), runs)
+
+
+def _sample(run: Run, words: set[str]) -> tuple[int, int]:
+    """The number of runs one after another, and side by side."""
+    if "chance" in words:
+        return int(min(max(COIN_STEPS // run.steps, LEAST_RUNS), COIN_RUNS)), 1
+    if run.problem.is_random or "each" in words:
+        return 1, int(min(max(MOST_NUMBERS // (run.steps * run.problem.n), LEAST_RUNS), MOST_COPIES))
+    return 1, 1
+
+
+def _compressor(problem: Parabolas) -> str:
+    message = f"np.where(v < 0, {problem.scale!r} * v, v)" if problem.one_sided else f"{problem.scale!r} * v"
+    if problem.sent < 1:
+        message = f"np.where(rng.random(v.shape) < {problem.sent!r}, {message}, 0)"
+    if problem.bias:
+        message += f" + {problem.bias!r}"
+    return f"def compress(v):\n    return {message}"
