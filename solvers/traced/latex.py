@@ -28,6 +28,7 @@ RELATIONS = {"eq": "=", "ne": r"\ne", "lt": "<", "le": r"\le", "gt": ">", "ge": 
 NEGATIONS = {"eq": "ne", "ne": "eq", "lt": "ge", "le": "gt", "gt": "le", "ge": "lt"}
 HELPER_LETTERS = {"grad": "g", "full_grad": "g", "compress": "c", "mean": "a", "gossip": "w"}
 SPARE_LETTERS = "pubars"
+MAX_PRIMES = 2  # of a helper, while there are spare letters
 LONGEST_TERM = 130  # characters of LaTeX; a longer vector gets a name of its own
 TAU = r"\tau"
 NOISY_GRADIENT = r"\tilde\nabla f_i"
@@ -287,7 +288,9 @@ class _Path:
 
     def _new_letter(self, op: str) -> tuple[str, str]:
         letters = HELPER_LETTERS.get(op, SPARE_LETTERS)
-        candidates = ((letter, "'" * primes) for primes in itertools.count() for letter in letters)
+        usual = ((letter, "'" * primes) for primes in range(MAX_PRIMES + 1) for letter in letters)
+        spare = ((letter, "'" * primes) for primes in itertools.count() for letter in SPARE_LETTERS)
+        candidates = itertools.chain(usual, spare)
         letter, primes = next(pair for pair in candidates if "".join(pair) not in self.taken)
         self.taken.add(letter + primes)
         return letter, primes
