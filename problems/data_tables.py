@@ -1,9 +1,11 @@
-"""Samples from a CSV or TSV file: one row a sample, one column the label, and numbers in all others."""
+"""Samples from a table: one row a sample, one column the label, and numbers in all others."""
 
 from __future__ import annotations
 
+import logging
 import math
 import re
+from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -16,6 +18,9 @@ _LABEL_NAMES = ("label", "labels", "target", "class", "y")
 _ROW_NAMES = ("", "id", "unnamed: 0")  # a first column of this name numbers the rows, as pandas and R write it
 _TITLE_ROWS = 50  # the header must be within this many rows
 _SEPARATORS = ("\t", ";", ",")
+_SPACES = r"\s+"
+_MISSING = ("?", "na", "n/a", "")
+_MOST_INCOMPLETE = 0.5  # share of the rows that may be left out
 _GROUPED = {mark: re.compile(rf"[-+]?[1-9]\d{{0,2}}(\{mark}\d{{3}})+") for mark in ".,"}  # perhaps with thousands
 
 
@@ -34,14 +39,24 @@ def separator_of(text: str) -> str | None:
     lines = [line for line in lines if line.strip() and not line.startswith("```")][:_TITLE_ROWS]
     if any(re.match(r"\s*\S+\s+(qid|-?\d+) ?:", line) for line in lines):
         return None
-    return next((sign for sign in _SEPARATORS if 2 * sum(sign in line for line in lines) > len(lines)), None)
+
+    def mostly(pattern: str) -> bool:
+        return 2 * sum(bool(re.search(pattern, line)) for line in lines) > len(lines)
+
+    if mostly(r"^ *[-+\d.,eE?]+( +[-+]?[\d?][-+\d.,eE]*(?<!,))+ *$") and not mostly(", "):  # commas are decimal marks
+        return _SPACES
+    separator = next(filter(mostly, _SEPARATORS), None)
+    return _SPACES if separator is None and mostly(r"\d\s+[-+.]?[\d?]") and not mostly(":") else separator
 
 
 def samples_in(file: Text, separator: str, label: str | int | None) -> Samples:
     """Read a table.  ``label`` is a column's name, its number from 1, "first" or "last";
     None looks for a usual name.
     """
-    rows = [(line, cells) for line, cells in file.rows(separator) if not cells[0].startswith("# ")]
+    if separator == _SPACES:
+        rows = _between_spaces(file, label)
+    else:
+        rows = [(line, cells) for line, cells in file.rows(separator) if not cells[0].startswith("# ")]
     names_the_label = (
         k for k, (_, cells) in enumerate(rows[:_TITLE_ROWS]) if len(cells) > 1 and _has_label(cells, label)
     )
@@ -49,7 +64,7 @@ def samples_in(file: Text, separator: str, label: str | int | None) -> Samples:
     if not rows:
         raise UsageError(f"{file.path} has no samples.")
     first = rows[0][1]
-    words = sum(not _is_number(cell) for cell in first)
+    words = sum(not _is_number(cell) and cell.lower() not in _MISSING for cell in first)
     has_header = words > 1 or (words == 1 and _has_label(first, label))
     names = first if has_header else [f"column {j + 1}" for j in range(len(first))]
     rows = rows[has_header:]
@@ -58,15 +73,46 @@ def samples_in(file: Text, separator: str, label: str | int | None) -> Samples:
             raise file.fault(line, f"the row has {len(cells)} cells, but the first one has {len(names)}.")
     target = _label_column(file, names, label)
     features = [j for j in range(len(names)) if j != target and not (j == 0 and names[0].lower() in _ROW_NAMES)]
+    rows, left_out = _complete(file, rows, {j: names[j] for j in (*features, target)})
     mark = _decimal_mark(file, rows, separator)
     A = np.array([[_number(file, line, names[j], cells[j], mark) for j in features] for line, cells in rows])
-    how = f"a table whose label is {names[target]!r}, features as they are"
+    how = f"a table whose label is {names[target]!r}, features as they are{left_out}"
     labels = [cells[target] for _, cells in rows]
     if any(_is_number(cell) or not cell for cell in labels):
         y = np.array([_number(file, line, names[target], cells[target], mark) for line, cells in rows])
         return Samples(A.reshape(len(rows), len(features)), y, (), how)
     classes, y = np.unique(labels, return_inverse=True)
     return Samples(A.reshape(len(rows), len(features)), y, tuple(map(str, classes)), how)
+
+
+def _between_spaces(file: Text, label: str | int | None) -> list[Row]:
+    """The rows.  NumPy writes the header as a comment; R quotes words, and has no name for its first column."""
+    rows = []
+    for line, text in file.lines():
+        cells = [cell.strip('"') for cell in re.findall(r'"[^"]*"|\S+', text.removeprefix("#"))]
+        is_header = len(cells) > 1 and not rows and _has_label(cells, label)
+        if (is_header or not text.startswith("#")) and text.strip("-= "):
+            rows.append((line, cells))
+    if len(rows) > 1 and len(rows[0][1]) + 1 == len(rows[1][1]) and not any(map(_is_number, rows[0][1])):
+        rows[0][1].insert(0, "")
+    return rows
+
+
+def _complete(file: Text, rows: Sequence[Row], names: dict[int, str]) -> tuple[list[Row], str]:
+    """The rows without a missing value in these columns, and a clause on the others."""
+    missing = {line: [j for j in names if cells[j].lower() in _MISSING] for line, cells in rows}
+    incomplete = [line for line, columns in missing.items() if columns]
+    if not incomplete:
+        return list(rows), ""
+    if len(incomplete) > _MOST_INCOMPLETE * len(rows):
+        ((worst, count),) = Counter(j for columns in missing.values() for j in columns).most_common(1)
+        raise UsageError(
+            f"{file.path}: most rows have a missing value, and {names[worst]} is missing in {count} of {len(rows)}; "
+            "fill that column or remove it."
+        )
+    told = f"rows with a missing value are left out ({len(incomplete)} of {len(rows)}, first line {incomplete[0]})"
+    logging.getLogger("verify_rates").warning("warning: %s: %s.", file.path, told)
+    return [(line, cells) for line, cells in rows if not missing[line]], f"; {told}"
 
 
 def _has_label(cells: Sequence[str], label: str | int | None) -> bool:

@@ -50,8 +50,8 @@ def test_tables_of_samples(saved, text, encoding, label):
     ("text", "says"),
     [
         (CLEAN.replace("label", "kind"), r"logistic\(label=NAME\)"),
-        (CLEAN.replace("0.2", ""), "line 3: height is ''"),
-        (CLEAN.replace("0.2", "NA"), "line 3: height is 'NA'"),
+        (CLEAN.replace("0.2", "low"), "line 3: height is 'low'"),
+        (CLEAN.replace("0.2", "inf"), "line 3: height is 'inf'"),
         (CLEAN.replace("0.2", "0,2"), "line 3: the row has 4 cells"),
         ("a;label\n1.500;1\n2.250;0\n", "can be read in two ways"),
         ("a;label\n1,5;1\n2.25;0\n", "line 3: a is '2.25'"),
