@@ -1,4 +1,4 @@
-"""The output of measuring tools: ping, osu_bw and mahimahi.  Each reader returns None for a file of another kind."""
+"""The output of measuring tools: ping, fping, osu_bw and mahimahi.  A reader returns None for another kind of file."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from itertools import pairwise
 
 from verify_rates.errors import UsageError
 from verify_rates.support.textfiles import Text
+from verify_rates.theory.inputs._labels import unlabelled
 from verify_rates.theory.inputs.links import Links
 from verify_rates.theory.letters import units
 from verify_rates.theory.letters.told import Told
 
 PACKET_BITS, BIN_MS = 8 * 1500, 100  # mahimahi: one line, and the interval in which lines are counted
 LONGEST_MS = 86_400_000  # of a mahimahi trace: one day
+MAX_LINE = 10_000  # characters that are read of a line of fping
 _STILL_RISING = 1.1  # ratio of the rates at the two largest sizes
 Interval = tuple[float, float, float]  # start, end, bit/s
 
@@ -89,8 +91,9 @@ def ping(file: Text) -> Reading | None:
     lines = [line for _, line in file.lines() if _REPLY.search(line) and "DUP" not in line and _TIME.search(line)]
     replies = [_TIME.findall(line)[-1] for line in lines]
     hosts = set(re.findall(r"^(?:PING|Pinging) (\S+) .*bytes", file.text, re.MULTILINE))
+    summarised = set(re.findall(r"--- (\S+) ping6? statistics", file.text))
     senders = {found[0] for line in lines if (found := re.findall(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}", line)[-1:])}
-    if (count := max(len(hosts), len(senders))) > 1:
+    if (count := max(len(hosts), len(senders), len(summarised))) > 1:
         raise UsageError(f"{file.path} holds pings to {count} hosts; give one file for each link.")
     means = re.findall(r"min/avg/max\S* = [\d.,]+/(\d{1,9}(?:[.,]\d+)?)/", file.text)
     if not means and not replies:
@@ -107,6 +110,42 @@ def ping(file: Text) -> Reading | None:
     return Reading("round trips by ping; the latency is half their mean", round_trip / 2, doubts=tuple(doubts))
 
 
+_FPING = re.compile(r"(?<!\S)(\S+) +: (xmt/rcv/%loss = .*|\[\d+\], .*)")
+_FPING_TIMES = re.compile(r"(\S+) +: ((?:\d+\.\d+|-)(?: (?:\d+\.\d+|-))+)")  # of fping -C
+
+
+def _fping(file: Text) -> Reading | None:
+    """The slowest host of fping.  A host's summary counts, or else its single replies."""
+    if " : " not in file.text:
+        return None
+    replies: dict[str, list[float]] = {}
+    summaries: dict[str, list[float]] = {}
+    lossy = {}
+    lines = (line[:MAX_LINE] for _, line in file.lines())
+    for told in filter(None, (_FPING.search(line) or _FPING_TIMES.fullmatch(line) for line in lines)):
+        host, result = told.groups()
+        if result.startswith("["):
+            replies.setdefault(host, []).extend(map(float, re.findall(r"bytes, (\d+(?:\.\d+)?) ms", result)))
+        else:
+            means = r"min/avg/max = [\d.]+/(\d+(?:\.\d+)?)/" if result.startswith("xmt") else r"\d+\.\d+"
+            summaries[host] = list(map(float, re.findall(means, result)))
+        lossy[host] = bool(re.search(r"[ /][1-9]\d*%|-", result))
+    if not lossy:
+        return None
+    round_trips = {host: statistics.fmean(times) / 1000 for host, times in (replies | summaries).items() if times}
+    if not round_trips:
+        raise UsageError(f"{file.path} holds a ping without any reply, so it gives no latency.")
+    slowest = max(round_trips, key=round_trips.__getitem__)
+    doubts = [
+        f"packets to {host} were lost." if host in round_trips else f"{host} never replied, and is left out."
+        for host in lossy
+        if lossy[host] or host not in round_trips
+    ]
+    to = f" to {slowest}, the slowest of {len(lossy)} hosts" * (len(lossy) > 1)
+    what = f"round trips by fping{to}; the latency is half their mean"
+    return Reading(what, round_trips[slowest] / 2, doubts=tuple(doubts))
+
+
 def osu_bandwidth(file: Text) -> Reading | None:
     """osu_bw and osu_bibw: the rate of the longest messages.  Many are under way at once, so no latency follows."""
     titles = re.findall(r"# OSU \S+ (Bi-Directional )?Bandwidth Test", file.text)
@@ -116,16 +155,23 @@ def osu_bandwidth(file: Text) -> Reading | None:
         raise UsageError(f"{file.path} holds {len(titles)} runs of the OSU benchmarks; give one run.")
     if not re.search(r"# Size\s+(Bi-)?Bandwidth \(MB/s\)", file.text):
         raise UsageError(f"{file.path} lacks the columns of osu_bw, which are Size and Bandwidth (MB/s).")
+    file = unlabelled(file, re.compile("# Size"))
     printed = re.findall(r"^ *(\d{1,15})[ \t]+(\d{1,15}\.\d+)(?!\S)", file.text, re.MULTILINE)
-    rates = [rate for _, rate in sorted((int(size), 8e6 * float(megabytes)) for size, megabytes in printed)]
-    if not rates:
+    if not printed:
         raise UsageError(f"{file.path} holds the header of osu_bw, but no results.")
+    rates = [(float(size), 8e6 * float(megabytes)) for size, megabytes in printed]
+    return _of_longest_messages("osu_bibw" if titles[0] else "osu_bw", rates, both_ways=bool(titles[0]))
+
+
+def _of_longest_messages(tool: str, by_size: list[tuple[float, float]], both_ways: bool) -> Reading:
+    """The bandwidth of one direction, from pairs of bytes and bit/s."""
+    rates = [rate for _, rate in sorted(by_size)]
     doubts = []
     if len(rates) == 1 or rates[-1] > _STILL_RISING * rates[-2]:
         doubts.append("longer messages may be faster still, so this is only a lower bound.")
-    if titles[0]:
-        return Reading("half the rate of osu_bibw's longest messages", bandwidth=rates[-1] / 2, doubts=tuple(doubts))
-    return Reading("the rate of osu_bw's longest messages", bandwidth=rates[-1], doubts=tuple(doubts))
+    if both_ways:
+        return Reading(f"half the rate of {tool}'s longest messages", bandwidth=rates[-1] / 2, doubts=tuple(doubts))
+    return Reading(f"the rate of {tool}'s longest messages", bandwidth=rates[-1], doubts=tuple(doubts))
 
 
 def mahimahi(file: Text) -> Reading | None:

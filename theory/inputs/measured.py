@@ -17,6 +17,8 @@ from verify_rates.support import views
 from verify_rates.support.later import later
 from verify_rates.support.textfiles import Text, read_text
 from verify_rates.theory.inputs import logs, nccl, traces
+from verify_rates.theory.inputs._deepspeed import deepspeed
+from verify_rates.theory.inputs._perftest import perftest
 from verify_rates.theory.inputs.bends import BentBandwidth
 from verify_rates.theory.inputs.iperf import iperf
 from verify_rates.theory.inputs.links import ROUND_TRIP, Links, links_in, read_links
@@ -214,7 +216,7 @@ def _of_one_size(timings: nccl.Timings) -> logs.Reading:
     sizes, times = _table(timings.pairs)
     _, passes, what = _timed(timings.operation)
     seconds = float(times[sizes == sizes.max()].mean())
-    doubt = "the time includes the latency, so the bandwidth is a lower bound; -b 8 -e 1G -f 2 measures both."
+    doubt = "the time includes the latency, so the bandwidth is a lower bound; nccl-tests -b 8 -e 1G -f 2 gives both."
     return logs.Reading(what, bandwidth=8 * float(sizes.max()) * passes / seconds, doubts=(doubt,))
 
 
@@ -239,11 +241,12 @@ def _of_places(links: Links) -> logs.Reading:
 
 
 def _of_file(file: Text, measured: str | None) -> Fit | logs.Reading:
-    if timings := nccl.timings(file, measured):
+    timings = nccl.timings(file, measured) or deepspeed(file, measured) or perftest(file)
+    if isinstance(timings, nccl.Timings):
         enough = len(timings.pairs) >= 3 and len({size for size, _ in timings.pairs}) > 1
         link = fit(timings.pairs, timings.operation) if enough else _of_one_size(timings)
         return replace(link, doubts=(*link.doubts, *timings.doubts))
-    reading = iperf(file) or logs.osu_bandwidth(file) or logs.ping(file)
+    reading = timings or iperf(file) or logs.osu_bandwidth(file) or logs._fping(file) or logs.ping(file)
     if not reading and (table := find_table(file, COLUMNS) or find_table(file, (COLUMNS[0], SUMMARY))):
         header, about = (
             table.headers["seconds"].lower().replace("_", " "),
@@ -268,8 +271,8 @@ def _of_file(file: Text, measured: str | None) -> Fit | logs.Reading:
         raise no_table(
             file,
             COLUMNS,
-            "; tables of places (from,to,latency_s), traces and the output of ping, iperf, "
-            "osu_bw and nccl-tests are read too",
+            "; tables of places (from,to,latency_s), traces and the output of ping, fping, iperf, "
+            "osu_bw, perftest, nccl-tests and DeepSpeed are read too",
         )
     if measured:
         raise UsageError(f"{file.path} says itself what was measured; leave out {measured!r}.")

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 from verify_rates.support.textfiles import Text
+from verify_rates.theory.inputs._labels import unlabelled
 from verify_rates.theory.inputs.tables import Column, number
 
 # What was timed among n ranks -> the latencies in it, and how often its bytes pass one link.
@@ -32,7 +33,6 @@ TIMED: dict[str, Callable[[int], tuple[int, float]]] = {
 PRINTED = 0.005  # GB/s: nccl-tests prints two decimals
 _TIME_RTOL = 2e-3  # it prints at least three digits of a time
 _HEADER = re.compile(r"# +(size +count +type(?: +redop)?(?: +root)? +(?:cpu)?time +algbw +busbw)")
-_LABEL = re.compile(r"^(\[[\d,]+\]<stdout>:|\d+:)")  # of mpirun and srun
 
 
 class _Row(NamedTuple):
@@ -70,7 +70,7 @@ def timings(file: Text, measured: str | None) -> Timings | None:
     is_json = '"out_of_place"' in file.text or ('"in_place"' in file.text and '"bus_bw"' in file.text)
     if not is_json and not _HEADER.search(file.text):
         return None
-    rows, groups, program = _from_json(file) if is_json else _from_text(file)
+    rows, groups, program = _from_json(file) if is_json else _from_text(unlabelled(file, _HEADER))
     rows = [row for row in rows if row.size]
     if not rows:
         raise UsageError(f"{file.path} holds the header of nccl-tests, but no results.")
@@ -101,7 +101,7 @@ def _from_text(file: Text) -> tuple[list[_Row], dict[int, str], str]:
         raise _cpu_times(file)
     rows = []
     for line, text in file.lines():
-        cells = _LABEL.sub("", text).split()
+        cells = text.split()
         if len(cells) >= 6 and cells[0].isdecimal() and cells[1].isdecimal() and "NCCL" not in cells:
             rows += _row(file, line, cells, names)
     ranks = re.findall(r"# +Rank +(\d{1,7}) (?: *Group +(\d+))?", file.text)

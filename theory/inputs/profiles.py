@@ -18,17 +18,13 @@ import numpy as np
 from verify_rates.errors import UsageError, whole
 from verify_rates.support.later import later
 from verify_rates.support.textfiles import read_text
-from verify_rates.theory.inputs.tables import Column, find_table, no_table
+from verify_rates.theory.inputs._training_logs import OF_WHOM, SECONDS, durations_in
 from verify_rates.theory.letters.told import Told
 
 with later():
     from verify_rates.theory.inputs.trace_files import load
 
-COLUMNS = (
-    Column("seconds", "((step|compute) )?(time|duration)|", "time"),
-    Column("worker", "worker|rank", needed=False),
-    Column("stream", "stream", needed=False),
-)
+COLUMNS = (SECONDS, *OF_WHOM)
 STEP = re.compile(r"ProfilerStep#(\d+)")
 OLD_KINDS = {"operator": "cpu_op"}  # profilers before 2022 also wrote Kernel and Runtime
 EXCHANGE = re.compile(
@@ -46,6 +42,7 @@ class Profile(Told):
     durations : seconds, in order, per (worker, stream).
     rule : what was counted as one duration.
     source : the file or files.
+    remarks : doubts about how a table was read.
 
     ``float(profile)`` is the mean duration, so it can be passed as a compute time.
 
@@ -56,6 +53,7 @@ class Profile(Told):
     durations: Mapping[tuple[str, str], tuple[float, ...]]
     rule: str
     source: str
+    remarks: tuple[str, ...] = ()
 
     @property
     def values(self) -> list[float]:
@@ -82,9 +80,9 @@ class Profile(Told):
 
     @property
     def doubts(self) -> tuple[str, ...]:
-        """A warning for every stream whose first duration looks like warm-up."""
+        """The remarks, and a warning for every stream whose first duration looks like warm-up."""
         parts = ((key, part[0], float(np.median(part[1:]))) for key, part in self.durations.items() if len(part) > 2)
-        return tuple(
+        return self.remarks + tuple(
             f"the first duration of worker {worker}, {on}, is {first / middle:.1f} times the median of the others; "
             "skip=1 leaves it out."
             for (worker, on), first, middle in parts
@@ -132,7 +130,8 @@ def read_profile(
 ) -> Profile:
     """Compute times from a Kineto or Chrome trace (JSON, also compressed) or a CSV file with a column ``seconds``.
 
-    The first rule that applies defines one duration:
+    A table may hold a clock instead, as the logs of TensorBoard and wandb do.  A duration is then the time between two
+    rows, over the steps between them.  In a trace, the first rule that applies defines one duration:
 
     - With ``match``, it is an event whose name matches.
     - With steps (``ProfilerStep#N``) and a device, it is the time in which a kernel of the step runs.
@@ -165,7 +164,11 @@ def read_profile(
     if not paths:
         raise UsageError("a profile needs at least one file.")
     skip = whole(skip, "skip", 0)
-    read = [_csv_durations(file) if _is_table(file) else _trace_durations(file, match) for file in paths]
+    tables = {file: durations_in(read_text(file, "table of durations")) for file in paths if _is_table(file)}
+    read: list[Durations] = [
+        (tables[file].seconds, tables[file].rule, None) if file in tables else _trace_durations(file, match)
+        for file in paths
+    ]
     ranked = all(rank is not None for *_, rank in read)
     merged: dict[tuple[str, str], list[float]] = {}
     for number, (file, (found, _, rank)) in enumerate(
@@ -186,7 +189,8 @@ def read_profile(
         left = f"after the first {skip}" if skip else "on it" if stream is not None else ""
         where = f" on the stream {stream!r}" if stream is not None else ""
         raise UsageError(f"{source}: no durations{where} {left}".rstrip() + ".")
-    return Profile(kept, "; ".join(dict.fromkeys(rule for _, rule, _ in read)), source)
+    remarks = dict.fromkeys(doubt for table in tables.values() for doubt in table.doubts)
+    return Profile(kept, "; ".join(dict.fromkeys(rule for _, rule, _ in read)), source, tuple(remarks))
 
 
 Durations = tuple[
@@ -209,17 +213,6 @@ def _is_table(path: str | Path) -> bool:
     return name.endswith((".csv", ".tsv")) or (
         name.endswith(".txt") and not re.match(r"\s*[\[{]", read_text(path, "profile").text)
     )
-
-
-def _csv_durations(path: str | Path) -> Durations:
-    found: dict[tuple[str, str], list[float]] = defaultdict(list)
-    file = read_text(path, "table of durations")
-    table = find_table(file, COLUMNS)
-    if table is None:
-        raise no_table(file, COLUMNS)
-    for _, row in table.rows:
-        found[row.get("worker") or "0", row.get("stream") or "compute"].append(row["seconds"])
-    return found, "one for each row", None
 
 
 def _trace_durations(path: str | Path, match: str | None) -> Durations:

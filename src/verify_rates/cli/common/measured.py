@@ -43,7 +43,10 @@ class Measured(click.ParamType):
             means = profile(name).per_worker
             return max(means) if role == "slowest" else means if len(means) > 1 else means[0]
         if kind == "model" and role in ("size", "d"):
-            return read_model(name).d if role == "d" else read_model(name)
+            model = read_model(name)
+            for remark in model.remarks:
+                say(f"note: {remark}.")
+            return model.d if role == "d" else model
         if kind in ("fit", "links") and role in ("latency", "bandwidth"):
             found = link(name)
             if role not in found:
