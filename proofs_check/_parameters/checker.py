@@ -226,6 +226,7 @@ class _Proof(Rate):
         return [(p, [step]) for p, step in zip(coins, self.steps, strict=True)]
 
     def _check_shape(self) -> None:
+        _need(self.first_rounds <= (self.take == "last"), "only the last state may have a first round, and only one")
         if self.take != "last":
             super()._check_shape()
             return

@@ -14,7 +14,7 @@ from verify_rates.problems.sums import Sum, as_term
 from verify_rates.problems.terms import Term
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.engine.history import Setup
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.solvers.kinds import check_kinds, every_word
 from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.assumptions.inputs import CONSTANTS
@@ -79,6 +79,8 @@ def class_of(setup: Setup) -> ClassOfRun:
     else:
         arguments |= {"functions": first_class, "L": L, "mu": mu}
     arguments |= _heterogeneity(problem, convex)
+    if arguments["sigma2"] and "grad_pair" in every_word(setup.method, setup.method.hypers(**setup.hyper)):
+        raise Unmet(f"a rate with grad_pair needs the smoothness of one sample, which {problem.name} does not state")
     if "compress" in words:
         classes = [_class_of_compressor(compressor, problem.d) for compressor in _compressors_of(setup)]
         arguments["compressor"] = classes[0] if len(classes) == 1 else TwoWay(*classes)

@@ -255,6 +255,10 @@ class Chart:
         """The functions that the step compares with 0, and that vanish somewhere.  The reading does not hold there."""
         round = self.round
         hyper = at_exact(round.question.hyper, 0)
+        if round.first_rounds > (self.statement.take == "last") or len(round.first_outcomes) > 1:
+            raise Unsupported(
+                "a rate for all parameters with first rounds that differ, beyond one before the last state"
+            )
         tested: list[Scalar] = []
         for t in range(round.period + len(round.first_steps)):
             for graph, numbers in round.question.method.program.exact_paths(hyper, t):

@@ -16,7 +16,7 @@ from verify_rates.theory.lyapunov.long.long_quadratics import LongQuadratics
 from verify_rates.theory.lyapunov.long.long_round import ChainedRound
 from verify_rates.theory.lyapunov.numerical.programs import MAX_ROUND_STEPS
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, Shape, Take
-from verify_rates.theory.lyapunov.rounds.script import GRADIENTS
+from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, Word
 from verify_rates.theory.sdp.margin_choice import Pencil
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
 from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov
@@ -24,6 +24,7 @@ from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients
 from verify_rates.theory.worst_case.question import Question
 
 LONGEST_SHORT_ROUND = 20  # steps; up to here the whole round is solved, which gives a closer lower end
+_WORDS = frozenset({Word.FULL_GRAD, Word.GOSSIP, *COMPRESSIONS})  # nothing is drawn
 MESH = Mesh(growth=1, degree=3)
 RESOLUTION = 1e-4  # of a factor; where that is less, RELATIVE_RESOLUTION of its distance to 1
 RELATIVE_RESOLUTION = 1e-2
@@ -53,8 +54,7 @@ class LongContraction:
         setting = replace(self.question.setting, zeta2_star=ZERO)
         chained = _AtModel(replace(self.question, setting=setting, measure="distance", initial_value=1.0))
         chained.check(Take.LAST)
-        if chained.participation < 1:
-            raise chained.refusal("all workers must take part; rate takes samples")
+        chained.require_words(_WORDS, "a contraction, which holds for every run,")
         if any(chained.model in direction for direction in chained.spans[1]):
             raise chained.refusal("the workers must share their model between the rounds")
         return chained

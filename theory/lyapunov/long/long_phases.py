@@ -13,13 +13,23 @@ from typing import ClassVar, NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.script import GRADIENTS, Oracle, Script, Word, means, substituted
+from verify_rates.theory.lyapunov.rounds.script import (
+    COMPRESSIONS,
+    GRADIENTS,
+    SAMPLES,
+    Oracle,
+    Script,
+    Word,
+    means,
+    substituted,
+)
 from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, ScriptedRound
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, echelon
 from verify_rates.theory.symbolic.vectors.records import State
 
 MAX_LONG_STEPS = 10_000  # of a round; each is traced
 MAX_OTHER_STEPS = 8  # of a round, outside its run
+LONG_WORDS = frozenset({Word.GRAD, Word.FULL_GRAD, Word.GOSSIP, *COMPRESSIONS, *SAMPLES})  # that a chain takes
 LEAD_STEPS = 2  # of the run are taken one by one, since the storage's vectors are dependent before them
 
 
@@ -75,8 +85,9 @@ class PhasedRound(ScriptedRound):
                 f"mu must be positive, and only the last state is bounded; up to {MAX_STEPS} steps need neither"
             )
         _ = self.phases, self.measure  # they refuse words
-        if self.operators:
+        if self.operators:  # those of the measure too
             raise self.refusal("there must be no signs, clipping or other operators")
+        self.require_words(LONG_WORDS, f"the rate of a round of {self.period} steps")
 
     def state_at(self, x: Vec) -> State:
         """The method's state with a shared vector in every place."""

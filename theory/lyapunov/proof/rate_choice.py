@@ -160,7 +160,9 @@ class Bounds:
     @cached_property
     def floor_lower(self) -> float | None:
         """A floor that a quadratic reaches."""
-        return self.quadratics.floor(self.take) if self.quadratics.give_lower_ends else None
+        if not self.quadratics.give_lower_ends:
+            return None
+        return max(self.quadratics.floor(self.take), self.quadratics.sampled_floor(self.take))
 
     def shape(self, factor: Fraction) -> Shape:
         """A second function is never worse than none, and a lag suits a delay."""

@@ -18,6 +18,7 @@ import numpy as np
 import scipy.linalg
 from flint import acb, fmpq, fmpq_mat, fmpq_poly
 
+from verify_rates.theory.lyapunov.proof._sampled_floor import SampledQuadratic
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds._classes import holds_quadratics
 from verify_rates.theory.lyapunov.rounds.random_round import NOTHING
@@ -32,7 +33,7 @@ from verify_rates.theory.lyapunov.rounds.script import (
     Word,
     curvatures_of,
 )
-from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, ScriptedRound
+from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, Outcome, ScriptedRound
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 
 CURVATURE_COUNT = 5  # tried from mu to L
@@ -84,11 +85,12 @@ class QuadraticRound:
 
     def _run(self, steps: Sequence[Script]) -> list[list[Vec]]:
         size = len(self.round.names)
-        noises = itertools.count(size)
+        noises: list[Vec] = []
 
         def answer(call: Call, v: Vec) -> Vec:
-            noise = Vec({next(noises): ONE}, shared=False) if call.word is Word.GRAD else NOTHING
-            return self.exact_answer(call, v) + noise
+            if call.word is Word.GRAD:
+                noises.append(Vec({size + len(noises): ONE}, shared=False))
+            return self.exact_answer(call, v) + (noises[-1] if call.word in (Word.GRAD, Word.SAME_GRAD) else NOTHING)
 
         states = [[Vec({k: ONE}, shared=False) for k in range(size)]]
         for step in steps:
@@ -100,11 +102,13 @@ class QuadraticRound:
         """Before every step and after the last one, over the first places and then the means of the noises."""
         if not self.round.has_coins or self.round.setting.adversary:
             return self._run(self.round.outcomes[self.choice].steps)
-        first = self._run([])[0]
-        expected = [NOTHING] * len(first)
-        for probability, steps in self.round.outcomes:
+        return [self._run([])[0], self._expected(self.round.outcomes)]
+
+    def _expected(self, outcomes: Sequence[Outcome]) -> list[Vec]:
+        expected = [NOTHING] * len(self.round.names)
+        for probability, steps in outcomes:
             expected = [total + probability * v for total, v in zip(expected, self._run(steps)[-1], strict=True)]
-        return [first, expected]
+        return expected
 
     @cached_property
     def _arrays(self) -> np.ndarray:
@@ -119,7 +123,7 @@ class QuadraticRound:
         size = len(self.round.names)
         entries = [v.mean.get(k, ZERO) for v in self._states[-1] for k in range(size)]
         matrix = fmpq_mat(size, size, [fmpq(c.numerator, c.denominator) for c in entries])
-        after_first = self._run(self.round.first_steps)[-1]
+        after_first = self._expected(self.round.first_outcomes)
         start = [sum((v.mean.get(k, ZERO) * c for k, c in enumerate(self.round.start)), ZERO) for v in after_first]
         state = fmpq_mat(size, 1, [fmpq(c.numerator, c.denominator) for c in start])
         models = []
@@ -300,6 +304,18 @@ class Quadratics:
         measure = cast(str, self.round.question.measure)
         return max(
             float(sigma2 * one.per_squared_distance(measure)) * one.squared_distance(take) for one in self._members
+        )
+
+    def sampled_floor(self, take: Take) -> float:
+        """The largest floor from noise and from the differences of sampled workers, at the starts of the rounds."""
+        if self.round.participation == 1 or (take is Take.MEAN_OF_STEPS and self.round.period > 1):
+            return 0.0
+        measure = cast(str, self.round.question.measure)
+        return max(
+            float(one.per_squared_distance(measure))
+            * SampledQuadratic(self.round, list(map(float, one.curvatures))).squared_distance()
+            for one in self._members
+            if one.scaling == 1
         )
 
     @cached_property

@@ -5,8 +5,8 @@ Three inequalities make the proof.  *Above*: V is at least the measure.  *Start*
 ``E V+ + measure <= V + C``.  B and C are linear in the constants of noise and heterogeneity.
 
 All outcomes of a coin run side by side, each with its own draws, and count with their probabilities.  Where an
-adversary picks the outcome, each has its own descent, with the same V and C.  A first round that differs is part of
-the start.
+adversary picks the outcome, each has its own descent, with the same V and C.  First rounds that differ are part of
+the start, with what they add to a mean.
 
 With a second, faster factor r there is a second function U, and ``E (V + U)+ <= q V + r U + C'``.  The measure is then
 below V + U.  This keeps fields that settle quickly, such as an error memory, out of the first order of the floor.
@@ -223,7 +223,7 @@ class RateProgram:
     def _starts(self) -> list[RateInequality]:
         world = self.round.world()
         places, D = self.round.beginning(world)
-        parts = self._parts(world, places)
+        parts, gain = self._after_first_rounds(world, places)
         if not self.round.setting.minimiser:
             D = world.value(world.point(world.origin))
         conditions = [
@@ -237,10 +237,23 @@ class RateProgram:
         count = len(self.shape.factors)
         inequalities = []
         for function in range(count):
-            forms = [Products()] * (count * len(parts) + 1)
+            forms = [*[Products()] * (count * len(parts)), -1 * gain]
             forms[function * len(parts) : (function + 1) * len(parts)] = [-1 * part for part in parts]
             inequalities.append(RateInequality(world, forms, conditions, flats=self.round.flats(world, at_start=True)))
         return inequalities
+
+    def _after_first_rounds(self, world: RandomRound, first: Sequence[Vec]) -> tuple[list[Products], Products]:
+        """The parts of V after the rounds that differ, and what these add to a mean, both in expectation."""
+        period = self.round.period
+        weighted = []
+        expected_gain = Products()
+        for probability, steps in self.round.first_outcomes:
+            places = first
+            for t in range(0, len(steps), period):
+                places, gain = self._run(world, places, steps[t : t + period])
+                expected_gain += probability * gain
+            weighted.append([probability * part for part in self._parts(world, places)])
+        return [sum(terms, Products()) for terms in zip(*weighted, strict=True)], expected_gain
 
     def _run(self, world: RandomRound, places: Sequence[Vec], steps: Sequence[Script]) -> tuple[list[Vec], Products]:
         """The places after a round, and what it adds to a mean."""
@@ -340,8 +353,10 @@ class RateProgram:
 
     @property
     def first_round(self) -> int:
-        """Of a bound on the last state."""
-        return self.shape.lag + bool(self.round.first_steps)
+        """The least k for which the bound holds."""
+        if self.shape.take is not Take.LAST:
+            return max(1, self.round.first_rounds)
+        return self.shape.lag + self.round.first_rounds
 
     def _charges(self, shares: Sequence[Fraction]) -> list[tuple[Letter | None, Fraction]]:
         """For each multiplier, the letter that it charges and how often."""

@@ -107,6 +107,8 @@ def _weight(number: Fraction, largest: Fraction) -> str:
 def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound) -> Environment:
     """The proof of the theorem that states these numbers."""
     program, costs = proof.program, printed_costs(proof, stated)
+    if program.round.first_rounds and program.shape.take is not Take.LAST:
+        raise Unsupported("a proof on one page of a mean whose first rounds differ; its certificate proves it")
     letter = _page.size_of_start(setting.statement)
 
     def text(cost: Cost) -> str:
@@ -121,7 +123,7 @@ def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound) -> Environme
         factor=q if program.shape.take is Take.LAST else "",
         slack=text(costs.above),
         lag=program.shape.lag,
-        first=int(bool(program.round.first_steps)),
+        first=program.round.first_rounds,
         faster=_page.Faster(faster[0], starts[1], text(costs.descents[1])) if faster else None,
     )
     largest = _largest(proof.weights)

@@ -96,7 +96,7 @@ class Uses:
         is_function = operator.repeats and not operator.draws
         common = shared or operator.pools or (is_function and not any(one.dev for one in vectors))
         # A choice that does not repeat may depend on all that any worker has drawn, as an attacker's does.
-        seen = vectors if is_function else [*vectors, *map(means, world.draws)]
+        seen = vectors if is_function else [*vectors, world.everything_drawn()]
         base = means(near(operator, v)) if common else near(operator, v)
         new = world.unknown(*seen, base, deviation=not common)
         if operator.draws:

@@ -10,13 +10,13 @@ import enum
 import itertools
 from bisect import bisect
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple
 
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory.lyapunov.rounds._classes import LinearMap, Relation, linear_map_of, relations_of, terms_of
 from verify_rates.theory.lyapunov.rounds.facts import Fact, Uses
@@ -36,6 +36,7 @@ from verify_rates.theory.lyapunov.rounds.script import (
     substituted,
 )
 from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.interpreters._sample import SampleMap
 from verify_rates.theory.symbolic.interpreters.past import Past
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, combination
 
@@ -151,14 +152,12 @@ class Mixing(NamedTuple):
     after: Vec
 
 
-@dataclass
-class Sample:
-    """The map Z that multiplies worker i by ``b_i - p``: its draw, and the calls with independent arguments."""
+class _Noise(NamedTuple):
+    """The noise of a gradient, its point, and the number of its draw."""
 
-    p: Fraction
+    vector: Vec
+    point: int
     draw: int
-    calls: list[Mixing] = field(default_factory=list)
-    with_mean: set[int] = field(default_factory=set)  # the calls whose mean does not follow from the earlier ones
 
 
 class RandomRound:
@@ -185,14 +184,13 @@ class RandomRound:
         self.conditions: list[Condition] = []
         self.matrix_conditions: list[Condition] = []  # of one matrix; their multipliers have no sign
         self.mixings: list[Mixing] = []  # of one matrix, with independent arguments
-        self.sample: Sample | None = None  # the last one
+        self.sample: SampleMap | None = None  # the last one
         self.window: list[Mixing] = []  # vectors that no matrix of this round has touched, and their images so far
         self._matrices: list[int] = []  # of this round: their first calls
         self._untouched = 0  # the unknowns below this number were made before these matrices
         self.calls = 0
         self.uses = Uses(self)
-        self.draws: list[Vec] = []
-        self.noises: list[Vec] = []  # the draws of the gradients
+        self._noise: _Noise | None = None  # the latest
         self._numbers: dict[tuple[int, Hashable], int] = {}
         self._proximal: dict[tuple[int, Fraction, Hashable], Vec] = {}  # the proximal points that V reads
         self._reads_features = False
@@ -219,19 +217,25 @@ class RandomRound:
         return v
 
     def _draw(self, at: Vec, shared: bool) -> Vec:
+        if not shared and self.setting.n is None:
+            raise UsageError("independent draws leave a term that depends on the number n of workers; give it.")
         with self.past.drawing(at, shared):
-            self.draws.append(self.unknown(deviation=not shared))
-        return self.draws[-1]
+            return self.unknown(deviation=not shared)
+
+    def everything_drawn(self) -> Vec:
+        """A vector that depends on all draws of all workers.  Only its past is of use."""
+        with self.past.knowing_all():
+            return self.unknown(deviation=False)
 
     def latest_noise(self, v: Vec, more: Sequence[Vec]) -> tuple[Vec, Fraction] | None:
         """A centre and a variance, if v is the latest noise of the gradients plus something that was known before."""
-        if not self.noises or self.noises[-1] is not self.draws[-1]:
+        if self._noise is None or self._noise.draw != len(self.past.draws) - 1:
             return None
-        noise = self.noises[-1]
+        noise = self._noise.vector
         (k,) = noise.mean
         a, b = v.mean.get(k, ZERO), v.dev.get(k, ZERO)
         centre = v - a * means(noise) - b * deviations(noise)
-        if not a or b not in (0, a) or self.past.of(centre, *more).own >= len(self.draws):
+        if not a or b not in (0, a) or self.past.of(centre, *more).own > self._noise.draw:
             return None
         return centre, a * a * self.setting.sigma2 / (1 if b else self.setting.n or 1)
 
@@ -281,9 +285,7 @@ class RandomRound:
             return self._mixed(number, v)
         if call.word in SAMPLES:
             if call.word is Word.SAMPLE:
-                self.sample = Sample(call.p, self.past.sample(shared=bool(self.setting.sampled)))
-                with self.past.sampling(self.sample.draw, centred=False):
-                    self.draws.append(self.unknown(deviation=False))  # only its past is used
+                self.sample = self._new_sample(call.p)
             return self._sampled(number, v)
         if call.operator:
             return self.uses.result(call.operator, [v, *call.more], call.argument.shared)
@@ -296,10 +298,38 @@ class RandomRound:
             return NOTHING
         if call.word is Word.FULL_GRAD:
             return g
-        noise = self._draw(v, shared=False)
-        self.noises.append(noise)
+        if call.word is Word.SAME_GRAD:
+            noise = self._same_noise(number, self.point(v))
+        else:
+            noise = self._draw(v, shared=False)
+            self._noise = _Noise(noise, self.point(v), len(self.past.draws) - 1)
         self.conditions.append(Condition(("noise", number), square(noise), Letter.SIGMA2))
         return g + noise
+
+    def _same_noise(self, call: int, point: int) -> Vec:
+        """The noise of the latest draw at a second point.  A convex sample ties both to its gradient at x* too."""
+        assert self._noise is not None
+        first = self._noise
+        noises = {first.point: first.vector}
+        for k in (point, 0) if self.setting.minimiser else (point,):
+            if k not in noises:
+                with self.past.widening(self.points[k].x):
+                    noises[k] = first.vector + self.unknown()
+        self.conditions += self._of_one_sample(call, noises)
+        return noises[point]
+
+    def _of_one_sample(self, call: int, noises: Mapping[int, Vec]) -> Iterator[Condition]:
+        """The inequalities of the drawn function between its points, in expectation."""
+        smoothness = self.setting.L_sample
+        assert smoothness is not None
+        for i, j in itertools.permutations(noises, 2):
+            p, q = self.points[i], self.points[j]
+            change = square(p.g + noises[i] - q.g - noises[j])
+            if self.setting.minimiser:
+                rise = product(q.g, p.x - q.x) + 1 / (2 * smoothness) * change
+                yield Condition(("convex sample", call, i, j), self.value(j) - self.value(i) + rise)
+            elif i < j:
+                yield Condition(("smooth sample", call, i, j), change - smoothness**2 * square(p.x - q.x))
 
     def _proximal_point(self, call: Call, v: Vec) -> Vec:
         key = (call.function, call.step_size, v.key)
@@ -404,53 +434,19 @@ class RandomRound:
 
     # --- sampled workers ---------------------------------------------------------------------------------------------
 
-    def _is_before_sample(self, v: Vec) -> bool:
-        return self.sample is not None and self.past.of(v).own <= self.sample.draw
+    def _new_sample(self, p: Fraction) -> SampleMap:
+        size_of_all = self.setting.n if self.setting.sampled else None
+        return SampleMap(self.past, p, size_of_all, lambda like, has_mean: self.unknown(like, mean=has_mean))
 
     def _sampled(self, call: int, v: Vec) -> Vec:
-        """Z v.  It is a part of the sample's draw if v was known before that, and otherwise any vector.
-
-        Z is linear.  If the number of workers is fixed, it maps a shared vector to a deviation.
-        """
-        sample, is_fixed = self.sample, bool(self.setting.sampled)
-        assert sample is not None
-        earlier = sample.calls
-        shares = combination(coordinates(v), [coordinates(one.before) for one in earlier])
-        if shares is not None:
-            return sum((c * earlier[k].after for k, c in shares.items()), NOTHING)
-        shares = combination(v.dev, [one.before.dev for one in earlier]) if is_fixed else None
-        known = sum((c * earlier[k].after for k, c in (shares or {}).items()), NOTHING)
-        rest = v - sum((c * earlier[k].before for k, c in (shares or {}).items()), NOTHING)
-        with self.past.sampling(sample.draw, centred=self._is_before_sample(rest)):
-            latest = Mixing(call, v, known + self.unknown(rest, mean=shares is None))
-        earlier.append(latest)
-        if is_fixed and shares is None:
-            sample.with_mean.add(call)
-        for other in earlier:
-            self.matrix_conditions += self._moments(other, latest, sample)
-        return latest.after
-
-    def _moments(self, first: Mixing, second: Mixing, sample: Sample) -> Iterator[Condition]:
-        """For every outcome Z is symmetric, and ``Z^2 = p(1 - p) + (1 - 2p) Z``.
-
-        Among m of n workers, two have the covariance ``-p(1 - p)/(n - 1)``.  That gives the products of the means.
-        """
-        (k, u, Zu), (m, v, Zv) = first, second
-        p = sample.p
-        variance = p * (1 - p)
-        of_square = product(Zu, Zv) - variance * product(u, v)
-        if not (self._is_before_sample(u) and self._is_before_sample(v)):
-            of_square -= (1 - 2 * p) * product(u, Zv)
-            if k != m:
-                yield Condition(("sample symmetry", k, m), product(Zu, v) - product(u, Zv), signed=False)
-        elif {k, m} <= sample.with_mean:
-            spread = variance / ((self.setting.n or 0) - 1) * product(deviations(u), deviations(v))
-            yield Condition(("sample mean", k, m), product(means(Zu), means(Zv)) - spread, signed=False)
-        yield Condition(("sample square", k, m), of_square, signed=False)
+        assert self.sample is not None
+        image, identities = self.sample.applied(call, v)
+        self.matrix_conditions += [Condition(name, Products(terms), signed=False) for name, terms in identities]
+        return image
 
     def _sample_state(self, places: Sequence[Vec]) -> None:
         """A vector that depends on the sample meets the state only through Z's symmetry, so Z must be known there."""
-        if self.sample and not all(self._is_before_sample(one.before) for one in self.sample.calls):
+        if self.sample and self.sample.precedes_an_argument:
             at_minimiser = [self.points[0].g] if self.setting.minimiser else []
             for v in (*places, *at_minimiser):
                 self.answer(Call(Word.SAME_SAMPLE, NOTHING), deviations(v))

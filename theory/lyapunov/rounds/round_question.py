@@ -9,8 +9,15 @@ from typing import Any
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.kinds import every_word
 from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov.rounds._changing_graphs import (
+    changing_topology,
+    consensus_of,
+    overshoot,
+    spectrum_of_all,
+)
 from verify_rates.theory.sdp.backends import checked_solver
 from verify_rates.theory.symbolic.assumptions._table import Analysis, parsed, taken_by
+from verify_rates.theory.symbolic.assumptions.inputs import with_sample_read
 from verify_rates.theory.symbolic.reachable.reach import period
 from verify_rates.theory.worst_case.question import Question, question_of
 
@@ -34,10 +41,28 @@ def round_question(method: str | Method, hyper: Mapping[str, object], problem: M
 
 def rate_question(method: str | Method, hyper: Mapping[str, object], problem: Mapping[str, Any]) -> Question:
     """The same, with the assumptions that only scripts can read."""
+    if topology := changing_topology(problem):
+        problem = {**problem, "mixing": spectrum_of_all(topology), "n": topology.n}
+    wide = overshoot(problem) if topology or problem.get("consensus") is not None else None
+    if wide:
+        problem = {**problem, "mixing": (-1, wide[1])}
     question = round_question(method, hyper, {name: problem[name] for name in problem if name not in OF_SCRIPTS})
+    if wide:
+        question = question.assuming(mixing=wide)
     arguments = {name: problem[name] for name in problem if name in OF_SCRIPTS}
     words = every_word(question.method, question.hyper)
+    if topology and "gossip" in words:
+        arguments["consensus"] = consensus_of(topology, question)
     setting = parsed(question.setting, arguments, question.method.name, words)
     if "chance" in words and (setting.consensus or (setting.any_delays and not setting.any_coins)):
         raise Unsupported("a rate with random shared coins, and with changing matrices or delays too")
+    setting = with_sample_read(setting, question.method, question.hyper)
     return replace(question, setting=setting, steps=question.steps * setting.window)
+
+
+def with_smooth_samples(question: Question) -> Question:
+    """The question in which the samples of ``grad_pair`` are as smooth as the functions, unless it says otherwise."""
+    setting = question.setting
+    if setting.L_sample or not setting.sigma2 or "grad_pair" not in every_word(question.method, question.hyper):
+        return question
+    return question.assuming(L_sample=setting.L)

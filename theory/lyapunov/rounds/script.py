@@ -29,6 +29,7 @@ from verify_rates.theory.symbolic.vectors.algebra import (
 )
 from verify_rates.theory.symbolic.vectors.errors import NoCompressor, NoMixing
 
+SAMPLE_NEEDS_N = "a sample leaves a variance that depends on the number n of workers; give it."
 OWN = 0  # the number of the workers' function; the further functions of a sum follow
 
 
@@ -36,6 +37,7 @@ class Word(enum.StrEnum):
     """What a call does.  Means, delays and sums are linear, so they need no call."""
 
     GRAD = "grad"  # with noise
+    SAME_GRAD = "same_grad"  # by the draw of the call before it
     FULL_GRAD = "full_grad"
     PROX = "prox"
     VALUE = "value"  # names a point for a form; its register holds 0
@@ -48,7 +50,7 @@ class Word(enum.StrEnum):
     OPERATE = "operate"
 
 
-GRADIENTS = (Word.GRAD, Word.FULL_GRAD)
+GRADIENTS = (Word.GRAD, Word.SAME_GRAD, Word.FULL_GRAD)
 COMPRESSIONS = (Word.COMPRESS, Word.COMPRESS_SHARED)
 MIXINGS = (Word.GOSSIP, Word.NEW_GOSSIP)
 SAMPLES = (Word.SAMPLE, Word.SAME_SAMPLE)
@@ -157,6 +159,7 @@ class Writer(World):
         self.places = [_register(k, is_shared) for k, is_shared in enumerate(shared, 1)]
         self.calls: list[Call] = []
         self.delays = 0
+        self.in_a_step = False  # a measure averages over all workers
         self.tosses = list(tosses)
         self.probability = ONE  # of the tosses so far
         self._coins = 0
@@ -190,6 +193,13 @@ class Writer(World):
     def full_grad(self, x: Vec) -> Vec:
         return self._result(Call(Word.FULL_GRAD, x))
 
+    def grad_pair(self, x: Vec, y: Vec) -> tuple[Vec, Vec]:
+        if not self.noisy:
+            return self.full_grad(x), self.full_grad(y)
+        if self.setting.L_sample is None:
+            self.refuse("grad_pair", "nothing says how the noise at two points goes together; rate takes L_sample")
+        return self.grad(x), self._result(Call(Word.SAME_GRAD, y))
+
     def grad_of(self, x: Vec, of: str) -> Vec:
         function = self._function(of)
         if curvatures_of(self.setting)[function].L is None:
@@ -213,7 +223,13 @@ class Writer(World):
         return self._result(Call(Word.PROX, v, function, step_size), v.shared)
 
     def mean(self, v: Vec) -> Vec:
-        return Vec(v.mean)
+        setting = self.setting
+        if not (setting.sampled and setting.sampled_means and self.in_a_step and v.dev):
+            return Vec(v.mean)
+        if setting.n is None:
+            raise UsageError(SAMPLE_NEEDS_N)
+        share = Fraction(setting.sampled, setting.n)
+        return Vec(v.mean) + Vec(self.sample(deviations(v), share).mean) / share
 
     def consensus(self, x: Vec) -> Vec:
         return Vec(x.mean)
@@ -309,17 +325,17 @@ class Writer(World):
 
     def _sampled(self, word: Word, v: Vec, p: Fraction) -> Vec:
         n, drawn = self.setting.n, self.setting.sampled
-        if drawn and p * (n or 0) != drawn:
-            raise UsageError(f"sampled = {drawn} of {n} workers needs p = {Fraction(drawn, n or 1)}, not {p}.")
         if p in (0, 1):
             return p * v
-        if drawn and word is Word.SAMPLE and any(call.word is Word.SAMPLE for call in self.calls):
-            self.refuse("each", "with sampled, a step has one sample; sample(w, v, p) keeps it")
         if n is None:
-            raise UsageError("a sample leaves a variance that depends on the number n of workers; give it.")
+            raise UsageError(SAMPLE_NEEDS_N)
+        if drawn:  # the step's p may be the double that is nearest to this
+            p = Fraction(drawn, n)
         return p * v + self._result(Call(word, v, p=p))
 
     def each(self, p: Fraction, a: Vec, b: Vec) -> Vec:
+        if self.setting.sampled:
+            return b + self.sample(a - b, p)
         if self._sample is not None:
             self._sample = -ONE
         return b + self._sampled(Word.SAMPLE, a - b, _probability(p))

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
@@ -19,8 +19,10 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers.kinds import instead_of_repeating, repeats
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.operators import Operator
+from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.lyapunov.rounds._classes import is_smooth, terms_of, why_not_covered
+from verify_rates.theory.lyapunov.rounds._offsets import held_offsets
 from verify_rates.theory.lyapunov.rounds.facts import near
 from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Products, RandomRound, coordinates, square
 from verify_rates.theory.lyapunov.rounds.script import (
@@ -62,6 +64,13 @@ APART_FROM = 3  # outcomes from which each has its own inequalities alone
 MAX_OUTCOMES = 8  # of the coins of a step
 MAX_CHOICES = 17  # of an adversary in a round; each has an inequality of its own
 SCRIPTED = "a rate with noise or a certificate"
+AS_CALLED = {
+    Word.SAME_GRAD: "'grad_pair'",
+    Word.NEW_GOSSIP: "changing matrices",
+    Word.SAMPLE: "sampled workers",
+    Word.SAME_SAMPLE: "sampled workers",
+    Word.OPERATE: "signs, clipping or other operators",
+}
 Spans = tuple[list[Coefficients], list[Coefficients]]  # directions of the means and of the deviations, over the places
 
 
@@ -202,6 +211,7 @@ class ScriptedRound:
         while waiting:
             fixed = waiting.pop()
             writer = self._writer(bool(self.setting.sigma2), fixed)
+            writer.in_a_step = True
             state = self.question.method.step(self._state(writer.places), writer, at_exact(self.question.hyper, 0), t)
             branches.append(_Branch(writer.script(vectors_of(state)), writer.delays, writer.probability))
             waiting += [[*writer.tosses[:k], False] for k in range(len(fixed), len(writer.tosses))]
@@ -219,41 +229,63 @@ class ScriptedRound:
         return self._branches(t)[0]
 
     def _repeats_from(self, first: int) -> bool:
-        """Whether all rounds are equal from this step on, which is 0 or starts the second round."""
+        """Whether all rounds are equal from this step on, which starts a round."""
 
         def key(t: int) -> object:
-            return [(branch.probability, branch.script.key) for branch in self._branches(t + first * (t < first))]
+            step = t if t >= first else first + t % self.period
+            return [(branch.probability, branch.script.key) for branch in self._branches(step)]
 
         return repeats(self.question.method, self.question.hyper, key, self.period)
 
     @cached_property
     def _first_regular(self) -> int:
-        """The first step of the rounds that are equal.  The first round may differ, as when no message is under way."""
-        if self._repeats_from(0):
-            return 0
-        if self.has_coins or self.period > MAX_STEPS or not self._repeats_from(self.period):
-            raise Unsupported(
-                f"the rate of {self.question.method.name}: its step depends on t beyond one round; "
-                f"{instead_of_repeating(self.question.method, self.question.hyper, self.period)}"
-            )
-        return self.period
+        """The first step of the rounds that are equal.  The first ones may differ, as after ``if t == 0``."""
+        method, hyper = self.question.method, self.question.hyper
+        self._branches(0)  # a word that is refused is named first
+        last_turn = max(clock_of(method.program, hyper).turns, default=-self.period)
+        for first in range(0, min(last_turn + 2 * self.period, MAX_STEPS + 1), self.period):
+            if self._repeats_from(first):
+                return first
+        raise Unsupported(
+            f"the rate of {method.name}: its step depends on t beyond one round, "
+            f"and beyond the first {MAX_STEPS} steps; {instead_of_repeating(method, hyper, self.period)}"
+        )
+
+    @property
+    def first_rounds(self) -> int:
+        """The number of rounds before those that are equal."""
+        return self._first_regular // self.period
 
     @cached_property
+    def first_outcomes(self) -> list[Outcome]:
+        """The steps of those rounds, for every way in which their coins can fall."""
+        by_step = [self._branches(t) for t in range(self._first_regular)]
+        count = math.prod(map(len, by_step))
+        if count > 1 and self.setting.adversary:
+            raise Unsupported("a rate with any delays or coins in first rounds that differ from the later ones")
+        if self.first_rounds > 1 and self.setting.consensus:
+            raise Unsupported("a rate with changing matrices, if more than the first round differs from the others")
+        self._check_outcomes(count)
+        return [
+            Outcome(math.prod((branch.probability for branch in path), start=ONE), [branch.script for branch in path])
+            for path in itertools.product(*by_step)
+        ]
+
+    @property
     def first_steps(self) -> list[Script]:
-        """The first round, if it differs from the others."""
-        return [self._written(t).script for t in range(self._first_regular)]
+        """The steps of all first outcomes.  There are none if all rounds are equal."""
+        return [step for outcome in self.first_outcomes for step in outcome.steps]
 
     @cached_property
     def has_coins(self) -> bool:
-        """Whether a coin or an adversary decides what a step does.  With a coin, a round is one step."""
-        return any(len(self._branches(t)) > 1 for t in range(self.period if self.setting.any_delays else 1))
+        """Whether a coin or an adversary decides what a later step does.  With a coin, a round is one step."""
+        steps = range(self.period if self.setting.any_delays else 1)
+        return any(len(self._branches(self._first_regular + t)) > 1 for t in steps)
 
     @cached_property
     def steps(self) -> list[Script]:
         """The steps of a round without coins.  Their vectors are the next places."""
         by_step = [self._branches(t) for t in range(self.period)]  # a word that is refused is named first
-        if any(len(branches) > 1 for branches in by_step):
-            raise Unsupported("this analysis takes no coins")
         if first := self._first_regular:
             by_step = [self._branches(first + t) for t in range(self.period)]
         if any(len(branches) > 1 for branches in by_step):
@@ -306,6 +338,12 @@ class ScriptedRound:
         """The words that a round uses."""
         return {call.word for step in self.all_steps for call in step.calls}
 
+    def require_words(self, taken: Collection[Word], analysis: str) -> None:
+        """Every analysis of scripts lists the words that it takes, so that it inherits no new one."""
+        of_first_rounds = {call.word for step in self.first_steps for call in step.calls}
+        for word in sorted((self.words | of_first_rounds).difference(taken)):
+            raise Unsupported(f"{analysis} takes no {AS_CALLED.get(word, repr(str(word)))}")
+
     @property
     def escapes_noise(self) -> bool:
         """Whether there is noise, and yet a step asks for an exact gradient or an exact proximal point."""
@@ -342,7 +380,7 @@ class ScriptedRound:
         if not self.tau or self.has_coins:
             return 0
         queues = sum(kind.is_queue for kind in self.question.method.kinds.values())
-        uses = sum(self._written(t).delays for t in range(self.period))
+        uses = sum(self._written(self._first_regular + t).delays for t in range(self.period))
         return math.ceil(self.tau * queues / uses) if uses else 0
 
     def run(self, origin: Vec, places: Sequence[Vec], answer: Oracle) -> list[Vec]:
@@ -369,13 +407,9 @@ class ScriptedRound:
         return [x if starts else NOTHING for starts in self.start]
 
     def beginning(self, world: RandomRound) -> tuple[list[Vec], Products]:
-        """The state from which the rounds are counted, and D if there is a minimiser."""
+        """The first state, and D if there is a minimiser."""
         distance = world.unknown(deviation=False) if self.setting.minimiser else NOTHING
-        places = self.first_state(world.origin + distance)
-        for step in self.first_steps:
-            places = world.run(step, places)
-        world.end_round()
-        return places, square(distance)
+        return self.first_state(world.origin + distance), square(distance)
 
     @property
     def initial(self) -> Script | None:
@@ -383,8 +417,11 @@ class ScriptedRound:
         return None
 
     def flats(self, world: RandomRound, at_start: bool = False) -> list[Vec]:
-        """Directions of the unknowns that must cancel in every inequality, beside the slopes of a sum."""
-        return []
+        """Directions of the unknowns that must cancel in every inequality, beside the slopes of a sum.
+
+        The later gradients count from the first one, so its deviation stands for the workers' offsets.
+        """
+        return [deviations(world.points[0].g)] if self._cancels_offsets else []
 
     def other_fixed_points(self, world: RandomRound, moves: Iterable[Vec], gain: Products) -> list[Vec]:
         """Directions along which a round with these moves does nothing, so that a mean's descent is flat."""
@@ -417,10 +454,10 @@ class ScriptedRound:
     def spans(self) -> Spans:
         """The directions in which a state of a run can differ from a first state at its own mean model."""
         spans: Spans = ([], [])
-        if self.first_steps:
+        for _, steps in self.first_outcomes:
             world = self.world()
             places = self.first_state(world.unknown(deviation=False))
-            for step in self.first_steps:
+            for step in steps:
                 places = world.run(step, places)
             spans = self._widened(spans, [places])
         while True:
@@ -501,6 +538,21 @@ class ScriptedRound:
             return None
         return {k: sum((c * v.mean.get(j, 0) for j, c in shares.items()), 0 * ONE) for k, v in enumerate(before)}
 
+    @cached_property
+    def offsets(self) -> Coefficients:
+        """The multiple of a worker's own gradient that each place holds, where nothing bounds how the gradients differ.
+
+        A first step that fills these places makes the bound free of the heterogeneity.  It only guides the search.
+        """
+        if not self.workers_differ_freely or self.setting.minimiser or self.setting.G2 is not None:
+            return {}
+        held = held_offsets(self.spans[1], len(self.names), self.ends)
+        return {k: c for k, c in held.items() if k in self.heard}
+
+    @property
+    def _cancels_offsets(self) -> bool:
+        return bool(self.first_steps and self.offsets)
+
     def _centre(self, places: Sequence[Vec]) -> Vec:
         return sum((c * means(places[k]) for k, c in self.virtual.items()), NOTHING)
 
@@ -511,6 +563,9 @@ class ScriptedRound:
         if self.steady is not None:  # later gradients are written as changes from this first one
             slope = means(world.points[world.point(world.origin)].g)
             places = [v + self.steady[k] * slope for k, v in enumerate(places)]
+        if self._cancels_offsets:
+            offset = deviations(world.points[world.point(world.origin)].g)
+            places = [v + self.offsets.get(k, 0) * offset for k, v in enumerate(places)]
         shifts = self.first_state(world.origin + distance - self._centre(places))
         return [v + shift for v, shift in zip(places, shifts, strict=True)], distance
 
@@ -546,6 +601,8 @@ class ScriptedRound:
                 points.append(v)
             return NOTHING
 
+        if Word.SAME_GRAD in self.words:  # a pair's second point is a field, such as a reference point
+            self.ends(NOTHING, places, at_rest)
         steps = self.outcomes[0].steps
         for t in range(self.ahead + 1 if self.ahead else 0):
             places = steps[t % self.period].run(NOTHING, places, at_rest)
@@ -643,7 +700,11 @@ class ScriptedRound:
         """The places that V reads one by one, from the virtual model; and that model from x*."""
         centre = self._centre(places)
         single = self.heard.difference(*self._summed_queues)
-        fields = [v for k, v in enumerate(self._less_start(places, centre)) if k in single]
+        moves = self._less_start(places, centre)
+        if self._cancels_offsets:
+            offset = deviations(writer.full_grad(centre))
+            moves = [v - self.offsets.get(k, 0) * offset for k, v in enumerate(moves)]
+        fields = [v for k, v in enumerate(moves) if k in single]
         return [*fields, centre - unshared(writer.optimum())] if self.setting.minimiser else fields
 
     def _points(self, writer: Writer) -> list[Vec]:
@@ -659,15 +720,16 @@ class ScriptedRound:
     def _candidate_features(self) -> Script:
         writer = self._writer()
         fields = self._fields(writer, [unshared(v) for v in writer.places])
-        gradients = [writer.full_grad(point) for point in self._points(writer)]
+        points = self._points(writer)
+        gradients = [writer.full_grad(point) for point in points]
         values = [Form(f=g.mean) for g in gradients if terms_of(self.setting)[OWN].functions.values]
         at_minimiser = [writer.full_grad(writer.optimum())] if self.setting.minimiser else []
         gradients += at_minimiser
         if self.is_shifted:
             at_minimiser = []
         elif self.workers_differ_freely:  # nothing could pay for one worker's gradient or value
-            gradients = [means(g) for g in gradients]
-            values = values[:2]
+            gradients = [g - deviations(gradients[0] if self._cancels_offsets else g) for g in gradients]
+            values = [value for k, value in enumerate(values) if k < 2 or (k > 2 and not points[k].dev)]
             at_minimiser = []
         further, further_values = self._further_features(writer)
         values += further_values

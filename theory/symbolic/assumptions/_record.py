@@ -18,6 +18,7 @@ class Key:
     WARM_UP_ROUNDS: Final = "reached after rounds"
     MEAN_OVER: Final = "mean over"
     EXACT_CALLS: Final = "exact calls"
+    OWN_SAMPLE: Final = "own sample"
     BOUNDS_X: Final = "bounds x"
     RANDOM_COMPRESSOR: Final = "random_compressor"
 

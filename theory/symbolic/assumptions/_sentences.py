@@ -247,12 +247,33 @@ def exact_calls(record: Record) -> Iterator[Sentence]:
 
 
 def sample(record: Record) -> Iterator[Sentence]:
-    """A rate reads the step's own samples.  A worst case takes the step's means over a sample."""
+    """Who sees the drawn workers."""
     if not record.data.get("sampled"):
         return
-    drawn = "@ of the workers, uniformly without replacement and independently of the past"
-    text = f"every sample draws {drawn}" if record.is_rate else f"every step draws {drawn}; its means are over them"
+    seen = "its means are over them"
+    if record.data.get(Key.OWN_SAMPLE):
+        seen = "they are the workers that all its calls of sample and each pick"
+    text = f"every step draws @ of the workers, uniformly without replacement and independently of the past; {seen}"
     yield Sentence(text, text.replace("@", "$@$"))
+
+
+def smooth_samples(record: Record) -> Iterator[Sentence]:
+    """How the two gradients of one draw go together."""
+    if not record.data.get("L_sample"):
+        return
+    if record.has_minimiser:
+        text = "both gradients of a grad_pair are those of one random function, which is convex and @-smooth"
+        yield Sentence(
+            f"{text}, and has the mean f_i",
+            r"both gradients of a pair are those of one random function, which is convex and $@$-smooth, "
+            "and has the mean $f_i$",
+        )
+        return
+    yield Sentence(
+        "given the past, the two gradients of a grad_pair have E||g(x) - g(y)||^2 <= @^2 ||x - y||^2",
+        r"given the past, the two gradients of a pair have "
+        r"$\mathbb E\|\tilde\nabla f_i(x) - \tilde\nabla f_i(y)\|^2 \le {@}^2 \|x - y\|^2$",
+    )
 
 
 def operators(record: Record) -> Iterator[Sentence]:

@@ -13,6 +13,7 @@ from inspect import Parameter, signature
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from verify_rates.errors import UnknownArgument, Unsupported, UsageError, nearest, whole
+from verify_rates.solvers._sampling import sample_size
 from verify_rates.theory.symbolic.assumptions import _sentences as say
 from verify_rates.theory.symbolic.assumptions._record import Draw, Key, Record
 from verify_rates.theory.symbolic.assumptions._sentences import Sentence
@@ -124,12 +125,17 @@ def _pl(given: Given) -> Setting:
 
 
 def _sampled(given: Given) -> Setting:
-    drawn, n = whole(given.value, "sampled"), given.setting.n
-    if n is None or drawn > n:
-        raise UsageError(f"sampled = {drawn} needs a number n of workers that is at least as large.")
-    if drawn < n:
-        given.needs("sample", "each")
-    return given.stored(sampled=drawn)
+    return given.stored(sampled=sample_size(given.value, given.setting.n))
+
+
+def _smoothness_of_a_sample(given: Given) -> Setting:
+    given.needs("grad_pair")
+    smoothness = finite_number("L_sample", given.value)
+    if not given.setting.sigma2:
+        raise UsageError("L_sample describes the noise; give sigma2 too. A floor without it holds for any variance.")
+    if smoothness < given.setting.L:
+        raise UsageError("L_sample is at least L: a mean of samples is as smooth as they are.")
+    return given.stored(L_sample=smoothness)
 
 
 def _consensus(given: Given) -> Setting:
@@ -255,6 +261,15 @@ TABLE = (
         symbol=r"\sigma^2",
         draws=Draw.NOISE,
     ),
+    Declared(
+        "L_sample",
+        Analysis.RATE,
+        "For grad_pair: the smoothness of one sample's function (default: L).",
+        says=say.smooth_samples,
+        parse=_smoothness_of_a_sample,
+        of_scripts=True,
+        symbol=r"\tilde L",
+    ),
     Declared("operators", says=say.operators, field="drawing", draws=Draw.OPERATORS),
     Declared("laws", says=say.laws),
     Declared(Key.EXACT_CALLS, says=say.exact_calls),
@@ -286,7 +301,7 @@ TABLE = (
     Declared(
         "sampled",
         Analysis.WITH_NOISE,
-        "So many workers are drawn without replacement. In a rate, the p of the step's sample must be their share.",
+        "Every step draws so many workers. The words sample and each see them; in a step without these, mean does.",
         Written.COUNT,
         say.sample,
         _sampled,
@@ -357,6 +372,8 @@ def parsed(setting: Setting, arguments: Mapping[str, object], method: str, words
 
 def plain_data(setting: Setting) -> Iterator[tuple[str, object]]:
     """What the parsers have stored."""
+    if not setting.sampled_means:
+        yield Key.OWN_SAMPLE, True
     for row in TABLE:
         value = getattr(setting, row.key) if row.parse else None
         if value is not None and value is not False:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, TypeAlias, cast
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, is_truth, nearest
+from verify_rates.solvers._sampling import keeps_own_fields, sample_size, samples_means
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
 from verify_rates.support.later import later
@@ -25,7 +26,7 @@ from verify_rates.theory.symbolic.vectors.rationals import (
     is_fraction,
     typed,
 )
-from verify_rates.theory.symbolic.vectors.records import SHARED_KINDS, Hyper, delay_of
+from verify_rates.theory.symbolic.vectors.records import Hyper, delay_of
 
 if TYPE_CHECKING:
     from verify_rates.solvers.oracle import Compressor
@@ -290,20 +291,17 @@ def with_chance(setting: Setting, method: Method, sigma2: object, sampled: objec
         raise UsageError("independent noise leaves a term sigma2/n; give the number n of workers.")
     if sampled is None:
         return replace(setting, sigma2=noise)
-    drawn = whole(sampled, "sampled", 1)
-    if n == 1 or (n is None and drawn > 1):
-        raise UsageError(
-            "workers are sampled of several; give their number n (any number will do where one is sampled)."
-        )
-    if n is not None and drawn > n:
-        raise UsageError(f"sampled = {drawn} exceeds the number n = {n} of workers.")
-    for name, kind in method.kinds.items():
-        if kind not in SHARED_KINDS:
-            raise Unsupported(
-                f"the worst case of sampled workers: {method.name} keeps {name} on every worker, "
-                "also on those not drawn"
-            )
-    return replace(setting, sigma2=noise, sampled=drawn)
+    size = sample_size(sampled, n)
+    if keeps_own_fields(method):
+        raise Unsupported(f"the worst case of sampled workers: {method.name} keeps a field on every worker")
+    return replace(setting, sigma2=noise, sampled=size)
+
+
+def with_sample_read(setting: Setting, method: Method, hyper: Hyper) -> Setting:
+    """The setting that says which words see the drawn workers."""
+    if not setting.sampled:
+        return setting
+    return replace(setting, sampled_means=samples_means(method, hyper, setting.sampled, setting.n))
 
 
 def kept_apart(setting: Setting, mixing: Mixing, apart: bool) -> Setting:

@@ -62,7 +62,7 @@ class Setting:
     unit: Fraction = Fraction(1)  # of gradients where L says nothing of them
     omega: Fraction | None = None  # E C(v) = v and E||C(v)-v||^2 <= omega ||v||^2, workers independent
     sigma2: Fraction = Fraction(0)  # E||noise of a worker's gradient||^2 at most, workers independent
-    sampled: int | None = None  # workers whose vectors a mean takes, drawn in every step; None: all
+    sampled: int | None = None  # workers that every step draws; None: all take part, or each by its own coin
     apart: bool = False  # every worker has its own vectors
     W: Matrix | None = None  # the mixing matrix, where workers are kept apart
     groups: tuple[Group, ...] = ()  # kinds of workers; none: all are exchangeable
@@ -81,6 +81,8 @@ class Setting:
     pl: Fraction | None = None  # ||grad f||^2 >= 2 pl (f - inf f) for the nonconvex mean f; only rates use it
     random_compressor: bool = False  # a named one that draws, so that it meets delta or Delta2 only in the mean
     downlink: Downlink | None = None  # it compresses shared vectors; delta, Delta2 and omega are then the uplink's
+    sampled_means: bool = True  # means run over the drawn workers; otherwise ``sample`` and ``each`` see them
+    L_sample: Fraction | None = None  # the smoothness of one draw's function, for ``grad_pair``
 
     def __post_init__(self) -> None:
         if self.others:  # a caller may write plain tuples

@@ -10,7 +10,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -19,6 +19,7 @@ from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown
+from verify_rates.theory.symbolic.interpreters._sample import SampleMap
 from verify_rates.theory.symbolic.interpreters.points import Answer, Part, Point
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Form, Vec, combination, exact, sqnorm, unshared
@@ -30,6 +31,7 @@ FEWER_STEPS = "ask for fewer steps, or for a bound for every N (rate)"
 ON_AVERAGE = "over several random steps the inequalities enter in expectation only"
 BY_VARIANCE = "{} enter through their means and variances alone, so no instance is known"
 SAME_NOISE = "how noise at two points goes together is not said by its variance"
+NEEDS_N = "what every worker draws for itself leaves a term in 1/n; give the number n of workers"
 SEARCH_IS_RANDOM = "its step depends on what is drawn"
 
 
@@ -70,6 +72,7 @@ class MeanSquareWorld(PepWorld):
     shaped: str = ""  # the draws that have a law of their own, of which only the variance is used
     _stepping: bool = False
     _sampled: bool = False  # in this step
+    _sample: SampleMap | None = field(default=None, init=False)  # of this step
 
     def __post_init__(self) -> None:
         alike = one_function(self.setting)
@@ -88,6 +91,7 @@ class MeanSquareWorld(PepWorld):
     def drawing(self, now: bool) -> None:
         self._stepping = now
         self._sampled = False
+        self._sample = None
 
     # --- what depends on what ----------------------------------------------------------------------------------------
 
@@ -133,7 +137,7 @@ class MeanSquareWorld(PepWorld):
     def _draw(self, call: Hashable, at: Vec, unit: float, shared: bool, limits: Sequence[Form]) -> Vec:
         """A draw whose mean square is within the limits.  Its law may depend on ``at``."""
         if not shared and self.setting.n is None:
-            self.refuse("each", "what every worker draws for itself leaves a term in 1/n; give the number n of workers")
+            self.refuse("each", NEEDS_N)
 
         def drawn() -> Vec:
             with self.past.drawing(at, shared):
@@ -167,7 +171,30 @@ class MeanSquareWorld(PepWorld):
         self.answers.append(Answer(v, v + error))
         return v + error
 
+    def sample(self, v: Vec, p: object) -> Vec:
+        setting = self.setting
+        share = probability(p)
+        if share in (0, 1):
+            return v * share
+        if setting.n is None:
+            self.refuse("sample", NEEDS_N)
+        if setting.sampled:
+            share = Fraction(setting.sampled, setting.n)
+        if self._sample is None:
+            self._sample = SampleMap(self.past, share, setting.n if setting.sampled else None, self._of_sample)
+        centred, identities = self._sample.applied(len(self.equalities), v)
+        for _, terms in identities:
+            self.equate(f"sample {len(self.equalities)}", sum((self.inner(a, b) * c for c, a, b in terms), Form()))
+        self.shaped = "samples of workers"
+        return v * share + centred
+
+    def _of_sample(self, like: Vec, has_mean: bool) -> Vec:
+        with self.past.reading(like):
+            return self.basis(self.size(like) / 2, shared=False, mean=has_mean)
+
     def each(self, p: object, a: Vec, b: Vec) -> Vec:
+        if not self.setting.sampled_means:
+            return b + self.sample(a - b, p)
         heads = probability(p)
         expected = a * heads + b * (1 - heads)
         change = a - b
@@ -179,7 +206,7 @@ class MeanSquareWorld(PepWorld):
         return expected + self._draw(("each", heads), change, unit, False, [sqnorm(change) * variance])
 
     def mean(self, v: Vec) -> Vec:
-        takes_all = self.setting.sampled in (None, self.setting.n)
+        takes_all = self.setting.sampled in (None, self.setting.n) or not self.setting.sampled_means
         if takes_all or not self.drawing or not v.dev:
             return Vec(v.mean)
         if self._sampled:

@@ -125,6 +125,25 @@ class Past:
             self._now = before
             self._draw = None
 
+    @contextlib.contextmanager
+    def widening(self, at: Vec) -> Iterator[None]:
+        """The unknowns that are made meanwhile belong to the latest draw, whose law may now depend on ``at`` too."""
+        horizon = max(self.draws.pop().horizon, self.of(at).everyone)
+        with self.drawing(at, shared=False):
+            self.draws[-1] = Draw(False, horizon)
+            self._now = self._now._replace(everyone=horizon)
+            yield
+
+    @contextlib.contextmanager
+    def knowing_all(self) -> Iterator[None]:
+        """The unknowns that are made meanwhile depend on all that any worker has drawn."""
+        before = self._now
+        self._now = Seen(len(self.draws), len(self.draws))
+        try:
+            yield
+        finally:
+            self._now = before
+
     @property
     def _known_to_all(self) -> int:
         """The number of draws that every worker may know since the last one was made."""

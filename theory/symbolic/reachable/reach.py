@@ -12,7 +12,7 @@ from collections.abc import Hashable
 from dataclasses import replace
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers.kinds import check_kinds, instead_of_repeating, repeats
+from verify_rates.solvers.kinds import check_kinds, every_word, instead_of_repeating, repeats
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method
 from verify_rates.theory.symbolic.assumptions.setting import Setting
@@ -99,7 +99,7 @@ def start_of_runs(method: Method, hyper: Hyper, setting: Setting, steps: int = 0
 
 def period(method: Method, hyper: Hyper) -> int:
     """The number of steps after which the method repeats: a round, or one step if a coin ends the rounds."""
-    if "chance" in check_kinds(method, hyper):
+    if "chance" in {*check_kinds(method, hyper), *every_word(method, hyper)}:
         return 1
     return max(1, int(method.rounds(hyper)))
 
