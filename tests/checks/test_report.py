@@ -371,7 +371,7 @@ def test_the_package_digest_sees_every_source(monkeypatch):
     keys.package_digest.__wrapped__()
     names = {f"{p.parent.name}/{p.name}" for p in seen}
     assert {
-        "checks/reports/store.py",
+        "reports/store.py",
         "methods/gd.py",
         "engine/history.py",
         "theory/claims.py",

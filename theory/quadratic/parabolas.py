@@ -51,7 +51,7 @@ def parabola_in_words(curvature: float, slope: float = 0.0) -> str:
     ('0.5 x^2', '0.25 x^2 - 2 x')
     """
     linear = f" {'+' if slope > 0 else '-'} {abs(slope):.6g} x" if slope else ""
-    return f"{curvature / 2:.6g} x^2{linear}"
+    return f" {curvature / 2:.6g} x^2{linear}".replace(" 1 x", " x").strip()
 
 
 @dataclass(frozen=True)
@@ -123,7 +123,7 @@ class Parabolas:
         """The workers with their functions, noise, compressor and start.
 
         >>> Parabolas(n=2, x0=1, zeta2_star=4, scale=0.5).in_words()
-        'two workers with f_1(x) = 0.5 x^2 + 2 x and f_2(x) = 0.5 x^2 - 2 x, the compressor C(v) = 0.5 v, and x0 = 1'
+        'two workers with f_1(x) = 0.5 x^2 + 2 x and f_2(x) = 0.5 x^2 - 2 x, the compressor Q(v) = 0.5 v, and x0 = 1'
         """
         parts = [f"{workers_in_words(self.n)} with {self._functions_in_words()}"]
         if math.isfinite(self.box):
@@ -131,7 +131,7 @@ class Parabolas:
         if self.sigma2:
             parts.append(f"gradient noise of +-{math.sqrt(self.sigma2):.6g}")
         if self.sent < 1 or self.scale != 1 or self.bias:
-            parts.append(f"the compressor C(v) = {self._compressor_in_words()}")
+            parts.append(f"the compressor Q(v) = {self._compressor_in_words()}")
         if self.mixing:
             parts.append(f"gossip that keeps the share {self.mixing:.6g} of a worker's deviation from the mean")
         return f"{', '.join(parts)}, and x0 = {self.x0:.6g}"

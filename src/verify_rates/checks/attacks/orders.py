@@ -200,7 +200,7 @@ def _growth(ray: Ray) -> str:
     (first, pace), *others = ray.powers.items()
 
     def power_of_first(power: float) -> str:
-        return {1: first, -1: f"1/{first}"}.get(float(f"{power:.2g}"), f"{first}**{power:.2g}")
+        return {1.0: first, -1.0: f"1/{first}"}.get(float(f"{power:.2g}"), f"{first}**{power:.2g}")
 
     tied = " and ".join(f"{name} ~ {power_of_first(power / pace)}" for name, power in others)
     moves = "grows" if pace > 0 else "falls"

@@ -18,10 +18,7 @@ from verify_rates.solvers.traced.measure import all_graphs
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.claims import Claim
 
-MOST_STEPS, MOST_NUMBERS = (
-    3e7,
-    3e10,
-)  # of a script: its steps, and these times its workers; about ten minutes
+MOST_STEPS, MOST_NUMBERS = 3e7, 3e9  # of a script: its steps, and these times its workers; about ten minutes
 SHOWN_OF_SCHEDULE = 3
 
 HEAD = """\
@@ -34,8 +31,8 @@ from types import SimpleNamespace
 
 import numpy as np
 
-rng = np.random.default_rng(0)
-COPIES = 1"""
+rng = np.random.default_rng(0)"""
+USUAL = {"WEIGHTS": "np.full(N_WORKERS, 1 / N_WORKERS)", "COPIES": "1", "SUMMED": "None"}  # unless a problem sets them
 # For each way to take a measure: what happens before the steps, before each step, and after them.
 TAKEN = {
     "last": ("", "", "[measure(s, h)]"),
@@ -50,10 +47,9 @@ TAKEN = {
     ),
 }
 SAMPLE = """\
-values = np.array([run() for _ in range({runs})])
-least = np.argmin(values.mean(axis=0))
-left = values[:, least].mean()
-error = values[:, least].std() / math.sqrt(max(len(values) - 1, 1))"""
+values = np.column_stack([np.array(run()) for _ in range({runs})])
+sample = values[np.argmin(values.mean(axis=1))]
+left, error = sample.mean(), sample.std() / math.sqrt(max(len(sample) - 1, 1))"""
 ENUMERATION = """\
 expected = 0
 for probability, answers in OUTCOMES:
@@ -124,13 +120,13 @@ def script_of(claim: Claim, witness: Json) -> str:
     workers = witness["point"].get("problem", {}).get("n", 1)
     if example.steps * max(problem.runs, 1) > min(MOST_STEPS, MOST_NUMBERS / workers):
         raise Unsupported(f"a script of {example.steps:,} steps with {workers:,} workers: it would take too long")
-    weights = "" if "WEIGHTS =" in problem.code else "WEIGHTS = np.full(N_WORKERS, 1 / N_WORKERS)"
+    usual = "\n".join(f"{name} = {text}" for name, text in USUAL.items() if f"\n{name} =" not in problem.code)
     about = [f"A counterexample to {claim.id}: {claim.statement}", in_words(claim, witness)]
     numbers = {name: f"float({str(witness[name])!r})" for name in ("value", "bound")}
     parts = [
         "\n#\n".join(map(_comment, ["This script needs NumPy alone.", *about])) + "\n\n" + HEAD,
         _section("the problem", problem.code),
-        _section("the operations of the method", weights, *defined(COMMON, words)),
+        _section("the operations of the method", usual, *defined(COMMON, words)),
         _section("the method and the left side", *_method(example, steps, measures)),
         _section("the run", _run(example, "START =" in problem.code)),
         (SAMPLE.format(runs=problem.runs) if problem.runs else ENUMERATION)
