@@ -16,6 +16,7 @@ class Hyper(NamedTuple):
     H: int = 1  # local steps of a round
     p: float = 0.5  # probability that a worker takes part in a round
     alpha: float = 1.0  # server step size
+    warm: int = 0  # 1: all control variates start at the mean of H gradients at x0; 0: at zero
 
 
 @method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="karimireddy_2020")
@@ -25,7 +26,12 @@ def scaffold_sampled(s, w, h, t):
     All workers are written as computing.  What those outside the sample find is thrown away, so it does not matter
     that the sample is drawn last.
     """
-    x, y, c, a = s.x - h.gamma * (grad(w, s.x) - s.c + spread(w, s.a)), s.y, s.c, s.a
+    y, c, a = s.y, s.c, s.a
+    if h.warm and t == 0:
+        for _ in range(h.H):
+            c = c + grad(w, y) / h.H
+        a = mean(w, c)
+    x = s.x - h.gamma * (grad(w, s.x) - c + spread(w, a))
     if (t + 1) % h.H == 0:
         progress = x - spread(w, y)
         change = sample(w, -1 * spread(w, a) - progress / (h.gamma * h.H), h.p)

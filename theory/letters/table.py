@@ -17,6 +17,7 @@ class Letter(NamedTuple):
 LETTERS: dict[str, Letter] = {
     # counts
     "n": Letter("positive integer", "workers"),
+    "sampled": Letter("positive integer", "workers that a step draws to take part"),
     "m": Letter("positive integer", "samples per worker"),
     "d": Letter("positive integer", "dimension"),
     "t": Letter("nonnegative integer", "iteration"),

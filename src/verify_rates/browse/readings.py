@@ -83,8 +83,11 @@ def how_it_runs(method: Method) -> str:
 
 
 def _worst_case(method: Method) -> str:
-    require_words(world.PepWorld, method)
     sample, problem = _small(method)
+    if not {"each", "sample"}.isdisjoint(_words(method)):
+        solve.worst_case(method, sample, steps=1, **problem | {"n": 4})
+        return "all words of the step are supported, for a given number of workers; it is an upper bound in expectation"
+    require_words(world.PepWorld, method)
     missing = solve.worst_case(method, sample, steps=1, d=SAMPLE_DIMENSION, **problem).no_instance
     return "all words of the step are supported" + (f"; {missing}" if missing else "")
 

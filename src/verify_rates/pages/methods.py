@@ -25,7 +25,7 @@ from verify_rates.theory.timeline.line import timeline
 from verify_rates.theory.timeline.traffic import traffic
 
 SAMPLE = {"tau": 2, "H": 4}  # at which the time and the traffic of a method with staleness or local steps are shown
-COINS, COIN = {"chance", "each"}, 0.25  # words that toss, and the probability at which they are shown
+COINS, COIN = {"chance", "each", "sample"}, 0.25  # words that toss, and the probability at which they are shown
 MAX_RULE_ROWS = 16  # a longer rule is shown for one choice of the hyper-parameters
 EXAMPLE = {"d": 1000, "n": 10}
 

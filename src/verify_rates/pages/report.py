@@ -347,6 +347,7 @@ def _run(check: Check) -> Figure:
         seeds=DRAWN_SEEDS if recipe["stochastic"] else 1,
         every=max(1, recipe["steps"] // DRAWN_STEPS),
         engine="numpy",
+        sampled=recipe.get("sampled"),
         **{name: recipe[name] for name in ("steps", "seed", "x0", "compressor", "topology")},
     )
     values = history.values[measure.__name__].mean(axis=0)

@@ -293,7 +293,7 @@ def _parts(entry: Entry, problem: Oracle) -> _Parts:
 
 def _tosses_coins(entry: Entry) -> bool:
     method = get_method(entry["method"])
-    return not {"chance", "each"}.isdisjoint(words_used(method, method.hypers(gamma=1.0, **entry["hyper"])))
+    return not {"chance", "each", "sample"}.isdisjoint(words_used(method, method.hypers(gamma=1.0, **entry["hyper"])))
 
 
 # --- costs ------------------------------------------------------------------------------------------------------------

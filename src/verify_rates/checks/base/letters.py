@@ -9,7 +9,7 @@ from dataclasses import replace
 from verify_rates.checks.base.accuracy import negative_by_rounding
 from verify_rates.checks.base.ignored import letters_in_texts, symbols_in
 from verify_rates.checks.base.meanings import without_start
-from verify_rates.checks.base.points import steps_of
+from verify_rates.checks.base.points import steps_of, whole
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import RTOL_RUN
 from verify_rates.errors import UsageError
@@ -71,6 +71,13 @@ def bound_of_run(claim: Claim, values: Point, V0: float | None) -> float:
         if assumed and not math.isclose(values["V0"], V0, rel_tol=RTOL_RUN):
             raise NotApplicable(f"the claim assumes V0 = {values['V0']:.12g}, and the run has {V0:.12g}")
     return bound_at(claim, {**values, "V0": V0})
+
+
+def sample_of(claim: Claim, values: Point) -> dict[str, int]:
+    """The argument ``sampled`` of runs and worst cases, if the claim has that letter and its method has not."""
+    if values.get("sampled") is None or "sampled" in get_method(claim.method).hyper._fields:
+        return {}
+    return {"sampled": whole(claim, values["sampled"], "sampled", 1)}
 
 
 def hyper_of(claim: Claim, values: Point) -> Values:

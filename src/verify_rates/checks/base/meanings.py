@@ -14,7 +14,7 @@ from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, l
 with later():
     from verify_rates.solvers.kinds import check_kinds
 
-ALWAYS_READ = {"N", "n", "zeta2_star", "problem", "compressor", "topology", "seeds", "x0", "groups"}
+ALWAYS_READ = {"N", "n", "sampled", "zeta2_star", "problem", "compressor", "topology", "seeds", "x0", "groups"}
 OF_EVERY_RUN = {"L", "mu", "d", "L_max", "mu_min", "sigma2", "sigma2_star", "sigma2_sup", "zeta2_sup", "F0", "R2", "G0"}
 
 

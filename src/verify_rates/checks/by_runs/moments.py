@@ -40,7 +40,7 @@ def check_moments(claim: Claim, point: Point, *, seed: int) -> Check | None:
     began = time.perf_counter()
     try:
         plan, values = recipe(claim, point, seed, 1)
-        if not plan["stochastic"]:
+        if not plan["stochastic"] or "sampled" in plan:
             return None
         along, V0 = _expected(plan)
         bound = bound_of_run(claim, values, V0)

@@ -12,7 +12,7 @@ from dataclasses import replace
 import numpy as np
 
 from verify_rates.checks.base.ignored import free_names, letters_in_texts, letters_of
-from verify_rates.checks.base.letters import NotApplicable, bound_of_run, define, hyper_of
+from verify_rates.checks.base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
 from verify_rates.checks.base.meanings import keep_defaults, without_start
 from verify_rates.checks.base.points import steps_of
 from verify_rates.checks.base.records import Numbers
@@ -123,6 +123,8 @@ def _values(claim: Claim, problem: Parabolas, point: Point) -> Numbers:
         raise TooLarge(f"a schedule has more than {MAX_SCHEDULE} steps")
     finite = {name: value for name, value in actual.items() if math.isfinite(value)}
     values = define(claim, finite | dict(point))
+    if sample_of(claim, values):
+        raise NotApplicable("the claim samples its workers, and here all take part")
     assumed = letters_of(claim) - free_names(claim)
     for name in sorted(assumed.intersection(UPPER_BOUNDS, actual, values)):
         if actual[name] > values[name] * (1 + RTOL_RUN):

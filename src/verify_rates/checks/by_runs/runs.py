@@ -20,7 +20,15 @@ import numpy as np
 
 from verify_rates.checks.base.accuracy import accuracy_on, slope_of, unit_of
 from verify_rates.checks.base.ignored import letters_in_texts
-from verify_rates.checks.base.letters import NotApplicable, bound_of_run, define, hyper_of, standard_letters, words_of
+from verify_rates.checks.base.letters import (
+    NotApplicable,
+    bound_of_run,
+    define,
+    hyper_of,
+    sample_of,
+    standard_letters,
+    words_of,
+)
 from verify_rates.checks.base.letters import bound_at as bound_at
 from verify_rates.checks.base.meanings import keep_defaults, without_start
 from verify_rates.checks.base.points import steps_of
@@ -58,7 +66,7 @@ MAX_ROWS_ON_ARRAYS = 5_000
 # On large data there are fewer seeds, so that so many rows are read in all.  A step and its measure each read all.
 LEAST_TRIALS, ROWS = 4, 2.5e7
 HUGE = 1e50  # an overflow counts as an infinite measure only if the measure passed this size before
-COINS = {"chance", "each", "flip"}  # words that draw in any run
+COINS = {"chance", "each", "sample", "flip"}  # words that draw in any run
 TRACK = {"last": (), "best": ("best",), "mean": ("mean",), "average_iterate": ("average",)}
 
 BELOW = "a run below a lower bound on the worst case says nothing"
@@ -274,7 +282,10 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[Argument
     topology = topology_of(point, problem)
     values = _letters(claim, point, problem, constants_of(claim, problem, compressor, topology))
     has_random_part = any(getattr(part, "random", False) for part in (compressor, topology))
-    stochastic = problem.stochastic or has_random_part or not COINS.isdisjoint(words_of(claim, values))
+    sample = sample_of(claim, values)
+    if sample.get("sampled", 0) > problem.n:
+        raise NotApplicable(f"the claim samples {sample['sampled']} workers, and the problem has {problem.n}")
+    stochastic = problem.stochastic or has_random_part or bool(sample) or not COINS.isdisjoint(words_of(claim, values))
     if stochastic and claim.initial == "gap_to_last":
         raise NotApplicable("gap_to_last is random here, so a sample does not give the bound")
     steps = steps_of(claim, values)
@@ -293,6 +304,7 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[Argument
         "seed": seed,
         "trials": int(point.get("seeds", _affordable(trials, steps, problem))) if stochastic else 1,
         "stochastic": stochastic,
+        **sample,
     }
     vouch(problem, compressor, kernels=engine_of(plan) == "numba")
     return plan, values
@@ -366,6 +378,7 @@ def _history(plan: Point, measures: tuple[Measure, ...], engine: str, by_step: b
         x0=plan["x0"],
         compressor=compressor_of(plan, problem),
         topology=plan["topology"],
+        sampled=plan.get("sampled"),
         measures=measures,
         track=TRACK[plan["take"]],
     )

@@ -118,6 +118,8 @@ def _first_state(method: Method, hyper: Fields, world: Member) -> Fields:
 
 def _futures(question: Question, hyper: Fields, shape: Shape, size: float, steps: int) -> list[Run]:
     """One run for each way in which the coins may fall.  Every step gets arrays of its own."""
+    if question.setting.sampled:
+        raise Unsupported("a run on a member of the class with sampled workers")
     method = question.method
     step = getattr(method.step, "source", method.step)
     step = getattr(step, "py_func", step)

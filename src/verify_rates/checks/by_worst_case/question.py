@@ -8,7 +8,7 @@ import numbers
 from dataclasses import replace
 
 from verify_rates.checks.base.ignored import ignored, letters_in_texts, letters_of, symbols_in
-from verify_rates.checks.base.letters import NotApplicable, define, hyper_of, words_of
+from verify_rates.checks.base.letters import NotApplicable, define, hyper_of, sample_of, words_of
 from verify_rates.checks.base.points import steps_of, whole
 from verify_rates.checks.base.records import Arguments, Measure, Numbers, Values
 from verify_rates.checks.base.verdicts import RTOL_RUN
@@ -38,7 +38,7 @@ with later():
 
 # Letters that start at 1 in a worst case: the initial condition is "this measure is at most 1".
 STARTS_AT_ONE = {"distance": "R2", "function_gap": "F0", "grad_norm": "G0"}
-NOT_OF_A_CONTRACTION = ("G2", "zeta2_sup", "sigma2", "apart")
+NOT_OF_A_CONTRACTION = ("G2", "zeta2_sup", "sigma2", "apart", "sampled")
 
 
 def start_of(claim: Claim, point: Point) -> tuple[Values, Arguments]:
@@ -235,7 +235,7 @@ def _assumptions(claim: Claim, values: Point) -> Arguments:
     assumptions["zeta2_star"] = 0.0 if setting.shared_minimiser else values.get("zeta2_star")
     if setting.objective is not None:
         assumptions["objective"] = setting.objective
-    assumptions |= _mixing(claim, values)
+    assumptions |= _mixing(claim, values) | sample_of(claim, values)
     for limit in ("G2", "zeta2_sup"):
         if values.get(limit) is not None and limit in letters_of(claim):
             assumptions[limit] = values[limit]

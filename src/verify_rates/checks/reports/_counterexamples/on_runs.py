@@ -62,6 +62,8 @@ def compress(v):
 def on_run(claim: Claim, witness: Point) -> Example:
     asked, _ = recipe(claim, witness["point"], witness.get("seed", 0), witness.get("trials", 1))
     asked |= {"trials": witness.get("trials", 1) if asked["stochastic"] else 1}
+    if "sampled" in asked:
+        raise Unsupported("a counterexample as a script, with a sample of a fixed size")
     problem = problem_of(asked["problem"])
     measure = measure_from(asked["measure"])
     parts = {name: asked[name] for name in ("compressor", "topology", "x0")}
@@ -120,7 +122,7 @@ def _formulas(plan: Plan) -> dict[str, str]:
     is_gaussian = not problem.stochastic or getattr(problem, "noise", "") == "gaussian"
     if x_star is None or not is_gaussian or not (problem.name == "quadratic" or _is_scalar(problem)):
         return {}
-    deviation = math.sqrt(problem.constants.sigma2_sup / problem.d)
+    deviation = math.sqrt((problem.constants.sigma2_sup or 0) / problem.d)
     noise = f"{deviation!r} * rng.standard_normal((N_WORKERS, {problem.d}))" if problem.stochastic else "0"
     own = {
         "full_grad": f"X_STAR = {array_text(x_star)}\n{_functions(problem, x_star)}",
