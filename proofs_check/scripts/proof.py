@@ -142,6 +142,19 @@ class Proof:
 
         self._step(name, "sign", check)
 
+    def on_interval(self, name: str, polynomial: sp.Expr, low: sp.Expr | int, high: sp.Expr | int) -> None:
+        """A polynomial in one symbol with rational coefficients is positive on the closed interval.
+
+        Sturm's theorem counts its roots there.
+        """
+
+        def check() -> None:
+            exact = sp.Poly(polynomial, domain=sp.QQ)
+            if exact.eval(low) <= 0 or exact.count_roots(low, high):
+                raise ProofError(f"{_short(polynomial)} is not positive between {low} and {high}")
+
+        self._step(name, "sign", check)
+
     def implied(
         self, name: str, slack: Any, by: Iterable[tuple[Any, Any]] = (), squares: Iterable[tuple[Any, Any]] = ()
     ) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
+from verify_rates.errors import UsageError
+from verify_rates.solvers._operators.built_in import OfMatrix
 from verify_rates.solvers._operators.declared import BuiltIn, Operator, of_one_call, of_two_calls, use_of
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 from verify_rates.theory.symbolic.assumptions._numbers import as_text
@@ -27,6 +29,16 @@ def told_of(operators: Sequence[tuple[Operator, int]], d: int | None) -> dict[st
     return {**entries, "d": d}
 
 
+def rows_of_norm(operators: Sequence[tuple[Operator, int]], norm: str) -> int:
+    """The rows of the matrices that the spectral norm measures; 0 for the max norm.  A word must use the norm."""
+    bounded = [operator for operator, _ in operators if isinstance(operator, BuiltIn) and operator.norm == norm]
+    rows = {operator.shape[0] if isinstance(operator, OfMatrix) else 0 for operator in bounded}
+    if len(rows) != 1:
+        words = "sign, clip or Adam" if norm == "max" else "orthogonalise or newton_schulz, with one number of rows"
+        raise UsageError(f"norm='{norm}' needs a step or a measure with {words}.")
+    return rows.pop()
+
+
 def _declared(operator: Operator, arguments: int) -> Iterator[str]:
     more = [f"v{k}" for k in range(2, arguments + 1)]
     one = ["v", *more, "u"]
@@ -45,10 +57,10 @@ def _kind(operator: Operator, names: Sequence[str]) -> str:
     if operator.draws:
         kind = f"given the past, it has the mean {_vector(operator.near(Symbol.at(0)), names)}"
     elif operator.repeats:
-        kind = f"it is a function of {'all workers' if operator.pools else 'each worker'}'s arguments"
+        kind = "it is a function of the arguments" + " of all workers" * operator.pools
     else:
         kind = "it may depend on all that was drawn before it"
-    return kind.replace("workers's", "workers'") + "; <a, b> is the mean of the workers' inner products"
+    return kind + "; <a, b> is the mean of the workers' inner products"
 
 
 def _sum(terms: Sequence[tuple[Fraction, str]]) -> str:
