@@ -17,7 +17,7 @@ Here x_i - x_j is a combination of results that are bounded in the problem's nor
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from fractions import Fraction
 from typing import NamedTuple, Protocol
 
@@ -227,7 +227,7 @@ class Calls:
         _need(a.spec == b.spec and a.known.mean is None, "two calls need one operator that does not draw")
         return _numbered(a.known.pair(a.slots, b.slots), number)
 
-    def noisy_call(self, call: int, number: int, sigma2: Fraction, n: Fraction) -> Inequality:
+    def noisy_call(self, call: int, number: int, sigma2: Fraction, n: Number) -> Inequality:
         """An inequality that holds on average over the latest noise."""
         use = self._use(call, CALLED)
         _need(use.known.clips, f"{use.spec[0]} is no projection")
@@ -251,8 +251,3 @@ class Calls:
 
 def _numbered(inequalities: Sequence[Inequality], number: int) -> Inequality:
     return inequalities[_index(number, len(inequalities), "an inequality of an operator")]
-
-
-def weighted(add: Callable[[Fraction, Inequality], None], rule: Callable[..., Inequality]) -> Callable[..., None]:
-    """A rule of the checker: it adds a multiple of the inequality that its numbers name."""
-    return lambda w, *numbers: add(w, rule(*numbers))

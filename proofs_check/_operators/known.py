@@ -139,7 +139,7 @@ def _rank(d: int, rows: Fraction) -> Fraction:
 
 
 def _near_polar(rows: Fraction, most: Number, rank: Fraction, share: Number, slack: Number) -> Known:
-    """Its singular values are at most ``most``, and ``<v, u>`` is at least a share of the nuclear norm, less a slack."""
+    """Its singular values are at most ``most``, and ``<v, u>`` is at least a share of the nuclear norm less a slack."""
 
     def each(a: Slots) -> list[Inequality]:
         aligned: Term = (1, a.v, a.u)

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
+from verify_rates.solvers._operators.built_in import OPERATORS
 from verify_rates.solvers.traced._messages import Message, messages_of
 from verify_rates.solvers.traced.graph import DECISIONS, TIME, Graph, Hyper, Node
 from verify_rates.solvers.traced.program import Program
@@ -344,6 +345,10 @@ class _Path:
             name = self.graph.nodes[args[1]].value if op == "grad_of" else self.names.own
             nabla = r"\tilde\nabla" if op == "grad" and self.noisy else r"\nabla"
             return Term(f"{nabla} {self._function(name, node)}({whole[0]})")
+        if op == "operate":
+            return self._operated(*args)
+        if op == "mean" and _pools(self.graph, args[0]):
+            return self.terms[args[0]]
         if op == "mean":
             return Term(rf"\tfrac1n \textstyle\sum_i {self.of(args[0], Binding.PRODUCT)}", Binding.PRODUCT)
         if op in ("gossip", "push"):
@@ -373,6 +378,12 @@ class _Path:
         is_own = of_each_worker(name) or (name == self.names.own and node.type in PER_WORKER)
         return symbol(name.removesuffix("_i")) + "_i" * is_own
 
+    def _operated(self, v: int, name: int, more: int, numbers: int) -> Term:
+        nodes = self.graph.nodes
+        vectors = (nodes[i].args[0] if nodes[i].op == "gathered" else i for i in (v, *nodes[more].args))
+        arguments = ", ".join(map(self.of, (*vectors, *nodes[numbers].args)))
+        return Term(f"{_upright(nodes[name].value)}({arguments})")
+
     def _mixed(self, i: int, matrix: str) -> Term:
         name = self.of(i)
         if self.graph.nodes[self.same[i]].type is Kind.PER_WORKER:
@@ -392,6 +403,19 @@ class _Path:
         if self.graph.nodes[place].value:
             return Term(rf"\operatorname{{oldest}}({queue})")
         return Term(rf"\operatorname{{push}}({queue}, {newest})")
+
+
+def _pools(graph: Graph, i: int) -> bool:
+    """Whether a node is one vector that an operator has made of all workers' vectors."""
+    node = graph.nodes[i]
+    return node.op == "operate" and OPERATORS[graph.nodes[node.args[1]].value].pools
+
+
+def _meanings_of_operators(graphs: Iterable[Graph]) -> list[str]:
+    names = [
+        graph.nodes[node.args[1]].value if node.op == "operate" else node.op for graph in graphs for node in graph.nodes
+    ]
+    return list(filter(None, (OPERATORS[name].meaning for name in dict.fromkeys(names) if name in OPERATORS)))
 
 
 def _tree(paths: Sequence[tuple[list[str], list[str]]]) -> Iterator[str]:
@@ -442,6 +466,7 @@ def update_rule(
     if all(name in messages for name, kind in step.kinds.items() if kind.is_queue):
         words -= {"delay"}
     meanings = [meaning for word, meaning in MEANINGS.items() if word in words]
+    meanings += _meanings_of_operators(path.graph for path in paths)
     meanings += _times_of(messages.values(), names.any_delays)
     if noisy and "grad" in words:
         meanings.insert(0, r"$\tilde\nabla$ marks a stochastic gradient, which is drawn anew in every call")

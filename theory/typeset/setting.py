@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.traced._messages import Message
@@ -108,6 +109,8 @@ class Setting:
         if measure in QUANTITIES and measure_of_ours(measure):
             of_sum = measure == "function_gap" and not isinstance(self.data["functions"], str)
             return (GAP_OF_SUM if of_sum else QUANTITIES[measure]).replace("@", model or self.model(time))
+        if size := size_of(measure):
+            return size.latex.replace("@", model or self.model(time))
         return rf"{symbol(measure)}(\text{{state}}^{{{time}}})"
 
     @property

@@ -19,7 +19,6 @@ from typing import NamedTuple
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory.lyapunov.rounds._classes import LinearMap, Relation, linear_map_of, relations_of, terms_of
-from verify_rates.theory.lyapunov.rounds.facts import Fact, Uses
 from verify_rates.theory.lyapunov.rounds.script import (
     COMPRESSIONS,
     GRADIENTS,
@@ -36,6 +35,7 @@ from verify_rates.theory.lyapunov.rounds.script import (
     substituted,
 )
 from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.interpreters._operator_calls import Filled, OperatorCalls, Unknown
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
 from verify_rates.theory.symbolic.interpreters.past import Past
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, combination
@@ -54,7 +54,7 @@ class Letter(enum.StrEnum):
     ZETA2_SUP = "zeta2_sup"
     G2 = "G2"
     DELTA2 = "Delta2"
-    UNIT = "operators"  # the number 1, for the constants in their facts
+    UNIT = "operators"  # the number 1, for the constants in their inequalities
 
 
 @dataclass(frozen=True)
@@ -124,8 +124,9 @@ class Condition(NamedTuple):
     size: Fraction = ONE
 
 
-def _as_condition(name: Name, fact: Fact) -> Condition:
-    return Condition(name, -1 * Products(fact.terms), Letter.UNIT if fact.constant else None, size=fact.constant)
+def _as_condition(inequality: Filled) -> Condition:
+    name, constant, terms = inequality
+    return Condition(name, -1 * Products(terms), Letter.UNIT if constant else None, size=constant)
 
 
 class Point(NamedTuple):
@@ -189,7 +190,7 @@ class RandomRound:
         self._matrices: list[int] = []  # of this round: their first calls
         self._untouched = 0  # the unknowns below this number were made before these matrices
         self.calls = 0
-        self.uses = Uses(self)
+        self.operator_calls = OperatorCalls()
         self._noise: _Noise | None = None  # the latest
         self._numbers: dict[tuple[int, Hashable], int] = {}
         self._proximal: dict[tuple[int, Fraction, Hashable], Vec] = {}  # the proximal points that V reads
@@ -227,7 +228,20 @@ class RandomRound:
         with self.past.knowing_all():
             return self.unknown(deviation=False)
 
-    def latest_noise(self, v: Vec, more: Sequence[Vec]) -> tuple[Vec, Fraction] | None:
+    def _for_operator(self, wanted: Unknown) -> Vec:
+        after = [*wanted.after, self.everything_drawn()] if wanted.sees_all else wanted.after
+        new = self.unknown(*after, deviation=not wanted.common)
+        return self._draw(new, wanted.common) if wanted.is_draw else new
+
+    def _operated(self, number: int, call: Call, v: Vec) -> Vec:
+        assert call.operator is not None
+        noise = self._latest_noise(v, call.more)
+        u = self.operator_calls.result(self._for_operator, number, call.operator, [v, *call.more], call.argument.shared)
+        if noise:
+            self.operator_calls.add_noisy(self._for_operator, number, call.operator, u, *noise)
+        return u
+
+    def _latest_noise(self, v: Vec, more: Sequence[Vec]) -> tuple[Vec, Fraction] | None:
         """A centre and a variance, if v is the latest noise of the gradients plus something that was known before."""
         if self._noise is None or self._noise.draw != len(self.past.draws) - 1:
             return None
@@ -288,7 +302,7 @@ class RandomRound:
                 self.sample = self._new_sample(call.p)
             return self._sampled(number, v)
         if call.operator:
-            return self.uses.result(call.operator, [v, *call.more], call.argument.shared)
+            return self._operated(number, call, v)
         if call.word in COMPRESSIONS:
             return self._compressed(number, v, shared=call.word is Word.COMPRESS_SHARED)
         if call.word is Word.PROX:
@@ -466,9 +480,9 @@ class RandomRound:
 
     def read(self, script: Script, places: Sequence[Vec], anchored: bool = False) -> tuple[list[Vec], list[Products]]:
         """The vectors and the forms of a script that draws nothing."""
-        self.uses.anchoring = self._reads_features = anchored
+        self.operator_calls.anchoring = self._reads_features = anchored
         registers = script.registers(self.origin, places, self.answer)
-        self.uses.anchoring = self._reads_features = False
+        self.operator_calls.anchoring = self._reads_features = False
         points = {
             register: self.point(substituted(call.argument, registers), call.function)
             for register, call in enumerate(script.calls, 1 + len(places))
@@ -548,7 +562,23 @@ class RandomRound:
                     yield Condition((own, *numbers), fall + _rise(relation, p, q))
                 if self._is_common(function) and p.x.dev and q.x.dev:
                     yield Condition((across, *numbers), fall + self._across(relation, p, q))
-        yield from itertools.starmap(_as_condition, [*self.uses.pairs(band), *self.uses.facts])
+        yield from map(_as_condition, self.operator_calls.inequalities(band))
+        if self.setting.norm:
+            yield from self._smooth_in_norm(self.setting.norm, band)
+
+    def _smooth_in_norm(self, norm: str, band: int) -> Iterator[Condition]:
+        """Between two points that differ by results of operators, which are bounded in that norm."""
+        for i, j in self._compared(OWN, band):
+            p, q = self.points[i], self.points[j]
+            length = None if self._are_apart(i, j) else self.operator_calls.length_in(norm, p.x - q.x)
+            if not length:
+                continue
+            bend = self.value(i) - self.value(j) - product(q.g, p.x - q.x)
+            most = self.setting.L * length
+            for side, form in enumerate((bend, -1 * bend)):
+                yield Condition(("value in norm", i, j, side), form, Letter.UNIT, size=most * length / 2)
+            if i < j:
+                yield Condition(("gradient in norm", i, j), square(p.g - q.g), Letter.UNIT, size=most**2)
 
     def gradient_bounds(self) -> Iterator[Condition]:
         """The bounds on the heterogeneity and on the gradients along the run."""

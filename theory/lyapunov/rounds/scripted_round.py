@@ -16,14 +16,15 @@ from functools import cached_property
 from typing import ClassVar, NamedTuple
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._operators.declared import BuiltIn, Operator, use_of
 from verify_rates.solvers.kinds import instead_of_repeating, repeats
 from verify_rates.solvers.measures import get_measure
-from verify_rates.solvers.operators import Operator
+from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.words import Kind
+from verify_rates.theory.lyapunov._adam.moments import with_moments
 from verify_rates.theory.lyapunov.rounds._classes import is_smooth, terms_of, why_not_covered
 from verify_rates.theory.lyapunov.rounds._offsets import held_offsets
-from verify_rates.theory.lyapunov.rounds.facts import near
 from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Products, RandomRound, coordinates, square
 from verify_rates.theory.lyapunov.rounds.script import (
     COMPRESSIONS,
@@ -41,6 +42,7 @@ from verify_rates.theory.lyapunov.rounds.script import (
     substituted,
 )
 from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.interpreters._operator_calls import is_function, near
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.reachable.reach import period, vectors_of
 from verify_rates.theory.symbolic.vectors.algebra import (
@@ -128,6 +130,18 @@ class ScriptedRound:
         """What is assumed."""
         return self.question.setting
 
+    @cached_property
+    def method(self) -> Method:
+        """The method as the proof reads it.  Its state differs from the user's where it holds Adam's squares."""
+        written = self.question.method
+
+        def scratch() -> tuple[Writer, State]:
+            places = [name for name, kind in written.kinds.items() for _ in range(self.tau if kind.is_queue else 1)]
+            writer = _writer_of(written, places, self.setting)
+            return writer, _state_of(written, places, writer.places)
+
+        return with_moments(written, at_exact(self.question.hyper, 0), self.period, scratch)
+
     @property
     def period(self) -> int:
         """The steps of a round."""
@@ -142,14 +156,14 @@ class ScriptedRound:
     def names(self) -> list[str]:
         """The field of each place."""
         names = []
-        for name, kind in self.question.method.kinds.items():
+        for name, kind in self.method.kinds.items():
             names += [name] * (self.tau if kind.is_queue else 1)
         return names
 
     @cached_property
     def start(self) -> list[int]:
         """1 for the places that start at x_0, and 0 for those that start at 0."""
-        return [int(name in self.question.method.start) for name in self.names]
+        return [int(name in self.method.start) for name in self.names]
 
     @property
     def model(self) -> int:
@@ -193,16 +207,10 @@ class ScriptedRound:
     # --- scripts -----------------------------------------------------------------------------------------------------
 
     def _writer(self, noisy: bool = False, tosses: Sequence[bool] = ()) -> Writer:
-        kinds = self.question.method.kinds
-        shared = [kinds[name] in (Kind.SHARED, Kind.SHARED_QUEUE) for name in self.names]
-        return Writer(self.setting, shared, noisy, tosses)
+        return _writer_of(self.method, self.names, self.setting, noisy, tosses)
 
     def _state(self, places: Sequence[Vec]) -> State:
-        fields = {}
-        for name, kind in self.question.method.kinds.items():
-            own = tuple(v for field, v in zip(self.names, places, strict=True) if field == name)
-            fields[name] = own if kind.is_queue else own[0]
-        return self.question.method.state(**fields)
+        return _state_of(self.method, self.names, places)
 
     def _branches(self, t: int) -> list[_Branch]:
         """Step t, for every way in which its coins can fall."""
@@ -212,7 +220,7 @@ class ScriptedRound:
             fixed = waiting.pop()
             writer = self._writer(bool(self.setting.sigma2), fixed)
             writer.in_a_step = True
-            state = self.question.method.step(self._state(writer.places), writer, at_exact(self.question.hyper, 0), t)
+            state = self.method.step(self._state(writer.places), writer, at_exact(self.question.hyper, 0), t)
             branches.append(_Branch(writer.script(vectors_of(state)), writer.delays, writer.probability))
             waiting += [[*writer.tosses[:k], False] for k in range(len(fixed), len(writer.tosses))]
             self._check_outcomes(len(branches) + len(waiting))
@@ -235,12 +243,12 @@ class ScriptedRound:
             step = t if t >= first else first + t % self.period
             return [(branch.probability, branch.script.key) for branch in self._branches(step)]
 
-        return repeats(self.question.method, self.question.hyper, key, self.period)
+        return repeats(self.method, self.question.hyper, key, self.period)
 
     @cached_property
     def _first_regular(self) -> int:
         """The first step of the rounds that are equal.  The first ones may differ, as after ``if t == 0``."""
-        method, hyper = self.question.method, self.question.hyper
+        method, hyper = self.method, self.question.hyper
         self._branches(0)  # a word that is refused is named first
         last_turn = max(clock_of(method.program, hyper).turns, default=-self.period)
         for first in range(0, min(last_turn + 2 * self.period, MAX_STEPS + 1), self.period):
@@ -379,7 +387,7 @@ class ScriptedRound:
         """The rounds that an item spends in a queue; 0 where a coin may leave that open."""
         if not self.tau or self.has_coins:
             return 0
-        queues = sum(kind.is_queue for kind in self.question.method.kinds.values())
+        queues = sum(kind.is_queue for kind in self.method.kinds.values())
         uses = sum(self._written(self._first_regular + t).delays for t in range(self.period))
         return math.ceil(self.tau * queues / uses) if uses else 0
 
@@ -505,10 +513,10 @@ class ScriptedRound:
         return combination({total: ONE}, rows) or {self.model: ONE}
 
     @cached_property
-    def operators(self) -> list[Operator]:
-        """Those of all rounds and of the measure."""
+    def operators(self) -> list[tuple[Operator, int]]:
+        """Those of all rounds and of the measure, with their numbers of arguments."""
         calls = (call for script in (*self.first_steps, *self.all_steps, self.measure) for call in script.calls)
-        return list(dict.fromkeys(call.operator for call in calls if call.operator))
+        return list(dict.fromkeys((call.operator, 1 + len(call.more)) for call in calls if call.operator))
 
     @cached_property
     def steady(self) -> Coefficients | None:
@@ -518,19 +526,31 @@ class ScriptedRound:
         """
         if Word.OPERATE not in self.words or self.setting.minimiser or self.setting.G2 is not None:
             return None
+        return self._held_on_a_slope
+
+    @cached_property
+    def suited_measure(self) -> str:
+        """The size of the gradient that the round's last word of bounded length makes small; empty without one."""
+        slope = Vec({0: ONE}, shared=False)
+        measures = [""]
+
+        def answer(call: Call, v: Vec) -> Vec:
+            if isinstance(call.operator, BuiltIn):
+                measures.append(call.operator.measure(float(abs(v.mean.get(0, 0)) or 1)) or measures[-1])
+            return _on_a_slope(slope)(call, v)
+
+        held = self._held_on_a_slope or {}
+        self.ends(NOTHING, [held.get(k, 0) * slope for k in range(len(self.names))], answer)
+        return measures[-1]
+
+    @cached_property
+    def _held_on_a_slope(self) -> Coefficients | None:
         directions = self.spans[0]
-        slope = Vec({len(directions): ONE}, shared=False)
-
-        def on_a_slope(call: Call, v: Vec) -> Vec:
-            if call.word in SAMPLES:
-                return NOTHING
-            return slope if call.word in GRADIENTS else near(call.operator, v) if call.operator else v
-
         before = [
             Vec({j: direction[k] for j, direction in enumerate(directions) if k in direction}, shared=False)
             for k in range(len(self.names))
         ]
-        ends = self.ends(NOTHING, before, on_a_slope)
+        ends = self.ends(NOTHING, before, _on_a_slope(Vec({len(directions): ONE}, shared=False)))
         moves = [new - old for end in ends for old, new in zip(before, end, strict=True)]
         *rows, pull = ({k: v.mean[j] for k, v in enumerate(moves) if j in v.mean} for j in range(len(directions) + 1))
         shares = combination({k: -c for k, c in pull.items()}, rows)
@@ -616,7 +636,7 @@ class ScriptedRound:
     @cached_property
     def _summed_queues(self) -> list[list[int]]:
         """The places of each queue that V sums."""
-        names = [name for name, kind in self.question.method.kinds.items() if kind.is_queue and self.sums_queues]
+        names = [name for name, kind in self.method.kinds.items() if kind.is_queue and self.sums_queues]
         queues = [[k for k, field in enumerate(self.names) if field == name] for name in names]
         return [queue for queue in queues if self.heard.issuperset(queue)]
 
@@ -753,7 +773,7 @@ class ScriptedRound:
             self.measure.run(Vec({0: ONE}, shared=False), places, answer)
         first_step = self.all_steps[0]
         for call in first_step.calls if self.steady else ():
-            if call.operator and _only_reads(call) and not call.more and not call.operator.hidden:
+            if call.operator and _only_reads(call) and not call.more and not use_of(call.operator, 1).hidden:
                 held = substituted(call.argument, [NOTHING, *places, *[NOTHING] * len(first_step.calls)])
                 slope = sum(c * self.steady[k - 1] for k, c in held.mean.items())
                 fresh = sum(c for k, c in call.argument.mean.items() if self._is_gradient(first_step, k))
@@ -765,10 +785,36 @@ class ScriptedRound:
         return register > len(self.names) and step.calls[register - 1 - len(self.names)].word in GRADIENTS
 
 
+def _writer_of(
+    method: Method, names: Sequence[str], setting: Setting, noisy: bool = False, tosses: Sequence[bool] = ()
+) -> Writer:
+    shared = [method.kinds[name] in (Kind.SHARED, Kind.SHARED_QUEUE) for name in names]
+    return Writer(setting, shared, noisy, tosses)
+
+
+def _state_of(method: Method, names: Sequence[str], places: Sequence[Vec]) -> State:
+    fields = {}
+    for name, kind in method.kinds.items():
+        own = tuple(v for field, v in zip(names, places, strict=True) if field == name)
+        fields[name] = own if kind.is_queue else own[0]
+    return method.state(**fields)
+
+
+def _on_a_slope(slope: Vec) -> Oracle:
+    """The calls where the gradient is huge and constant, so that bounded results count as 0."""
+
+    def answer(call: Call, v: Vec) -> Vec:
+        if call.word in SAMPLES:
+            return NOTHING
+        return slope if call.word in GRADIENTS else near(call.operator, v) if call.operator else v
+
+    return answer
+
+
 def _only_reads(call: Call) -> bool:
     """Whether the result is a function of the arguments."""
     if call.operator:
-        return call.operator.repeats and not call.operator.draws
+        return is_function(call.operator)
     return call.word in (Word.FULL_GRAD, Word.VALUE)
 
 

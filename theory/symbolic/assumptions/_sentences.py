@@ -278,11 +278,17 @@ def smooth_samples(record: Record) -> Iterator[Sentence]:
 
 def operators(record: Record) -> Iterator[Sentence]:
     """The nonlinear maps of the step."""
-    if names := record.data.get("operators"):
-        dimension = f", in dimension {record.data['d']}" if record.data.get("d") else ""
-        yield Sentence(f"the declared facts of {', '.join(names)} hold{dimension}")
-    for name in record.data.get("drawing", ()):
-        yield Sentence(f"given the past, {name} has the mean near(v)")
+    return map(Sentence, record.data.get("operators", ()))
+
+
+def norm(record: Record) -> Iterator[Sentence]:
+    """Smoothness in the norm of the method's steps.  It implies the Euclidean one."""
+    if name := record.data.get("norm"):
+        dual, of_gradients, of_points = ("1", "1", r"\infty") if name == "max" else ("nuclear", "*", r"\mathrm{op}")
+        yield Sentence(
+            f"||grad f_i(x) - grad f_i(y)||_{dual} <= L ||x - y||_{name} for all x and y",
+            rf"$\|\nabla f_i(x) - \nabla f_i(y)\|_{{{of_gradients}}} \le L \|x - y\|_{{{of_points}}}$ for all $x, y$",
+        )
 
 
 # --- the network -----------------------------------------------------------------------------------------------------

@@ -124,6 +124,12 @@ def _pl(given: Given) -> Setting:
     return given.stored(pl=pl)
 
 
+def _norm(given: Given) -> Setting:
+    if given.value not in ("max", "spectral") or given.setting.minimiser:
+        raise UsageError("norm is 'max' or 'spectral', and needs functions='smooth'.")
+    return given.stored(norm=given.value)
+
+
 def _sampled(given: Given) -> Setting:
     return given.stored(sampled=sample_size(given.value, given.setting.n))
 
@@ -215,6 +221,15 @@ TABLE = (
         parse=_pl,
         of_scripts=True,
         symbol=r"\mu",
+    ),
+    Declared(
+        "norm",
+        Analysis.RATE,
+        "max or spectral: L bounds the change of the gradient in the dual of this norm, as for signs and Muon.",
+        Written.TEXT,
+        say.norm,
+        _norm,
+        of_scripts=True,
     ),
     Declared(
         "delta",
