@@ -493,6 +493,8 @@ def rate(
     ahead: int | None = ...,
     solver: str = ...,
     pl: object = ...,
+    norm: object = ...,
+    L_sample: object = ...,
     sampled: object = ...,
     delays: object = ...,
     coins: object = ...,

@@ -78,7 +78,7 @@ def test_the_class_has_the_constants_of_each_worker():
         ({"hyper": {"gamma": 2.5}}, "diverges"),
         ({"method": "ef_sgd", "compressor": "sign"}, "not contractive"),
         ({"method": "gossip_sgd", "topology": "one_peer"}, "changes"),
-        ({"method": "adam"}, "no quadratic"),
+        ({"method": "adam"}, "give d"),
     ],
 )
 def test_a_failed_assumption_is_named_and_no_bound_is_drawn(arguments, reason):

@@ -301,7 +301,7 @@ def test_the_command():
         ("ef_sgd", {"gamma": 0.1}, {}, vr.UsageError, "compresses"),
         ("local_sgd", {"gamma": 0.1, "H": 50_000}, {}, vr.Unsupported, "at most 10000 steps"),
         ("scaffold", {"gamma": 0.1, "H": 2, "warm": 1}, {}, vr.Unsupported, "depends on t"),
-        ("adam", {"gamma": 0.1}, {}, vr.Unsupported, "no quadratic"),
+        ("adam", {"gamma": 0.1}, {}, vr.Unsupported, "give d"),
     ],
 )
 def test_refusals(method, hyper, problem, error, words):

@@ -86,7 +86,9 @@ class Features:
     def _place(self, place: int) -> _Register:
         names = self.round.names
         name = names[place]
-        kind = self.round.question.method.kinds[name]
+        kind = self.round.question.method.kinds.get(name)
+        if kind is None:  # a field that only the proof has
+            raise _Unnamed
         letter, time = field_symbol(name), "t"
         if kind.is_queue:
             message = self.setting.messages.get(name)
