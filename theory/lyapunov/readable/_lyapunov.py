@@ -25,6 +25,7 @@ ROWS_OF_U = 3  # that the further inequality and its use take
 MATRIX_ROW = 0.7  # its height, in rows of the page
 MOST_COLUMNS = 8  # of the matrices in one row of the page
 IN_WORDS = "a quadratic form in the state and in gradients, plus multiples of function values"
+OF_OPERATORS = " It may also read images under the nonlinear maps, and a mean of squares through its mean and variance."
 
 
 class _Unnamed(Exception):
@@ -167,7 +168,7 @@ def lyapunov_blocks(
         rows = functions.rows(room)
     except _Unnamed:
         subject = "each of $V$ and $U$" if len(weights) > 1 else "$V$"
-        return [Paragraph(f"The certificate defines {subject} as {IN_WORDS}.")]
+        return [Paragraph(f"The certificate defines {subject} as {IN_WORDS}.", OF_OPERATORS * bool(scripted.operators))]
     formulas = " ".join(rows)
     bar = "A bar is the mean over the workers. " * any(sign in formulas for sign in (r"\bar", r"\overline"))
     hat = "A hat is a worker's deviation from the mean. " * any(sign in formulas for sign in (r"\hat", r"\widehat"))
