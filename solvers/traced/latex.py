@@ -195,6 +195,7 @@ class _Path:
         self.names = names
         self.messages = messages
         self.taken = {*kinds, *hyper_names, *(message.letter for message in messages.values())}
+        self.taken |= {node.value for node in graph.nodes if node.op == "const" and isinstance(node.value, str)}
         self.sent = {node.args[1]: self._message(node) for node in graph.nodes if node.op == "delay"}
         self.conditions: list[tuple[str, int]] = []  # with the place of the decision
         self.equations: list[str] = []

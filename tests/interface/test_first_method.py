@@ -400,7 +400,7 @@ def test_tune_takes_the_options_of_worst_case():
     worst, tune = ({p.name for p in main.commands[name].params} for name in ("worst-case", "tune"))
     writing_files = {"low_rank", "instance", "plot", "certificate", "lean"}
     for_a_paper = {"latex", "proof", "formula", "formula_seconds"}
-    assert worst - tune <= writing_files | for_a_paper
+    assert worst - tune <= writing_files | for_a_paper | {"accuracy"}
 
 
 def test_help_says_where_to_begin_and_where_the_letters_are():

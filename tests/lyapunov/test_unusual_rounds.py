@@ -104,11 +104,11 @@ def test_a_worst_case_names_them_too(method, sigma2, is_named):
 
 
 def test_the_noise_is_said_to_be_unbiased():
-    assert "noise with mean 0" in str(vr.rate("gd", {"gamma": 1}, mu=MU, sigma2=1, n=2, factor=0.9))
+    assert "the noise of a gradient has mean 0" in str(vr.rate("gd", {"gamma": 1}, mu=MU, sigma2=1, n=2, factor=0.9))
 
 
 def test_unbiased_compressors_are_said_to_be_independent():
     """With one sign for all, C(v) = v +- v would multiply the mean square on x^2/2 by (1 + 4)/2 in a step."""
     answer = vr.rate("cgd", {"gamma": 1.5}, mu=MU, n=16, compressor={"omega": 1}, factor=0.9)
     assert answer.ok
-    assert "independently for all workers" in str(answer)
+    assert "workers and calls draw independently" in str(answer)

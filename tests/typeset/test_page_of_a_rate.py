@@ -94,6 +94,14 @@ def test_it_is_one_page_without_long_numbers(name, tmp_path):
     assert not re.search(r"[1-9]\d{10}", page)
 
 
+def test_a_splitting_names_its_proximal_points_and_defines_its_distance():
+    functions = "f: smooth_strongly_convex(mu=0.5) + h: smooth_strongly_convex(L=2) + g: convex"
+    page = vr.rate("davis_yin", {"gamma": 0.5}, functions=functions, n=1, factor=0.9).latex()
+    assert r"$D = \|z^t - 0.5\,\nabla h(x^\star) - x^\star\|^2$ at $t = 0$" in page
+    assert r"^t = \operatorname{prox}_{0.5\,h}(z^t)" in page
+    assert "$h$ is $2$-smooth and convex" in page
+
+
 TO_PYTHON = [
     (r"\\qquad|\\quad|&|\{\}", ""),
     (r"\\tfrac\{(\d+)\}\{(\d+)\}", r"(\1/\2)"),
@@ -104,6 +112,7 @@ TO_PYTHON = [
     (r"\^\{t-(\d)\}", r"\1"),
     (r"\^t", ""),
     (r"\\widehat\{\\nabla f_i\((\w)\)\}", r"hat(grad(\1))"),
+    (r"\\nabla f_i\(0\)", "grad(0)"),
     (r"\\nabla f\((\w)\)", r"bar(grad(\1))"),
     (r"\\\|(.*?)\\\|\^2", r"dot(\1, \1)"),
     (r"\\langle (.*?)\\rangle", r"dot(\1)"),

@@ -10,10 +10,11 @@ from typing import NamedTuple
 
 from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.statement import Statement
-from verify_rates.theory.typeset.setting import Setting
+from verify_rates.theory.typeset.setting import Setting, measure_of_ours
 from verify_rates.theory.typeset.text import Block, Display, Environment, Paragraph, Verbatim
 
 DISTANCE = "||x_0 - x*||^2"  # what D is, unless a statement says otherwise
+SLOPES = r", for (sub)gradients at $x^\star$ that add up to $0$"
 SUPPLEMENT = (
     "The certificate, a supplement to this page, has the exact weights. It writes each of the following as a "
     "combination of the assumptions' inequalities and of squares, which was checked in exact arithmetic."
@@ -85,20 +86,37 @@ def theorem(
     first_round: int = 0,
     last_round: str = "",
     kind: str = "theorem",
+    start: str = "",
 ) -> Environment:
     """The rule, the assumptions, and that the measure after k rounds is at most ``right``.
 
     ``region`` is a condition on the open parameters, and ``complexity`` the rounds to reach an accuracy epsilon.  Both
-    have their formulas between dollars.
+    have their formulas between dollars.  ``start`` is the formula of D in the fields, unless D is the usual one.
     """
     rounds = rf"{first_round} \le k \le {last_round}" if last_round else rf"k \ge {first_round}"
     condition = f", and let {region}" if region else ""
-    claim = Paragraph("Let ", *_start_defined(setting), f"{condition}. Then for all ${rounds}$,")
+    defined = (
+        (f"$D = {start}$ at $t = 0${SLOPES * bool(setting.statement.is_sum)}",) if start else _start_defined(setting)
+    )
+    claim = Paragraph("Let ", *defined, f"{condition}. Then for all ${rounds}$,")
     inequality = Display([rf"{_left_side(setting)} \le {right}."])
     unit = "steps" if setting.statement.steps_per_round == 1 else "rounds"
     enough = [Paragraph(rf"With the best step size, {complexity} {unit} reach any accuracy $\epsilon > 0$.")]
-    blocks = [*setting.blocks(), claim, inequality, *expectation(setting.statement), *enough * bool(complexity)]
+    blocks = [
+        *setting.blocks(),
+        claim,
+        inequality,
+        *_residual(setting),
+        *expectation(setting.statement),
+        *enough * bool(complexity),
+    ]
     return Environment(kind, blocks)
+
+
+def _residual(setting: Setting) -> list[Block]:
+    measure = setting.data["measure"]
+    is_ours = measure == "residual" and measure_of_ours(measure)
+    return [Paragraph("The residual is the squared move of the state in the round before.")] * is_ours
 
 
 def _start_defined(setting: Setting) -> tuple[str, ...]:

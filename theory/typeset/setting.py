@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 
@@ -108,7 +109,10 @@ class Setting:
         """A measure after so many steps."""
         if measure in QUANTITIES and measure_of_ours(measure):
             of_sum = measure == "function_gap" and not isinstance(self.data["functions"], str)
-            return (GAP_OF_SUM if of_sum else QUANTITIES[measure]).replace("@", model or self.model(time))
+            quantity = GAP_OF_SUM if of_sum else QUANTITIES[measure]
+            if not self.statement.has_minimiser:
+                quantity = re.sub(r"([fF])\^\\star", r"\\inf \1", quantity)
+            return quantity.replace("@", model or self.model(time))
         if size := size_of(measure):
             return size.latex.replace("@", model or self.model(time))
         return rf"{symbol(measure)}(\text{{state}}^{{{time}}})"

@@ -41,8 +41,8 @@ def require_bound(has_bound: bool, answer: object) -> None:
 # --- rates -----------------------------------------------------------------------------------------------------------
 
 
-def rate_theorem(statement: Statement, bound: Bound) -> Environment:
-    """The inequality for every number of rounds."""
+def rate_theorem(statement: Statement, bound: Bound, size: str = "") -> Environment:
+    """The inequality for every number of rounds.  ``size`` is the formula of an unusual D."""
     letter = size_of_start(statement)
     start = rf"{numbers.bound(bound.constant)}\,{letter}" if bound.constant != 1 else letter
     if bound.offset:
@@ -54,7 +54,7 @@ def rate_theorem(statement: Statement, bound: Bound) -> Environment:
         right = rf"{base}^k \cdot " + (f"({start})" if bound.offset else start)
     floor = f" + {numbers.bound(bound.floor)}" if bound.floor else ""
     last = numbers.bound(bound.last_round, ROUND_FLOOR) if math.isfinite(bound.last_round) else ""
-    return theorem(Setting(statement), right + floor, first_round=bound.first_round, last_round=last)
+    return theorem(Setting(statement), right + floor, first_round=bound.first_round, last_round=last, start=size)
 
 
 def contraction_theorem(statement: Statement, lower: float, upper: float) -> list[Block]:

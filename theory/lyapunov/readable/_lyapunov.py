@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import NamedTuple, TypeVar
 
 from verify_rates.solvers.traced.latex import PER_WORKER, field_symbol, symbol
-from verify_rates.theory.lyapunov.rounds.script import OWN, Call, Word
+from verify_rates.solvers.words import of_each_worker
+from verify_rates.theory.lyapunov.rounds.script import OWN, Call, Script, Word
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic.vectors.algebra import Vec
 from verify_rates.theory.typeset.numbers import exactly
@@ -17,6 +19,7 @@ from verify_rates.theory.typeset.text import Block, Display, Paragraph
 
 Weight = TypeVar("Weight")
 Pair = tuple[int, int]
+MINIMISER = Vec({0: Fraction(1)})
 FUNCTIONS = ("V", "U")
 MOST_TERMS = 12  # of all functions that are written term by term
 MOST_VECTORS = 24  # that are listed
@@ -24,6 +27,7 @@ PAGE_ROWS = 25  # that a page has for the rule, the assumptions and the definiti
 ROWS_OF_U = 3  # that the further inequality and its use take
 MATRIX_ROW = 0.7  # its height, in rows of the page
 MOST_COLUMNS = 8  # of the matrices in one row of the page
+AVERAGE = r"\frac1n \sum_i "
 IN_WORDS = "a quadratic form in the state and in gradients, plus multiples of function values"
 OF_OPERATORS = " It may also read images under the nonlinear maps, and a mean of squares through its mean and variance."
 
@@ -47,12 +51,17 @@ def _accented(formula: str) -> _Register:
 class Features:
     """The names of what V reads: the fields, the points between them, and the gradients and values there."""
 
-    def __init__(self, setting: Setting, scripted: ScriptedRound, written: Callable[[Fraction], str] = exactly) -> None:
+    def __init__(
+        self, setting: Setting, scripted: ScriptedRound, script: Script, written: Callable[[Fraction], str] = exactly
+    ) -> None:
         self.setting = setting
         self.round = scripted
+        self.script = script
         self.written = written
         self.taken = {*scripted.question.method.kinds, *scripted.question.hyper._fields}
+        self.taken |= {term.name for term in scripted.setting.terms}
         self.points: dict[str, Vec] = {}  # those that have a letter
+        self.proximal: dict[int, tuple[str, str, str]] = {}  # by their registers: the letter, its index, the formula
         self.point_letter = self.letter("z", "xi", "theta")
 
     def letter(self, *names: str) -> str:
@@ -63,8 +72,12 @@ class Features:
         self.taken.add(name)
         return symbol(name)
 
+    def varies(self, v: Vec) -> bool:
+        """Whether the workers may hold different values."""
+        return bool(v.dev) and self.round.setting.n != 1
+
     def _call(self, register: int) -> Call:
-        return self.round.features.calls[register - 1 - len(self.round.names)]
+        return self.script.calls[register - 1 - len(self.round.names)]
 
     def _register(self, k: int) -> _Register:
         if k == 0:
@@ -74,15 +87,34 @@ class Features:
         call = self._call(k)
         if call.word is Word.GOSSIP:
             return _accented(f"W({self.vector(call.argument)})")
-        if call.word is not Word.FULL_GRAD or call.function != OWN:
+        if call.word is Word.PROX:
+            return self._proximal_point(k, call)
+        if call.word is not Word.FULL_GRAD:
             raise _Unnamed
         point = self._point(call.argument)
-        gradient = _accented(rf"\nabla {self._function}_i({point})")
-        return gradient if call.argument.dev else gradient._replace(mean=rf"\nabla {self._function}({point})")
+        gradient = _accented(rf"\nabla {self._function(call, of_worker=True)}({point})")
+        if call.function == OWN and call.argument.key == MINIMISER.key and not self.round.setting.others:
+            return _Register(gradient.whole, "0", gradient.whole)  # their mean is 0
+        return (
+            gradient
+            if self.varies(call.argument)
+            else gradient._replace(mean=rf"\nabla {self._function(call)}({point})")
+        )
 
-    @property
-    def _function(self) -> str:
-        return symbol(self.setting.statement.own_function.removesuffix("_i"))
+    def _function(self, call: Call, of_worker: bool = False) -> str:
+        """The function that a call asks: a worker's own, or else the workers' mean."""
+        name = self.round.setting.terms[call.function].name
+        return symbol(name.removesuffix("_i")) + "_i" * (of_worker and (call.function == OWN or of_each_worker(name)))
+
+    def _proximal_point(self, k: int, call: Call) -> _Register:
+        is_shared = not self.varies(call.argument) and self._function(call) == self._function(call, of_worker=True)
+        if k not in self.proximal:
+            step = times(self.written(call.step_size), self._function(call, of_worker=True))
+            formula = rf"\operatorname{{prox}}_{{{step}}}({self.vector(call.argument)})"
+            self.proximal[k] = self.letter("xi", "theta", "nu", "kappa", "pi"), "_i" * (not is_shared), formula
+        letter, index, _ = self.proximal[k]
+        whole = f"{letter}{index}^t"
+        return _Register(whole, whole if is_shared else rf"\bar{{{letter}}}^t", rf"\hat{{{letter}}}_i^t")
 
     def _place(self, place: int) -> _Register:
         names = self.round.names
@@ -109,7 +141,7 @@ class Features:
                 terms.append(times(self.written(v.mean[k]), register.whole))
                 continue
             sides = ((v.mean, register.mean), (v.dev, register.deviation))
-            terms += [times(self.written(side[k]), name) for side, name in sides if k in side]
+            terms += [times(self.written(side[k]), name) for side, name in sides if k in side and name != "0"]
         return terms
 
     def _point(self, v: Vec) -> str:
@@ -133,16 +165,32 @@ class Features:
         return total(min(forms, key=len))
 
     def value(self, register: int) -> str:
-        """The gap of the workers' functions at the point of a gradient."""
+        """The gap of the function that a call asks, at its point."""
         call = self._call(register)
-        point, function = self._point(call.argument), self._function
-        value = rf"\overline{{{function}_i({point})}}" if call.argument.dev else f"{function}({point})"
+        point, function = self._point(call.argument), self._function(call)
+        value = f"{function}({point})"
+        if self.varies(call.argument):
+            value = rf"\overline{{{self._function(call, of_worker=True)}({point})}}"
         least = rf"{function}(x^\star)" if self.setting.statement.has_minimiser else rf"\inf {function}"
         return f"({value} - {least})"
 
     def definitions(self) -> list[str]:
         """The rows that define the points."""
-        return [row for name, point in self.points.items() for row in equation(name, self._summands(point))]
+        sums = [row for name, point in self.points.items() for row in equation(name, self._summands(point))]
+        return sums + [f"&{letter}{index}^t = {formula}" for letter, index, formula in self.proximal.values()]
+
+
+def size_of_first_state(setting: Setting, scripted: ScriptedRound) -> str:
+    """The formula of D, if that is the squared distance to a fixed point beside x* and has names.  Else nothing."""
+    if scripted.initial is None:
+        return ""
+    names = Features(setting, scripted, scripted.initial)
+    try:
+        squares = [(c, names.vector(v), names.varies(v)) for c, v in scripted.initial.forms[0].squares]
+    except _Unnamed:
+        return ""
+    text = total(times(exactly(c), AVERAGE * varies + rf"\|{v}\|^2") for c, v, varies in squares)
+    return "" if names.points or re.search(r"hat\{|\\bar|\\overline", text) else text
 
 
 def lyapunov_blocks(
@@ -164,7 +212,7 @@ def lyapunov_blocks(
     texts = [list(map(written, function)) for function in weights]
     room = PAGE_ROWS - setting.rows - ROWS_OF_U * (len(weights) - 1)
     try:
-        functions = _Functions(Features(setting, scripted, in_vectors), pairs, texts, bool(remark))
+        functions = _Functions(Features(setting, scripted, scripted.features, in_vectors), pairs, texts, bool(remark))
         rows = functions.rows(room)
     except _Unnamed:
         subject = "each of $V$ and $U$" if len(weights) > 1 else "$V$"
@@ -173,12 +221,13 @@ def lyapunov_blocks(
     bar = "A bar is the mean over the workers. " * any(sign in formulas for sign in (r"\bar", r"\overline"))
     hat = "A hat is a worker's deviation from the mean. " * any(sign in formulas for sign in (r"\hat", r"\widehat"))
     mixed = r"$W(\cdot)$ mixes over the workers. " * ("W(" in formulas)
+    slopes = r"The (sub)gradients at $x^\star$ are those that add up to $0$. " * bool(scripted.setting.others)
     matrices = ""
     if not functions.is_short:
         place = "" if "smallmatrix" in formulas else "; the matrices stand in the certificate"
         matrices = f"A list of vectors is stacked, and a matrix combines its members{place}. "
     when = "any step $t$" if setting.statement.steps_per_round == 1 else "a step $t$ that begins a round"
-    return [Paragraph(bar, hat, mixed, matrices, remark and f"{remark} ", f"At {when}, let"), Display(rows)]
+    return [Paragraph(bar, hat, mixed, slopes, matrices, remark and f"{remark} ", f"At {when}, let"), Display(rows)]
 
 
 class _Functions:

@@ -83,7 +83,8 @@ def functions(record: Record) -> Iterator[Sentence]:
         text += f" ({constants})" if constants else ""
         text += f"; {mean} is their mean" if of_each else ""
         is_plain = isinstance(record.data["functions"], str) and not record.data.get("groups")
-        yield Sentence(text, _smooth_in_latex(record) if is_plain else "")
+        subject = f"every ${symbol(mean)}_i$" if of_each else f"${symbol(mean)}$"
+        yield Sentence(text, _smooth_in_latex(record) if is_plain else _term_in_latex(record, subject, term))
 
 
 def _constants(record: Record, term: Mapping[str, Any], is_own: bool) -> str:
@@ -94,6 +95,18 @@ def _constants(record: Record, term: Mapping[str, Any], is_own: bool) -> str:
     kind = get_class(term["class"])
     names = ["L"] * kind.takes_L + ["mu"] * kind.takes_mu
     return _pairs({name: term.get(name) for name in names if not (is_own and name in record.letters)})
+
+
+def _term_in_latex(record: Record, subject: str, term: Mapping[str, Any]) -> str:
+    """A convex term of a sum.  Its constants stand as numbers, since every term has its own L and mu."""
+    if record.data.get("groups") or record.letters & {"L", "mu"}:
+        return ""
+    convex = f"${as_typed(term['mu'])}$-strongly convex" if term.get("mu") else "convex"
+    if term["class"] == "smooth_strongly_convex":
+        return f"{subject} is ${as_typed(term['L'])}$-smooth and {convex}"
+    if term["class"] == "indicator":
+        return f"{subject} is the indicator function of a closed convex set"
+    return f"{subject} is closed and {convex}" if term["class"] in ("convex", "strongly_convex") else ""
 
 
 def _smooth_in_latex(record: Record) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from fractions import Fraction
+from typing import Any
 
 from verify_rates.checks.base.records import Arguments, Values
 from verify_rates.checks.base.verdicts import PASSES, Check, Verdict, outcome
@@ -56,7 +57,12 @@ def with_contraction(
     if outcome(check) is not Verdict.HOLDS or check.relation != "<=":
         return check
     V = Stated.of(proved.lyapunov, method)
-    falls = {"steps": Statement(proved.statement).steps_per_round, "start": "reachable", "measure": V, "initial": V}
+    falls: dict[str, Any] = {
+        "steps": Statement(proved.statement).steps_per_round,
+        "start": "reachable",
+        "measure": V,
+        "initial": V,
+    }
     try:
         certify(method, hyper, bound=check.bound, inflate=inflate, **falls, **problem)
     except (Refused, UsageError, Unsupported):
