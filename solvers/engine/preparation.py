@@ -63,6 +63,8 @@ def make_plan(
     problem, compressor, topology = objects(problem, links.uplink if links else compressor, topology)
     h = method.hypers(**_by_name(hyper))
     steps = whole(steps, "steps", 1)
+    if method.origin:
+        method.origin.require_workers(problem.n)
     _require_room_for_state(method, h, problem, steps, every)
     table = _table(method, h, steps)
     words = _words_used(method, h, steps)

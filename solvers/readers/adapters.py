@@ -2,45 +2,35 @@
 
 from __future__ import annotations
 
-import copy
 import inspect
-import logging
 import os
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from concurrent.futures import FIRST_EXCEPTION, wait
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
-from types import SimpleNamespace
-from typing import Any
-
-import numpy as np
 
 from verify_rates.errors import UsageError, real, whole
-from verify_rates.solvers.readers.loops import Loop, Record, Script, Tensors, Workers, record
+from verify_rates.solvers.readers._flower import strategy_loop
+from verify_rates.solvers.readers._model import Layout
+from verify_rates.solvers.readers._optax import transformation_loop
+from verify_rates.solvers.readers._pytorch import casts_of_torch, optimiser_loop
+from verify_rates.solvers.readers.loops import Code as Code
+from verify_rates.solvers.readers.loops import Loop, Record, Script, record
 from verify_rates.solvers.traced.outside import of_library
 from verify_rates.support.later import later
 
 with later():
-    from unittest.mock import patch
-
     import cloudpickle
-    import jax
-    import optax
-    import torch
     import torch.distributed as dist
-    from flwr import common
-    from flwr.app import ArrayRecord, ConfigRecord, Message, MetricRecord, RecordDict
-    from flwr.supercore import task_identity
     from joblib.externals import loky
     from joblib.externals.loky import ProcessPoolExecutor
 
-Code = Any  # an object of one of three libraries, none of which is imported for its types
 _PATIENCE = 120  # seconds that a process waits for another
-_MOST_PROCESSES = 8
+MOST_PROCESSES = 8
 
 
 @dataclass(frozen=True)
@@ -70,132 +60,87 @@ def is_strategy(code: Code) -> bool:
     return hasattr(code, "aggregate_fit") or hasattr(code, "aggregate_train")
 
 
+class _Failed(UsageError):
+    """The code itself raised an error."""
+
+
+def averages_first(code: Code) -> bool:
+    """Whether the code gets only the mean gradient, so that the number of workers cannot matter to it."""
+    return not (isinstance(code, (in_processes, with_clients)) or inspect.isgeneratorfunction(code))
+
+
+def has_model(code: Code) -> bool:
+    """Whether the code gets named tensors.  A loop gets one vector."""
+    return not inspect.isgeneratorfunction(code.code if isinstance(code, in_processes) else code)
+
+
+def is_pytorch(code: Code) -> bool:
+    """Whether the code makes a PyTorch optimiser."""
+    loop = _loop_of(code.code if isinstance(code, in_processes) else code)
+    return getattr(loop, "func", None) is optimiser_loop
+
+
 def records(code: Code, scripts: Sequence[Script]) -> list[Record]:
-    """Run the code once for every script.  An error of the code raises UsageError."""
-    if isinstance(code, in_processes):
-        return _in_processes(code.code, scripts)
-    return _played(code, scripts, None)
+    """Run the code once for every script.  An error of the code raises UsageError.
+
+    Code that fails on the model of the scripts gets the first other model on which it runs, and a remark says so.
+    """
+    try:
+        return _records(code, scripts)
+    except _Failed as failure:
+        for model in scripts[0].model.fallbacks() if has_model(code) else ():
+            with suppress(_Failed):
+                played = _records(code, [script._replace(model=model) for script in scripts])
+                remark = f"Here {model.layout.value}, because otherwise {failure}"
+                more = () if model.layout is Layout.LISTED else (remark,)
+                return [own._replace(remarks=(*own.remarks, *more)) for own in played]
+        raise
+
+
+def _records(code: Code, scripts: Sequence[Script]) -> list[Record]:
+    if not isinstance(code, in_processes):
+        return _played(code, scripts, None)
+    played = {}
+    for n in dict.fromkeys(script.gradients.shape[1] for script in scripts):
+        alike = {k: script for k, script in enumerate(scripts) if script.gradients.shape[1] == n}
+        played.update(zip(alike, _in_processes(code.code, list(alike.values())), strict=True))
+    return [played[k] for k in range(len(scripts))]
 
 
 def _played(code: Code, scripts: Sequence[Script], rank: int | None) -> list[Record]:
     loop = _loop_of(code)
     try:
-        return [record(loop, script, rank) for script in scripts]
+        return [_with_casts(loop, script, rank) for script in scripts]
     except UsageError:
         raise
     except Exception as error:
-        raise UsageError(f"the code failed with {type(error).__name__}: {str(error).rstrip('.')}.") from error
+        raise _Failed(f"the code failed with {type(error).__name__}: {str(error).rstrip('.')}.") from error
+
+
+def _with_casts(loop: Loop, script: Script, rank: int | None) -> Record:
+    had_torch = "torch" in sys.modules
+    with casts_of_torch(script.lifted) as formats:
+        played = record(loop, script, rank)
+    if "torch" in sys.modules and not had_torch:  # the code imported it, so its casts were not watched
+        return _with_casts(loop, script, rank)
+    return played._replace(casts=frozenset(formats))
 
 
 def _loop_of(code: Code) -> Loop:
     if inspect.isgeneratorfunction(code):
         return code
     if isinstance(code, with_clients):
-        return partial(_flower, code)
+        return partial(strategy_loop, code)
     if is_strategy(code):
         raise UsageError("a Flower strategy needs its clients; write vr.with_clients(strategy, gamma=0.1, H=4).")
     if hasattr(code, "init") and hasattr(code, "update"):
-        return partial(_optax, code)
+        return partial(transformation_loop, code)
     if callable(code):
-        return partial(_torch, code)
+        return partial(optimiser_loop, code)
     raise UsageError(
         "code is a function like lambda p: torch.optim.SGD(p, lr=0.1), an Optax transformation, a Flower strategy, "
         f"or a loop(x0, w) that yields; not {type(code).__name__}."
     )
-
-
-def _mean_gradient(x: Sequence[Tensors], w: Workers) -> list[Tensors]:
-    gradients = [w.grad(x, i) for i in w.own]
-    return [sum(parts) / len(gradients) for parts in zip(*gradients, strict=True)]
-
-
-def _torch(make: Code, x0: np.ndarray, w: Workers) -> Iterator[Tensors]:
-    """``make(parameters)`` gives an optimiser, or one with its schedulers."""
-    usual = torch.get_default_dtype()
-    torch.set_default_dtype(getattr(torch, w.script.dtype))  # ASGD keeps its step size in the default type
-    try:
-        x = [torch.nn.Parameter(torch.tensor(part)) for part in w.split(x0)]
-        parts = make(x)
-        optimiser, *schedulers = parts if isinstance(parts, (tuple, list)) else (parts,)
-        if not hasattr(optimiser, "step"):
-            raise UsageError(
-                f"the function returned {type(optimiser).__name__}; it must return a PyTorch optimiser, or yield."
-            )
-        while True:
-            getattr(optimiser, "train", lambda: None)()  # schedule-free optimisers keep two points
-            for parameter, gradient in zip(x, _mean_gradient(x, w), strict=True):
-                parameter.grad = gradient
-            for part in (optimiser, *schedulers):
-                part.step()
-            getattr(optimiser, "eval", lambda: None)()
-            yield x
-    finally:
-        torch.set_default_dtype(usual)
-
-
-def _optax(transformation: Code, x0: np.ndarray, w: Workers) -> Iterator[Tensors]:
-    with jax.enable_x64(w.script.dtype == "float64"):
-        x = [jax.numpy.asarray(part) for part in w.split(x0)]
-        state = transformation.init(x)
-        while True:
-            gradient = [jax.numpy.asarray(part) for part in _mean_gradient(x, w)]
-            updates, state = transformation.update(gradient, state, x)
-            x = optax.apply_updates(x, updates)
-            yield x
-
-
-def _flower(code: with_clients, x0: np.ndarray, w: Workers) -> Iterator[Tensors]:
-    strategy, x = copy.deepcopy(code.strategy), w.split(x0)
-    aggregate = _aggregate_fit if hasattr(strategy, "aggregate_fit") else _aggregate_train
-    for number in range(1, w.steps + 1):
-        models = [x] * w.n
-        for _ in range(code.H):
-            models = [
-                [p - code.gamma * g for p, g in zip(own, w.grad(own, i), strict=True)] for i, own in enumerate(models)
-            ]
-        with _without_a_server():
-            x = aggregate(strategy, number, x, models)
-        yield x
-
-
-@contextmanager
-def _without_a_server() -> Iterator[None]:
-    """Flower's messages name the task that sends them, which its server would set.
-
-    Its notes on each round are left out.
-    """
-    logger = logging.getLogger("flwr")
-    level = logger.level
-    logger.setLevel(logging.ERROR)
-    try:
-        with patch.multiple(task_identity.TaskIdentity, _task_id=1, _run_id=1, _node_id=1):
-            yield
-    finally:
-        logger.setLevel(level)
-
-
-def _aggregate_fit(strategy: Code, number: int, x: Tensors, models: Sequence[Tensors]) -> Tensors:
-    """A round of a strategy of ``flwr.server``.  Our start replaces its initial parameters."""
-    if number == 1:
-        starts = {"initial_parameters": common.ndarrays_to_parameters(x), "current_weights": x}
-        for name, start in starts.items():
-            if hasattr(strategy, name):
-                setattr(strategy, name, start)
-    status = common.Status(common.Code.OK, "")
-    results = [(None, common.FitRes(status, common.ndarrays_to_parameters(model), 1, {})) for model in models]
-    return common.parameters_to_ndarrays(strategy.aggregate_fit(number, results, [])[0])
-
-
-def _aggregate_train(strategy: Code, number: int, x: Tensors, models: Sequence[Tensors]) -> Tensors:
-    """A round of a strategy of ``flwr.serverapp``.  Every client replies."""
-    strategy.min_available_nodes = strategy.min_train_nodes = len(models)
-    grid = SimpleNamespace(get_node_ids=lambda: range(len(models)))
-    requests = strategy.configure_train(number, ArrayRecord(x), ConfigRecord(), grid)
-    contents = [
-        RecordDict({"arrays": ArrayRecord(model), "metrics": MetricRecord({"num-examples": 1})}) for model in models
-    ]
-    replies = [Message(content, reply_to=request) for content, request in zip(contents, requests, strict=True)]
-    return strategy.aggregate_train(number, replies)[0].to_numpy_ndarrays()
 
 
 def _pickled(code: Code) -> bytes:
@@ -214,8 +159,8 @@ def _pickled(code: Code) -> bytes:
 
 def _in_processes(code: Code, scripts: Sequence[Script]) -> list[Record]:
     n = scripts[0].gradients.shape[1]
-    if n > _MOST_PROCESSES:
-        raise UsageError(f"code runs in at most {_MOST_PROCESSES} processes, not {n}.")
+    if n > MOST_PROCESSES:
+        raise UsageError(f"code runs in at most {MOST_PROCESSES} processes, not {n}.")
     pickled = _pickled(code)
     pool = ProcessPoolExecutor(n)
     with tempfile.TemporaryDirectory() as folder:
@@ -230,7 +175,7 @@ def _in_processes(code: Code, scripts: Sequence[Script]) -> list[Record]:
     if running:
         raise UsageError(f"a process of the code did not end within {5 * _PATIENCE} s.")
     joined = [sorted(point for part in parts for point in part.points.items()) for parts in zip(*ranks, strict=True)]
-    return [Record(dict(points), own.roundoff) for points, own in zip(joined, ranks[0], strict=True)]
+    return [own._replace(points=dict(points)) for points, own in zip(joined, ranks[0], strict=True)]
 
 
 def _as_a_rank(pickled: bytes, scripts: Sequence[Script], rank: int, folder: str) -> list[Record]:

@@ -9,18 +9,20 @@ and processes need no callback.
 from __future__ import annotations
 
 import enum
-from collections.abc import Callable, Iterator
-from contextlib import closing
+import logging
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers.readers._model import Layout, Model
 
-_CUTS = (1 / 8, 5 / 8, 11 / 16)  # where a model is split; faults in buckets show only with tensors of unequal size
-_ROUNDOFF = {"bfloat16": 2.0**-8, "float16": 2.0**-11, "float32": 2.0**-24, "float64": 2.0**-53}
-Tensors = Any  # an array of NumPy, PyTorch or JAX, or a list of them
+ROUNDOFF = {"bfloat16": 2.0**-8, "float16": 2.0**-11, "float32": 2.0**-24, "float64": 2.0**-53}
+Tensors = Any  # an array of NumPy, PyTorch or JAX, or a list or a dict of them
+Code = Any  # an object of one of three libraries, none of which is imported for its types
 
 
 class Word(enum.IntEnum):
@@ -47,13 +49,30 @@ class Script(NamedTuple):
     gradients: np.ndarray
     messages: Callable[[np.ndarray, int, int], np.ndarray] | None = None
     dtype: str = "float64"  # of the tensors that adapters make
+    model: Model = Model()
+    in_place: bool = False  # whether a PyTorch gradient is written into the tensor of the step before
+    examples: tuple[int, ...] | None = None  # of every Flower client, if they are unequal
+    lifted: bool = False  # whether PyTorch gives float64 where the code asks for less
+
+    @property
+    def array_dtype(self) -> str:
+        """NumPy has no bfloat16."""
+        return "float32" if self.dtype == "bfloat16" else self.dtype
 
 
 class Record(NamedTuple):
-    """The vectors that the code passed or yielded, and the unit roundoff of the coarsest one."""
+    """The vectors that the code passed or yielded, and the unit roundoff of the coarsest one.
+
+    ``casts`` are the formats below float64 that the code asked PyTorch for.
+    ``end`` is the step of its last yield, which may lie beyond the script.
+    """
 
     points: Points
     roundoff: float
+    casts: frozenset[str] = frozenset()
+    remarks: tuple[str, ...] = ()
+    model: Model = Model()
+    end: int = 0
 
 
 @dataclass
@@ -66,29 +85,45 @@ class Workers:
     script: Script
     rank: int | None = None
     points: Points = field(default_factory=dict)
-    roundoff: float = _ROUNDOFF["float64"]
+    roundoff: float = ROUNDOFF["float64"]
 
     def __post_init__(self) -> None:
         self.steps, self.n, self.d = self.script.gradients.shape
         self.done = [0] * self.n
+        self.remarks: dict[str, str] = {}
 
     @property
     def own(self) -> range:
         """The workers that this process plays."""
         return range(self.n) if self.rank is None else range(self.rank, self.rank + 1)
 
+    def tensors(self, x: np.ndarray) -> dict[str, np.ndarray]:
+        """A copy of a vector as the named matrices and vectors of a model."""
+        return self.script.model.tensors(x.astype(self.script.array_dtype))
+
     def split(self, x: np.ndarray) -> list[np.ndarray]:
-        """Copies of the parts of a vector, which have unequal sizes."""
-        parts = np.split(x.astype(self.script.dtype), [round(cut * self.d) for cut in _CUTS])
-        return [part.copy() for part in parts if part.size]
+        """Copies of the parts of a vector, which are vectors of unequal sizes."""
+        return list(Model(Layout.VECTORS).tensors(x.astype(self.script.array_dtype)).values())
+
+    def remark(self, topic: str, sentence: str) -> None:
+        """Keep the first sentence on a topic for the answer."""
+        self.remarks.setdefault(topic, sentence)
 
     def grad(self, x: Tensors, i: int) -> Tensors:
         """Worker i's gradient at x, with the type and the shapes of x."""
+        return self._like(x, self._answer(self._vector(x), i))
+
+    def mean_grad(self, x: Tensors) -> Tensors:
+        """The mean of the gradients at x over the workers that this process plays, rounded once."""
+        point = self._vector(x)
+        return self._like(x, np.mean([self._answer(point, i) for i in self.own], axis=0))
+
+    def _answer(self, point: np.ndarray, i: int) -> np.ndarray:
         self._require_own(i)
         t = self.done[i]
         self.done[i] += 1
-        self.points[Key(t, Word.GRAD, i)] = self._vector(x)
-        return _like(x, self.script.gradients[t, i] if t < self.steps else np.zeros(self.d))
+        self.points[Key(t, Word.GRAD, i)] = point
+        return self.script.gradients[t, i] if t < self.steps else np.zeros(self.d)
 
     def compress(self, v: Tensors, i: int) -> Tensors:
         """Worker i's message for v."""
@@ -97,19 +132,34 @@ class Workers:
         if self.script.messages is None or key.step < 0 or key in self.points:
             raise UsageError("w.compress needs a compressor, and a worker may call it once after each gradient.")
         self.points[key] = self._vector(v)
-        return _like(
+        return self._like(
             v, self.script.messages(self.points[key], key.step, i) if key.step < self.steps else np.zeros(self.d)
         )
 
     def flat(self, x: Tensors) -> np.ndarray:
         """All entries as one vector of doubles."""
+        if isinstance(x, Mapping):
+            return self.flat([x[name] for name in self._in_order(x)])
         if isinstance(x, (list, tuple)):
             return np.concatenate([self.flat(part) for part in x])
-        self.roundoff = max(self.roundoff, _ROUNDOFF.get(str(getattr(x, "dtype", "")).removeprefix("torch."), 0.0))
+        self.roundoff = max(self.roundoff, ROUNDOFF.get(str(getattr(x, "dtype", "")).removeprefix("torch."), 0.0))
         try:
             return np.array(x.detach().cpu().double().numpy() if hasattr(x, "detach") else x, dtype=float).ravel()
         except (TypeError, ValueError):
-            raise UsageError(f"a model is an array, a tensor or a list of them, not {type(x).__name__}.") from None
+            raise UsageError(
+                f"a model is an array, a tensor, or a list or a dict of them, not {type(x).__name__}."
+            ) from None
+
+    def _in_order(self, x: Mapping[str, Tensors]) -> list[str]:
+        """JAX sorts the names of a model."""
+        names = self.script.model.shapes(self.d)
+        return list(names if names.keys() == x.keys() else x)
+
+    def _like(self, x: Tensors, vector: np.ndarray) -> Tensors:
+        if not isinstance(x, Mapping):
+            return _like(x, vector)
+        names = self._in_order(x)
+        return dict(zip(names, _like([x[name] for name in names], vector), strict=True))
 
     def _vector(self, x: Tensors) -> np.ndarray:
         vector = self.flat(x)
@@ -140,10 +190,21 @@ def _like(x: Tensors, vector: np.ndarray) -> Tensors:
     return vector.reshape(np.shape(x)).astype(getattr(x, "dtype", float))
 
 
+@contextmanager
+def silenced(logger: logging.Logger) -> Iterator[None]:
+    """Leave out a library's notes and warnings."""
+    level = logger.level
+    logger.setLevel(logging.ERROR)
+    try:
+        yield
+    finally:
+        logger.setLevel(level)
+
+
 def record(loop: Loop, script: Script, rank: int | None = None) -> Record:
     """Run a loop until every worker has used its gradients."""
     w, before = Workers(script, rank), None
-    with closing(loop(script.x0.astype(script.dtype), w)) as models:  # type: ignore[type-var]  # it is a generator
+    with closing(loop(script.x0.astype(script.array_dtype), w)) as models:  # type: ignore[type-var]  # it is a generator
         for model in models:
             if w.done == before:
                 raise UsageError("the loop yields twice without a gradient; call w.grad(x, i) between two yields.")
@@ -160,4 +221,5 @@ def record(loop: Loop, script: Script, rank: int | None = None) -> Record:
         raise UsageError(
             f"a worker asked for {least} of {w.steps} gradients; the loop must go on, and use every worker in w.own."
         )
-    return Record({key: v for key, v in sorted(w.points.items()) if key[:2] <= (w.steps, Word.MODEL)}, w.roundoff)
+    points = {key: v for key, v in sorted(w.points.items()) if key[:2] <= (w.steps, Word.MODEL)}
+    return Record(points, w.roundoff, remarks=tuple(w.remarks.values()), model=script.model, end=max(w.done))

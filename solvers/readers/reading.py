@@ -1,53 +1,50 @@
-"""Code that is linear in its gradients and messages, as a method.
-
-The state of a system of weights is a few future points, as they would be if all further answers were 0.
-"""
+"""Code that is linear in its gradients and messages, as a method."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import replace
 from fractions import Fraction
-from itertools import chain
-from typing import NamedTuple
-
-import numpy as np
+from functools import cached_property, partial
 
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.solvers.method import Method, method
-from verify_rates.solvers.readers.adapters import Code
-from verify_rates.solvers.readers.loops import Word
-from verify_rates.solvers.readers.weights import ROUNDING, TOLERANCE, Rows, Systems, relative_error, systems_of
-from verify_rates.solvers.words import PerWorker, Shared, World, compress, grad, mean, spread
+from verify_rates.solvers.method import REGISTRY, Method, Origin, method
+from verify_rates.solvers.readers._compared.verdicts import listed
+from verify_rates.solvers.readers._linear.decay import decay_of, shrinks, without_decay
+from verify_rates.solvers.readers._linear.recurrence import NoHyper, Recurrence
+from verify_rates.solvers.readers._linear.steps import LEAST_ROUNDS, Step, Steps
+from verify_rates.solvers.readers._linear.workers import MANY, Witness
+from verify_rates.solvers.readers._runs import Run, random_answers, runs_of
+from verify_rates.solvers.readers.adapters import Code, averages_first, in_processes, with_clients
+from verify_rates.solvers.readers.weights import confirmed_systems
 
-_MOST_STEPS = 400  # time grows with their cube
-_MOST_UNITS = 33  # numbers without a simple fraction, and their inverses
-_Updates = dict[
-    str, dict[str, Fraction]
-]  # the new fields and the compressed vector "p", from the old ones, "g" and "c"
-
-
-class _Step(NamedTuple):
-    means: _Updates
-    deviations: _Updates
-
-
-class _NoHyper(NamedTuple):
-    """The numbers of real code are fixed."""
+_USUAL_STEPS = 48
+_AHEAD = 512  # steps of one cheap run, which must repeat the period too
+_MOST_STEPS = 1024  # memory grows with their square, and time with their cube
+_ROUNDS, _LONG_ROUNDS = 12, 6  # that are read; the second if the first would pass _MANY_STEPS
+_MANY_STEPS = 200
+_HIDDEN_ROUND = 48  # steps; a round of at most this length may not show in the usual steps
+_MOST_TRIES = 4
 
 
-def read(code: Code, name: str = "code", *, steps: int = 48, late: bool = False) -> Method:
+def read(
+    code: Code, name: str = "code", *, steps: int | None = None, late: bool = False, n: int | None = None
+) -> Method:
     """The method that linear code performs, for worst cases, rates and certificates.
 
     These are about the reading, not the code.
 
     If the steps that were seen repeat, the method repeats for ever.  Otherwise it ends after them.
+    A question about n workers runs the code with so many, and is refused if it then takes other steps.
+    With a weight decay, questions are about the regularised function.
 
     Parameters
     ----------
     code : as for :func:`conforms`; a Flower strategy goes through ``with_clients``.
-    steps : that are read.  Twelve rounds show a period.
-    late : leave out first steps that differ from the later ones.  Use this only for the factor of a rate.
+    steps : that are read, up to the end of a round.  By default they are 48, or as many as show the period.
+    late : accept first steps that differ from the later ones.  A rate is then a factor, without a bound from step 0.
+    n : the workers with which the code is read; it is needed if its step depends on their number.
 
     Errors: Unsupported for code that is not linear, computes in float32, or treats its workers differently.
 
@@ -56,166 +53,157 @@ def read(code: Code, name: str = "code", *, steps: int = 48, late: bool = False)
     ...         x = x - 0.5 * sum(w.grad(x, i) for i in w.own) / w.n
     ...         yield x
     >>> print(read(loop, "half_a_gradient", steps=12).doc)
-    Read from 12 steps of code. It repeats after 1, and is assumed to go on so.
+    Read from 12 steps of code. It repeats after 1, and is assumed to go on so. It was run with 2, 3 and 20 workers.
     step 0, mean: x <- +1 x -0.5 g
     """
-    if whole(steps, "steps") > _MOST_STEPS:
+    if steps is not None and whole(steps, "steps") > _MOST_STEPS:
         raise UsageError(f"at most {_MOST_STEPS} steps are read, not {steps}; give the code a shorter round.")
-    systems = systems_of(code, steps)
-    units = [Fraction(1)]
-    seen = [
-        _Step(*(_updates(rows, t, letter, units) for rows, letter in zip(systems, "uv", strict=True)))
-        for t in range(steps)
-    ]
-    first, last = steps // 3, steps - steps // 3  # earlier states are not yet full, and later ones lack a future
-    period = next((p for p in range(1, (last - first) // 2 + 1) if seen[first : last - p] == seen[first + p : last]), 0)
-    cycle = [seen[first + (t - first) % period] for t in range(period)]
-    if period and _performs(cycle, systems, steps):
-        source = f"Read from {steps} steps of code. It repeats after {period}, and is assumed to go on so."
-        return _Reading(cycle, True, source).method(name)
+    n = None if n is None else whole(n, "n")
+    pilot = _pilot(code, steps and whole(steps, "steps"), n or 2)
+    known = next(t for t in pilot.yields if t >= (steps or _USUAL_STEPS))
+    if known > _MOST_STEPS:
+        raise Unsupported(f"the reading of {name}: a round ends at step {known}, and at most {_MOST_STEPS} are read")
+    count = known if steps else max(known, _enough(pilot, pilot.yields[0]))
+    shortest = reading = _Reading(code, count, n, pilot)
+    for _ in range(0 if steps else _MOST_TRIES):
+        if reading.repeating or (reading.late and reading.workers_meet) or (more := reading.more()) <= reading.count:
+            break
+        reading = _Reading(code, more, n, pilot)
+    if reading.repeating:
+        seen = f"Read from {reading.count} steps of code. It repeats after {len(reading.cycle)}"
+        return reading.method(name, reading.repeating, f"{seen}, and is assumed to go on so.")
     if late:
-        if not period or not all(
-            len(_state(rows, last, "u", first)) == len(_state(rows, last, "u")) for rows in systems
-        ):
-            raise Unsupported(
-                f"the late steps of {name}: steps {first} to {last - 1} do not repeat; read twelve rounds"
-            )
-        return _Reading(
-            cycle, True, f"Read from steps {first} to {last - 1} of code. They repeat after {period}."
-        ).method(name)
-    if not _performs(seen, systems, steps):
+        if not (reading.late and reading.workers_meet):
+            raise Unsupported(f"the late steps of {name}: they do not repeat in {reading.count} steps.{reading.why}")
+        seen = f"Read from {reading.count} steps of code. From step {reading.steps.first} on it repeats"
+        only = "Its first steps differ, so a factor holds for the later ones, and gives no bound from step 0."
+        return reading.method(name, reading.late, f"{seen} after {len(reading.cycle)}, as is assumed to go on. {only}")
+    finite = shortest.checked(shortest.steps.between(0, known), [])
+    if not finite:
         raise Unsupported(f"the reading of {name}: rounding hides its state; read fewer steps")
-    hint = " Its first steps differ from the later ones; late=True gives the factor of a rate." if period else ""
-    return _Reading(seen, False, f"Read from {steps} steps of code, and valid only for them.{hint}").method(name)
+    return shortest.method(name, finite, f"Read from {known} steps of code, and valid only for them.{reading.why}")
 
 
-def _state(rows: Rows, t: int, letter: str, skip: int = 0) -> dict[str, np.ndarray]:
-    """The state before step t, as weights: the model x, the point y of the gradient,
-    and as few more vectors as are needed.
-    """
-    x = rows[t, Word.MODEL]
-    past = np.isin(np.arange(len(x)), [0, *range(1 + 2 * skip, 1 + 2 * t)])
-    known = {"x": x * past, "y": rows.get((t, Word.GRAD), x) * past}
-    future = {key: row * past for key, row in rows.items() if key[0] >= t}
-    moves = [row if word is Word.COMPRESS else row - known["x"] for (_, word), row in future.items()]
-    # A momentum fades from later points, but their rounding does not.  So all weights of a point set its size.
-    sizes = [np.abs(v).max() for v in known.values()] + [np.abs(rows[key][1:]).max() or 1.0 for key in future]
-    more = [moves[k - 2] for k in _independent(np.array([*known.values(), *moves]), sizes) if k >= 2]
-    return known | {f"{letter}{k}": v for k, v in enumerate(more, 1)}
+def _pilot(code: Code, steps: int | None, n: int) -> Run:
+    """A run that shows where the code yields.  By default it is long, if the code goes on so long."""
+    try:
+        return runs_of(code, [random_answers(steps or _AHEAD, n)])[0]
+    except UsageError:
+        if steps:
+            raise
+        return _pilot(code, _USUAL_STEPS, n)
 
 
-def _independent(vectors: np.ndarray, sizes: Sequence[float]) -> Iterator[int]:
-    """The numbers of the vectors that the earlier ones do not span."""
-    left = vectors.copy()
-    for k, size in enumerate(sizes):
-        if np.abs(v := left[k]).max() > TOLERANCE * size:
-            left = left - np.outer(left @ v, v / (v @ v))
-            yield k
+def _enough(pilot: Run, length: int) -> int:
+    """Steps that show a round of this length, up to a yield; 0 if they are too many, or the code ends before."""
+    rounds = min(_ROUNDS if _ROUNDS * length <= _MANY_STEPS else _LONG_ROUNDS, _MOST_STEPS // length)
+    if rounds < LEAST_ROUNDS or pilot.steps < _AHEAD:
+        return 0
+    *before, last = pilot.yields
+    spacing = last - (before[-1] if before else 0)
+    beyond = last + spacing * math.ceil((rounds * length - last) / spacing)
+    return next((t for t in pilot.yields if t >= rounds * length), beyond)
 
 
-def _updates(rows: Rows, t: int, letter: str, units: list[Fraction]) -> _Updates:
-    gradient, message = np.eye(2, len(rows[0, Word.MODEL]), 1 + 2 * t)
-    old = _state(rows, t, letter) | {"g": gradient, "c": message}
-    names, vectors = list(old), np.array(list(old.values()))
-    sizes = np.abs(vectors).max(axis=1)
-    used = list(_independent(vectors, sizes))
-    compressed = {"p": rows[t, Word.COMPRESS]} if (t, Word.COMPRESS) in rows else {}
-    updates = {}
-    for name, row in (compressed | _state(rows, t + 1, letter)).items():
-        weights, slack = np.linalg.lstsq(vectors[used].T, row)[0], ROUNDING * np.abs(row).max()
-        exact = {names[k]: _simple(weight, slack / sizes[k], units) for k, weight in zip(used, weights, strict=True)}
-        updates[name] = {source: weight for source, weight in exact.items() if weight}
-    return updates
-
-
-def _simple(value: float, slack: float, units: list[Fraction]) -> Fraction:
-    """A simple fraction within the slack, or a simple multiple of an earlier number.
-
-    A method rests at x* only by exact relations.
-    """
-    multiples = (unit * Fraction(value / unit).limit_denominator(10**4) for unit in units[:_MOST_UNITS])
-    for fraction in chain([Fraction(0), Fraction(f"{value:.6g}")], multiples):
-        if abs(fraction - value) <= slack:
-            return fraction
-    units += [Fraction(value), 1 / Fraction(value)]
-    return Fraction(value)
-
-
-def _performs(steps: Sequence[_Step], systems: Systems, count: int) -> bool:
-    """Whether these steps, repeated, give the weights that the code showed."""
-    unit = np.eye(1 + 2 * count)
-    for side, rows in enumerate(systems):
-        s: dict[str, np.ndarray | float] = dict.fromkeys("xy", rows[0, Word.MODEL])
-        for t in range(count):
-            s |= {"g": unit[1 + 2 * t], "c": unit[2 + 2 * t]}
-            updates = steps[t % len(steps)][side]
-            new = {
-                name: sum((float(c) * s.get(k, 0.0) for k, c in terms.items()), 0 * unit[0])
-                for name, terms in updates.items()
-            }
-            points = {(t, Word.GRAD): s["y"], (t, Word.COMPRESS): new.get("p", 0.0), (t + 1, Word.MODEL): new["x"]}
-            if any(key in rows and relative_error(v, rows[key]) > 100 * TOLERANCE for key, v in points.items()):
-                return False
-            s = new
-    return True
-
-
-def _scaled(weight: Fraction, v: PerWorker) -> PerWorker:
-    """Arrays need a double.  An exact analysis keeps the fraction."""
-    return (float(weight) if hasattr(type(v), "dtype") else weight) * v
-
-
-@dataclass(frozen=True)
 class _Reading:
-    steps: Sequence[_Step]
-    repeats: bool
-    source: str
+    """So many steps of the code, and the recurrences that its runs confirm."""
 
-    def method(self, name: str) -> Method:
-        steps, count = self.steps, len(self.steps)
-        apart = any(step.deviations["x"] or step.deviations["y"] for step in steps)
-        models = ("x", "y") if any(updates["x"] != updates["y"] for step in steps for updates in step) else ("x",)
-        wide = dict.fromkeys(models, apart)  # whether a field is per worker
-        wide |= {field: field[0] == "v" for step in steps for updates in step for field in updates if field[0] in "uv"}
-        state = NamedTuple("State", [(field, PerWorker if each else Shared) for field, each in wide.items()])  # type: ignore[misc]
+    def __init__(self, code: Code, count: int, n: int | None, pilot: Run) -> None:
+        self.code, self.count, self.n, self.pilot = code, count, n, pilot
+        systems, self.runs = confirmed_systems(code, count, n)
+        self.decay = decay_of(systems)
+        self.shrinks = not self.decay and shrinks(systems)
+        self.steps = Steps(without_decay(systems, self.decay) if self.decay else systems, count)
+        self.cycle = self.steps.cycle()
+        self.workers_meet = n == 1 or self.steps.workers_meet()
 
-        def step(s: NamedTuple, w: World, h: _NoHyper, t: int) -> NamedTuple:
-            if not self.repeats and t >= count:
-                raise UsageError(f"{name} is known for {count} steps only. {self.source}")
-            now = next((own for k, own in enumerate(steps[:-1]) if t % count == k), steps[-1])
-            means, deviations = {}, {}
+    def checked(self, first: Sequence[Step], cycle: Sequence[Step]) -> Recurrence | None:
+        """These steps, if all runs of the code took them."""
+        recurrence = Recurrence(first, cycle, self.decay)
+        return recurrence if all(recurrence.departure(run) is None for run in self.runs) else None
 
-            def learn(field: str, v: PerWorker, each: bool) -> None:
-                means[field] = mean(w, v) if each else v
-                deviations[field] = v - spread(w, means[field]) if each else spread(w, 0 * v)
+    @cached_property
+    def _periodic(self) -> Recurrence | None:
+        """The cycle from the start, or else after the first steps."""
+        if not self.cycle:
+            return None
+        return self.checked([], self.cycle) or self.checked(self.steps.between(0, self.steps.first), self.cycle)
 
-            def value(field: str, each: bool) -> PerWorker:
-                shared = sum((_scaled(c, means[k]) for k, c in now.means.get(field, {}).items()), 0 * means["x"])
-                own = now.deviations.get(field, {})
-                return sum((_scaled(c, deviations[k]) for k, c in own.items()), spread(w, shared)) if each else shared
+    @cached_property
+    def _departure(self) -> int | None:
+        """Where the long run leaves the cycle."""
+        return self._periodic.departure(self.pilot) if self._periodic else None
 
-            for field, each in wide.items():
-                learn(field, getattr(s, field), each)
-            learn("g", grad(w, getattr(s, models[-1])), True)
-            if "p" in now.means:
-                learn("c", compress(w, value("p", True)), True)
-            return state(**{field: value(field, each) for field, each in wide.items()})
+    @property
+    def repeating(self) -> Recurrence | None:
+        own = self._periodic
+        return own if own and not own.first and self._departure is None and self.workers_meet else None
 
-        step.__doc__ = "\n".join([self.source, *self._formulas([*wide, "p"])])
-        rounds = count if self.repeats else 1
-        return method(state=state, hyper=_NoHyper, name=name, start=models, rounds=lambda h: rounds, read=self.source)(
-            step
-        )
+    @cached_property
+    def late(self) -> Recurrence | None:
+        own = self._periodic
+        return own if own and own.first and self._departure is None and self.steps.forgets_its_first_steps() else None
 
-    def _formulas(self, fields: Sequence[str]) -> Iterator[str]:
-        """The first round."""
-        for t, step in enumerate(self.steps if self.repeats else self.steps[:1]):
-            for title, updates in zip(("mean", "deviation"), step, strict=True):
-                sums = {
-                    field: " ".join(f"{float(c):+.6g} {k}" for k, c in updates.get(field, {}).items())
-                    for field in fields
-                }
-                if any(sums.values()):
-                    yield f"step {t}, {title}: " + "; ".join(
-                        f"{field} <- {text}" for field, text in sums.items() if text
-                    )
+    def more(self) -> int:
+        """The steps to read next."""
+        if self._departure is not None:
+            return _enough(self.pilot, self._departure)
+        return 0 if self._periodic else _enough(self.pilot, _HIDDEN_ROUND)
+
+    @property
+    def why(self) -> str:
+        """A sentence on why the code is not taken to repeat."""
+        if self._departure is not None:
+            return f" It takes other steps after {self._departure} gradients."
+        if self._periodic and not self.workers_meet:
+            return " No average of the workers was seen; read more steps, or one worker with n=1."
+        if self.late:
+            return " Its first steps differ from the later ones; late=True gives the factor of a rate."
+        if (length := self.pilot.yields[0]) * LEAST_ROUNDS > self.count:
+            return f" A period shows in {LEAST_ROUNDS * length} steps or more, and at most {_MOST_STEPS} are read."
+        return ""
+
+    def method(self, name: str, recurrence: Recurrence, seen: str) -> Method:
+        """The registered method.  Its origin has the methods that stand for it in questions about a class."""
+        witness = Witness(self.code, recurrence, self.count, {run.n: "" for run in self.runs})
+        source = " ".join([seen, *self._sentences(witness)])
+        origin = Origin(partial(witness.require, name))
+        plain = replace(recurrence, decay=Fraction(0))
+        variant = partial(_method, origin=origin, source=source + _regularised(self.decay))
+        own_name = f"{name}_regularised" if self.decay else name
+        if recurrence.first and recurrence.cycle:  # a later method takes its place in the registry
+            origin = replace(origin, late=variant(own_name, replace(plain, first=[])))
+        if self.decay:
+            origin = replace(origin, decay=self.decay, regularised=variant(own_name, plain))
+        return _method(name, recurrence, origin=origin, source=source)
+
+    def _sentences(self, witness: Witness) -> Iterator[str]:
+        if not averages_first(self.code):
+            if self.n is None and not isinstance(self.code, in_processes):
+                witness.difference(MANY)
+            agreeing = [n for n, difference in witness.differences.items() if not difference]
+            yield f"It was run with {listed(agreeing)} worker{'s' * (agreeing != [1])}."
+            if witness.differences.get(MANY):
+                yield f"With {MANY} it does not take these steps."
+        if isinstance(self.code, with_clients):
+            yield "All clients had equally many examples."
+        yield from self.runs[0].record.remarks
+        if self.decay:
+            yield f"It has the weight decay {float(self.decay):.6g}."
+        elif self.shrinks:
+            yield "It shrinks the model, as a decoupled weight decay does, so a minimiser of f is no fixed point."
+
+
+def _regularised(decay: Fraction) -> str:
+    term = f"{float(decay / 2):.6g} ||x||^2"
+    return f" Here every function includes the term {term}, and L, mu and x* are those with it." if decay else ""
+
+
+def _method(name: str, recurrence: Recurrence, *, origin: Origin, source: str) -> Method:
+    state, step = recurrence.step_function(name, source)
+    rounds = len(recurrence.cycle) or 1
+    register = method(
+        state=state, hyper=NoHyper, name=name, start=recurrence.models, rounds=lambda h: rounds, read=source
+    )
+    REGISTRY[name] = replace(register(step), origin=origin)
+    return REGISTRY[name]

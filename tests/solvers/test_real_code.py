@@ -157,7 +157,7 @@ def test_float32_has_its_own_tolerance(examples):
         ("conforms examples/real_code.py:scaffold scaffnew gamma=1 p=0.5", "chance"),
         ("conforms examples/real_code.py:scaffold gd gamma=1 --dtype int8", "float32"),
         ("read examples/real_code.py:adam", "not linear"),
-        ("read examples/real_code.py:scaffold --steps 401", "at most 400"),
+        ("read examples/real_code.py:scaffold --steps 1025", "at most 1024"),
         ("read examples/real_flower.py:fedavg", "with_clients"),
     ],
 )

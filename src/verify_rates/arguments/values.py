@@ -12,6 +12,7 @@ from functools import lru_cache, wraps
 from inspect import Parameter, Signature, signature
 from typing import Any
 
+from verify_rates.arguments._read_code import asked
 from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.specs import comma_parts, option
@@ -209,7 +210,7 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             )
         try:
             with shown(function.__name__):
-                return function(**given)
+                return asked(function, given) if letters is over_a_class else function(**given)
         except Nonlinear as error:
             if letters is over_a_class:
                 error.args = (

@@ -31,13 +31,18 @@ def _code(text: str) -> object:
 @CODE
 @click.argument("method")
 @PAIRS
-@click.option("--steps", type=COUNT, help="Gradients of every worker (default: four rounds, at least 12).")
-@click.option("--workers", "n", type=COUNT, help="Number of workers (default: 3, or 2 in processes).")
+@click.option(
+    "--steps", type=COUNT, help="Gradients of every worker (default: four rounds after any delay, at least 12)."
+)
+@click.option("--workers", "n", type=COUNT, help="Number of workers (default: 3 and then 20, or 2 in processes).")
 @click.option("--d", type=COUNT, default=128, show_default=True, help="Dimension.")
 @click.option("--compressor", help="A compressor, as topk:5.")
 @click.option("--topology", help="A graph for gossip, as ring.")
 @click.option(
-    "--dtype", default="float64", show_default=True, help="Of the start that the code gets: float64 or float32."
+    "--dtype",
+    default="float64",
+    show_default=True,
+    help="Of the start that the code gets: float64, float32 or bfloat16.",
 )
 @click.option(
     "--tolerance", type=NUMBER, help="Relative (default: what rounding in the code's number format may cause)."
@@ -49,7 +54,8 @@ def conforms(
 ) -> int:
     """Compare PyTorch, Optax or Flower code with a method.
 
-    THIS RUNS THE PYTHON CODE IN FILE.py. The exit code is 1 if the code differs from the method.
+    THIS RUNS THE PYTHON CODE IN FILE.py. The exit code is 1 if the code differs from the method,
+    or if the comparison is inconclusive.
 
     For example: conforms my_code.py:optimiser adam gamma=0.01
     """
@@ -64,11 +70,10 @@ def conforms(
 
 @main.command()
 @CODE
-@click.option(
-    "--steps", type=COUNT, default=48, show_default=True, help="Steps that are read; twelve rounds show a period."
-)
-@click.option("--late", is_flag=True, help="Leave out first steps that differ from the later ones.")
-def read(code: str, steps: int, late: bool) -> None:
+@click.option("--steps", type=COUNT, help="Steps that are read (default: 48, or as many as show the period).")
+@click.option("--late", is_flag=True, help="Accept first steps that differ from the later ones.")
+@click.option("--workers", "n", type=COUNT, help="Number of workers, for code whose step depends on it.")
+def read(code: str, steps: int | None, late: bool, n: int | None = None) -> None:
     """Print the linear method that real code performs.
 
     THIS RUNS THE PYTHON CODE IN FILE.py. To analyse the method, write vr.read(CODE, "mine") in that file,
@@ -76,4 +81,4 @@ def read(code: str, steps: int, late: bool) -> None:
 
     For example: read my_code.py:optimiser
     """
-    click.echo(answer_first(verify_rates.read(_code(code), steps=steps, late=late).doc))
+    click.echo(answer_first(verify_rates.read(_code(code), steps=steps, late=late, n=n).doc))

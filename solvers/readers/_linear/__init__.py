@@ -1,0 +1,1 @@
+"""The parts of ``read``: from the weights of linear code to a method."""
