@@ -213,7 +213,7 @@ def _conditions(conic: Conic) -> np.ndarray:
 
 
 def _weights(conic: Conic) -> np.ndarray:
-    return np.concatenate([off_diagonal(k, 1 / SQRT2) for k in conic.orders])
+    return np.concatenate([np.zeros(0), *(off_diagonal(k, 1 / SQRT2) for k in conic.orders)])
 
 
 def _pieces(rows: np.ndarray, lengths: Sequence[int]) -> list[np.ndarray]:

@@ -27,7 +27,7 @@ class LongBounds(Bounds):
     """The bounds on the last state that a chain of storages proves."""
 
     round: ChainedRound
-    starts_roughly = False
+    starts_in_doubles = False
 
     @cached_property
     def quadratics(self) -> LongQuadratics:

@@ -7,19 +7,16 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from decimal import ROUND_FLOOR, Context
 from fractions import Fraction
 from functools import cache, cached_property
 from typing import ClassVar, NamedTuple
 
-from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import Quadratics
 from verify_rates.theory.lyapunov.proof.rate_program import ACCURACY, Proof, RateProgram, Shape, Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.sdp.backends import DEFAULT_SOLVER
-from verify_rates.theory.sdp.interior_choice import ROUGH
 from verify_rates.theory.symbolic.vectors.algebra import ONE
 
 # 1 - q is tried at these shares of its value on the slowest quadratic.  A strictly feasible proof needs less than 1.
@@ -39,8 +36,6 @@ NEGLIGIBLE_FLOOR = 1e-7  # over D
 NEAR_LOWER_END = 1.01  # a floor within this factor of its lower end ends the search
 MODEST_START = 10  # over D; a larger start lets the search go on
 WEIGHT_TOLERANCE = 3  # a guess at the weight of the start that is off by this factor is mended
-LEAST_ROUGH_WEIGHT = 1e-6  # doubles do not resolve a smaller one
-ROUGH_WEIGHT_TOLERANCE = 30
 FALL = 1e-6  # a step size without a goal makes the first term fall soonest to this share of D
 FEWEST_ROUNDS = 1.0  # fewer are no gain
 TUNING_ACCURACY = 1e-3
@@ -89,8 +84,6 @@ class Goal:
             return program.soonest(self.target, accuracy)
         if self.rounds is not None:
             return program.least(max(LEAST_START_WEIGHT, _decay(q, self.rounds)), accuracy)
-        if accuracy >= ROUGH:
-            return _roughly_balanced(program, start_weight, accuracy)
         proof = program.least(start_weight, accuracy)
         if proof and proof.floor < LEAST_START_WEIGHT * proof.start and not proof.holds:
             return program.least(ROOMY_START_WEIGHT, accuracy)
@@ -133,16 +126,6 @@ def balancing_weight(proof: Proof) -> float:
     return max(LEAST_START_WEIGHT, START_EXPONENT * float(proof.floor / (proof.start or 1)))
 
 
-def _roughly_balanced(program: RateProgram, start_weight: float, accuracy: float) -> Proof | None:
-    """Good enough to compare factors: the cost hardly depends on the weight."""
-    weight = max(LEAST_ROUGH_WEIGHT, start_weight)
-    proof = program.least(weight, accuracy)
-    better = max(LEAST_ROUGH_WEIGHT, balancing_weight(proof)) if proof else weight
-    if 1 / ROUGH_WEIGHT_TOLERANCE < better / weight < ROUGH_WEIGHT_TOLERANCE:
-        return proof
-    return program.least(better, accuracy) or proof
-
-
 @dataclass(frozen=True)
 class Bounds:
     """The bounds of a method at fixed hyper-parameters."""
@@ -150,7 +133,7 @@ class Bounds:
     round: ScriptedRound
     take: Take
     goal: Goal = Goal()
-    starts_roughly: ClassVar[bool] = True
+    starts_in_doubles: ClassVar[bool] = True
 
     @cached_property
     def quadratics(self) -> Quadratics:
@@ -199,21 +182,35 @@ class Bounds:
 
     def program(self, shape: Shape) -> RateProgram:
         """The inequalities of a shape."""
-        return self._programs.setdefault(shape, RateProgram(self.round, shape, shared=self._shared))
+        return self._programs.setdefault(shape, replace(self._first_program, shape=shape))
+
+    @cached_property
+    def _first_program(self) -> RateProgram:
+        """The others share what does not depend on their factors with it."""
+        return RateProgram(self.round, Shape(self.take))
 
     @cached_property
     def _programs(self) -> dict[Shape, RateProgram]:
         return {}
 
-    @cached_property
-    def _shared(self) -> dict[Shape, list[RateInequality]]:
-        return {}
-
     def at(self, factor: Fraction, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
         """The best bound with this factor.  ``near`` is a bound with another one."""
+        return self._best_of(map(self.program, self.shapes(factor)), near, accuracy)
+
+    def _hasty(self, shape: Shape) -> RateProgram:
+        return replace(self._first_program, shape=shape, patient=False)
+
+    def _hastily(self, share: float, near: Proof | None) -> Proof | None:
+        if self.quadratics.likely_factor >= 1:
+            return None
+        return self._best_of(map(self._hasty, self.shapes(self._factor_at(share))), near, ACCURACY)
+
+    def _best_of(self, programs: Iterable[RateProgram], near: Proof | None, accuracy: float) -> Proof | None:
         guess = START_EXPONENT * (self.floor_lower or 0) / float(self.round.question.initial_value)
         weight = balancing_weight(near) if near else max(LEAST_START_WEIGHT, guess)
-        proofs = [self.goal.solve(self.program(shape), weight, accuracy) for shape in self.shapes(factor)]
+        proofs = (self.goal.solve(program, weight, accuracy) for program in programs)
+        if self.take is Take.LAST:  # another second factor does not make a first one feasible
+            return min(itertools.takewhile(bool, proofs), key=self.goal.cost, default=None)
         return min(proofs, key=self.goal.cost)
 
     def stated_with(self, factor: Fraction) -> list[Proof]:
@@ -246,23 +243,22 @@ class Bounds:
         return 1 - _rounded_down(share * (1 - self.quadratics.likely_factor), digits)
 
     def candidates(self) -> list[Proof]:
-        """Bounds with different factors, the best first.  Rough solves choose the factor, and a fine one follows."""
-        if self.round.is_thorough and self.take is Take.LAST and self.goal == Goal():
-            return self._fastest()
-        if self.starts_roughly and self.take is Take.LAST and self.round.question.solver == DEFAULT_SOLVER:
-            rough = self._walk(ROUGH)
-            if rough:
-                share, best = next(iter(rough.items()))
-                return list(filter(None, [self.at_share(share, best), *rough.values()]))
-            if self.goal.target is None and self.at_share(PROGRESS_SHARES[-1]) is None:
-                return []
-        return list(self._walk(ACCURACY).values())
+        """Bounds with different factors, the best first.
+
+        A factor that is too fast is quickly seen in doubles.  Only if no bound is left, more digits look again.
+        """
+        if self.take is not Take.LAST or not self.starts_in_doubles:
+            return self._walk()
+        proofs = self._fastest() if self.round.is_thorough and self.goal == Goal() else self._walk(patient=False)
+        if proofs or (self.goal.target is None and self.at_share(PROGRESS_SHARES[-1]) is None):
+            return proofs
+        return self._walk()
 
     def _fastest(self) -> list[Proof]:
-        """The bounds that a bisection meets on its way to the least factor, the fastest first."""
+        """The bound with the least factor, by bisection; or none."""
 
-        def proved(factor: Fraction, accuracy: float = ROUGH) -> Proof | None:
-            proof = self.program(self.shape(factor)).least_start(accuracy)
+        def proved(factor: Fraction, accuracy: float = TUNING_ACCURACY) -> Proof | None:
+            proof = self._hasty(self.shape(factor)).least_start(accuracy)
             return proof if proof and proof.holds else None
 
         if self.quadratics.likely_factor >= 1:
@@ -279,15 +275,14 @@ class Bounds:
                 refuted = between
         return [proved(best.factor, ACCURACY) or best]
 
-    def _walk(self, accuracy: float) -> dict[float, Proof]:
-        """The bounds by their shares, the best first."""
+    def _walk(self, patient: bool = True) -> list[Proof]:
+        """The bounds at several shares, the best first."""
         tried: dict[float, Proof | None] = {}
         latest = None
         for share in self._shares(tried):
-            tried[share] = self.at_share(share, latest, accuracy)
+            tried[share] = self.at_share(share, latest) if patient else self._hastily(share, latest)
             latest = tried[share] or latest
-        found = [(share, proof) for share, proof in tried.items() if proof]
-        return dict(sorted(found, key=lambda item: self.goal.cost(item[1])))
+        return sorted(filter(None, tried.values()), key=self.goal.cost)
 
     def _shares(self, tried: dict[float, Proof | None]) -> Iterator[float]:
         """Walk down until the bounds get worse.  The caller enters the bound of each share before it asks again."""

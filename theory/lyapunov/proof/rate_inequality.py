@@ -14,6 +14,7 @@ import scipy.sparse as sp
 from flint import fmpq, fmpq_mat, fmpz_mat
 
 from verify_rates.errors import Unsupported
+from verify_rates.theory.lyapunov.rounds._classes import linear_map_of
 from verify_rates.theory.lyapunov.rounds.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
 from verify_rates.theory.sdp.cones import products, smat, triangle
 from verify_rates.theory.sdp.conic import Conic
@@ -229,8 +230,24 @@ class RateInequality:
         equations = self._values()
         for side, directions in enumerate(self._flats):
             for direction in directions.values():
-                equations += self._products_with(side, direction)
-        return equations
+                equations += self._products_with(side, direction).values()
+        return [*equations, *self._blind_to_flat()]
+
+    def _blind_to_flat(self) -> Iterator[Coefficients]:
+        """A flat unknown moves all points alike, so the norm of a linear map must read differences alone."""
+        for table in self._matrix_conditions if self.flat is not None else ():
+            kind, *function = self.conditions[table[0, 0] - len(self.forms)].matrix
+            linear = linear_map_of(self.world.terms[int(function[0])]) if kind == "spectrum" else None
+            if linear and linear.low < 0:
+                yield from (dict.fromkeys(map(int, rows), ONE) for rows in table)
+
+    def squares(self) -> Iterator[tuple[Vec, Coefficients]]:
+        """The settled unknowns that are not flat yet, each with the factor of its square in every row."""
+        for side, kept in enumerate(self._kept):
+            for k in kept:
+                square = self._products_with(side, {k: ONE}).get(k)
+                if square and k not in self._flats[side]:
+                    yield Vec(dev={k: ONE}, shared=False) if side else Vec({k: ONE}, shared=False), square
 
     def _values(self) -> list[Coefficients]:
         """For each point, its value in every row.  The values at x* are 0."""
@@ -241,7 +258,7 @@ class RateInequality:
         at_minimiser = len(self.world.curvatures) if self.world.setting.minimiser else 0
         return [equation for point, equation in by_point.items() if point >= at_minimiser]
 
-    def _products_with(self, side: int, direction: Coefficients) -> list[Coefficients]:
+    def _products_with(self, side: int, direction: Coefficients) -> dict[int, Coefficients]:
         """For each unknown of a side, its product with a flat direction in every row.  A draw has none anyway."""
         terms = self._terms
         parts = [v.sides[side] for v in terms.vectors]
@@ -255,7 +272,7 @@ class RateInequality:
                     for k, share in parts[v].items():
                         by_unknown[k][row] += factor * share
         origins = self.world.past.origins[side]
-        return [equation for k, equation in by_unknown.items() if origins[k].draw is None]
+        return {k: equation for k, equation in by_unknown.items() if origins[k].draw is None}
 
     # --- the check ---------------------------------------------------------------------------------------------------
 

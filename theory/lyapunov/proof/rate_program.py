@@ -18,13 +18,14 @@ import enum
 import itertools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple, cast
 
 import numpy as np
 
+from verify_rates.theory.lyapunov.proof._forced import with_forced_flats
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.lyapunov.rounds.random_round import (
     Condition,
@@ -128,17 +129,34 @@ class _Shares(NamedTuple):
     floor: list[Fraction]
 
 
+class _Traced(NamedTuple):
+    """One law of a round: the parts of V before and after it, what it adds to a mean, and a descent without forms."""
+
+    before: list[Products]
+    after: list[Products]
+    gain: Products
+    descent: RateInequality
+
+
 @dataclass(frozen=True)
 class RateProgram:
     """The inequalities of one shape.
 
-    The numbers to choose are the weights of each function, and that of the measure.  ``shared`` keeps the
-    inequalities that do not depend on the factors, for other programs of this round.
+    The numbers to choose are the weights of each function, and that of the measure.
+
+    Attributes
+    ----------
+    shared, traced : what does not depend on the factors, for other programs of this round.
+    patient : see :func:`interior_choice`.
+    reduced : these inequalities have more flat directions, and stand for the program's own.
     """
 
     round: ScriptedRound
     shape: Shape
     shared: dict[Shape, list[RateInequality]] = field(default_factory=dict, kw_only=True, repr=False, compare=False)
+    traced: dict[Shape, list[_Traced]] = field(default_factory=dict, kw_only=True, repr=False, compare=False)
+    patient: bool = field(default=True, kw_only=True, compare=False)
+    reduced: list[RateInequality] | None = field(default=None, kw_only=True, repr=False, compare=False)
 
     @cached_property
     def letters(self) -> dict[Letter, Fraction]:
@@ -272,7 +290,7 @@ class RateProgram:
         world.end_round()
         return list(places), gain
 
-    def _descents(self, outcomes: Sequence[Outcome]) -> list[RateInequality]:
+    def _trace(self, outcomes: Sequence[Outcome]) -> _Traced:
         world = self.round.world()
         places, distance = self.round.any_state(world)
         before = self._parts(world, places)
@@ -301,20 +319,29 @@ class RateProgram:
         if self.shape.take is not Take.LAST:
             flats += self.round.other_fixed_points(world, moves, expected_gain)
         apart = self.round.keeps_outcomes_apart and all(condition.block is None for condition in conditions)
+        descent = RateInequality(world, [], conditions, flat, outcomes_apart=apart, flats=flats)
+        return _Traced(before, after, expected_gain, descent)
+
+    def _descents(self, traced: _Traced) -> list[RateInequality]:
+        before, after, expected_gain, descent = traced
         falls = [q * old - new for q in self.shape.factors for old, new in zip(before, after, strict=True)]
         inequalities = []
         for count in range(len(before), len(falls) + 1, len(before)):
             forms = [*falls[:count], *[Products()] * (len(falls) - count), -1 * expected_gain]
-            inequalities.append(RateInequality(world, forms, conditions, flat, outcomes_apart=apart, flats=flats))
+            inequalities.append(replace(descent, forms=forms))
         return inequalities
 
     @cached_property
     def inequalities(self) -> list[RateInequality]:
         """Above, the start of each function, and the descents of V and of V + U for each choice of an adversary."""
+        if self.reduced:
+            return self.reduced
         key = self.shape._replace(factors=(ONE,) * len(self.shape.factors))
         if key not in self.shared:
             self.shared[key] = [self._above(), *self._starts()]
-        return [*self.shared[key], *(one for law in self.round.choices for one in self._descents(law))]
+        if key not in self.traced:
+            self.traced[key] = list(map(self._trace, self.round.choices))
+        return [*self.shared[key], *(one for law in self.traced[key] for one in self._descents(law))]
 
     @property
     def _tied_letters(self) -> list[Letter]:
@@ -445,10 +472,14 @@ class RateProgram:
             equations.insert(0, {weight: ONE, constant: -ONE})
         arrays = [inequality.arrays for inequality in self.inequalities]
         search = Search(np.zeros(self._count), arrays, solver=self.round.question.solver)
-        numbers = interior_choice(search, cost, equations, limits, accuracy, arrows=self.round.sums_queues)
-        if numbers is None or numbers[weight] <= 0:
-            return None
-        return self._proof([number / numbers[weight] for number in numbers])
+        numbers = interior_choice(search, cost, equations, limits, accuracy, self.round.sums_queues, self.patient)
+        proof = self._proof([c / numbers[weight] for c in numbers]) if numbers and numbers[weight] > 0 else None
+        may_lie_on_a_border = (
+            self.shape.take is not Take.LAST and self.round.is_thorough and not (proof and proof.holds)
+        )
+        if may_lie_on_a_border and (reduced := with_forced_flats(self.inequalities, self._equations())):
+            return replace(self, reduced=reduced)._solved(cost, limits, accuracy)
+        return proof
 
     def _proof(self, numbers: list[Fraction]) -> Proof:
         size = (self._count - 1) // len(self.shape.factors)

@@ -41,6 +41,7 @@ from verify_rates.theory.symbolic.vectors.algebra import (
 )
 
 RESIDUAL = "residual"  # the squared move of the state in a round
+OF_LINEAR_MAPS = ("spectrum", "adjoint", "trapezoid")  # conditions that stand for the inequalities of two points
 SIDES = (means, deviations)
 
 
@@ -111,7 +112,7 @@ class CentredRound(ScriptedRound):
             return slope if call.word in GRADIENTS else NOTHING
 
         for end in self.ends(NOTHING, places, at_minimiser):
-            vanishing += [end[k] - places[k] for k in sorted(self.heard)]
+            vanishing += [end[k] - places[k] for k in sorted(self.heard | self._counted)]
         if not self.measures_moves:
             registers = self.measure.registers(NOTHING, places, at_minimiser)
             vanishing += [substituted(v, registers) for _, v in self.measure.forms[0].squares]
@@ -186,11 +187,15 @@ class CentredRound(ScriptedRound):
         if not any(are_free) or self.operators:
             return []
         vanishing = list(moves)
-        for point in world.points:
-            vanishing.append(point.x - world.origin)
-            if not are_free[point.function]:
-                vanishing.append(point.g - world.points[point.function].g)
-        for form in (gain, *(condition.form for condition in (*world.conditions, *world.matrix_conditions))):
+        latest = {point.function: point.g for point in world.points}
+        for x, g, _, function in world.points[len(are_free) :]:
+            vanishing.append(x - world.origin)
+            if not are_free[function]:
+                vanishing.append(g - world.points[function].g)
+            elif world.curvatures[function].L is not None:
+                vanishing.append(g - latest[function])
+        conditions = [one for one in (*world.conditions, *world.matrix_conditions) if one.name[0] not in OF_LINEAR_MAPS]
+        for form in (gain, *(condition.form for condition in conditions)):
             vanishing += [v for _, *pair in form.terms for v in pair]
         given = sum((world.origin, world.heterogeneity, *world.slopes), NOTHING)
         directions = []
@@ -206,7 +211,7 @@ class CentredRound(ScriptedRound):
         writer = self._writer()
         places = self._less_offsets(writer, [unshared(v) for v in writer.places])
         moves = self._less_start(places, unshared(writer.optimum()))
-        return writer.script(forms=[sum((sqnorm(moves[k]) for k in sorted(self.carried)), Form())])
+        return writer.script(forms=[sum((sqnorm(moves[k]) for k in sorted(self._counted)), Form())])
 
     def beginning(self, world: RandomRound) -> tuple[list[Vec], Products]:
         if self.initial is None:
@@ -228,12 +233,19 @@ class CentredRound(ScriptedRound):
         vectors += [v for step in self.all_steps for call in step.calls for v in (call.argument, *call.more)]
         return self.heard & self.places_in(vectors)
 
+    @property
+    def _counted(self) -> set[int]:
+        """The places that count in a residual and in a distance to the fixed point.  A splitting's results do not."""
+        if self.setting.others or self._may_be_infinite(OWN):
+            return self.carried
+        return self.heard | {k for k, starts in enumerate(self.start) if starts}
+
     @cached_property
     def measure(self) -> Script:
         if not self.measures_moves:
             return super().measure
         writer = self._writer()
-        return writer.script(forms=[sum((sqnorm(writer.places[k]) for k in sorted(self.carried)), Form())])
+        return writer.script(forms=[sum((sqnorm(writer.places[k]) for k in sorted(self._counted)), Form())])
 
     @property
     def measure_needs_a_step(self) -> bool:
