@@ -300,7 +300,6 @@ def test_the_command():
         ("gd", {"gamma": 0.1}, NONCONVEX | {"measure": "distance"}, vr.Unsupported, "minimiser"),
         ("ef_sgd", {"gamma": 0.1}, {}, vr.UsageError, "compresses"),
         ("local_sgd", {"gamma": 0.1, "H": 50_000}, {}, vr.Unsupported, "at most 10000 steps"),
-        ("scaffold", {"gamma": 0.1, "H": 2, "warm": 1}, {}, vr.Unsupported, "depends on t"),
         ("adam", {"gamma": 0.1}, {}, vr.Unsupported, "give d"),
     ],
 )

@@ -52,7 +52,7 @@ def signs_at_first(s, w, h, t):
 
 
 def test_the_dimension_of_a_first_steps_signs_is_stated():
-    assert "dimension 1" in str(vr.rate(signs_at_first, {"gamma": 0.5}, mu=0.5, n=1, d=1))
+    assert "dimension is 1" in str(vr.rate(signs_at_first, {"gamma": 0.5}, mu=0.5, n=1, d=1))
 
 
 @vr.method(state=Late, hyper=Hyper)

@@ -1,4 +1,4 @@
-"""SCAFFOLD with all workers in every round. eta = alpha*H*gamma is the step of a whole round.
+"""SCAFFOLD, with all workers and with sampled ones. eta = alpha*H*gamma is the step of a whole round.
 
 The paper prints its theorems without constants. The claims are the sums of its Lemmas 15 and 19 over R rounds.
 """
@@ -24,6 +24,11 @@ WHOLE = ("alpha >= 1", "floor(N/H) == N/H")
 def distance_and_controls(s: Any, w: Any, h: Any) -> Any:
     """``||x - x*||^2 + 9 eta^2 mean_i ||c_i - grad f_i(x*)||^2``."""
     return distance(s, w, h) + 9 * (h.alpha * h.H * h.gamma) ** 2 * sqnorm(w, s.c - grad(w, optimum(w)))
+
+
+def distance_and_sampled_controls(s: Any, w: Any, h: Any) -> Any:
+    """The same with the weight ``9 eta^2/p``."""
+    return distance(s, w, h) + 9 * (h.alpha * h.H * h.gamma) ** 2 / h.p * sqnorm(w, s.c - grad(w, optimum(w)))
 
 
 def server_gap(s: Any, w: Any, h: Any) -> Any:
@@ -88,5 +93,38 @@ CLAIMS = [
         grid=around(dict(L=1, n=2, H=2, N=4, c=1, alpha=1, sigma2=1), dict(H=1, N=8), dict(alpha=2, c=0.1)),
         runs=({"problem": WAVES, "c": 1, "alpha": 1, "H": 2, "N": 100},),
         source=Source(SOURCE, "Lemma 19", Reading.SECOND_HAND),
+    ),
+    Claim(
+        "karimireddy_2020.convex.sampled",
+        "SCAFFOLD with S of n workers on convex functions: the mean gap of R rounds is at most "
+        "V_0/(eta*R) + 12*eta*sigma2/(H*S)*(1 + S/alpha^2).",
+        method="scaffold_sampled",
+        measure=server_gap,
+        take="mean",
+        initial=distance_and_sampled_controls,
+        bound="V0*H/(eta*N) + 12*eta*sigma2/(H*sampled)*(1 + sampled/alpha**2)",
+        lets={"eta": "c/(81*L)", "gamma": "eta/(alpha*H)", "p": "sampled/n"},
+        when=("eta <= 1/(81*L)", "sampled <= n", "n >= 2", *WHOLE),
+        setting=NOISY,
+        grid=around(dict(L=1, n=4, sampled=2, H=2, N=4, c=1, alpha=1, sigma2=1), dict(H=1, sampled=1), dict(alpha=2)),
+        runs=({"problem": QUADRATICS, "sampled": 2, "c": 1, "alpha": 1, "H": 2, "N": 100},),
+        source=Source(SOURCE, "Lemma 15", Reading.MEMORY),
+        domain={"warm": [0]},
+    ),
+    Claim(
+        "karimireddy_2020.nonconvex.sampled",
+        "SCAFFOLD with S of n workers and a warm start on non-convex functions: the mean squared gradient norm of R "
+        "rounds is at most 14*(f(x_0)-f*)/(eta*R) + 70*L*eta*sigma2/(H*S)*(1 + S/alpha^2).",
+        method="scaffold_sampled",
+        measure=round_grad_norm,
+        take="mean",
+        initial="function_gap",
+        bound="14*V0*H/(eta*N) + 70*L*eta*sigma2/(H*sampled)*(1 + sampled/alpha**2)",
+        lets={"p": "sampled/n", "eta": "c*p**(2/3)/(24*L)", "gamma": "eta/(alpha*H)", "warm": "1"},
+        when=("c <= 1", "sampled <= n", "n >= 2", *WHOLE),
+        setting=NOISY_NONCONVEX,
+        grid=around(dict(L=1, n=4, sampled=2, H=2, N=4, c=1, alpha=1, sigma2=1), dict(H=1, sampled=1), dict(alpha=2)),
+        runs=({"problem": WAVES, "sampled": 2, "c": 1, "alpha": 1, "H": 2, "N": 100},),
+        source=Source(SOURCE, "Lemma 19", Reading.MEMORY),
     ),
 ]

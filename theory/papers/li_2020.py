@@ -67,4 +67,34 @@ CLAIMS = [
         )
         for number, how, share in ((2, "with", "1/k"), (3, "without", "(n-k)/((n-1)*k)"))
     ),
+    *(
+        Claim(
+            f"li_2020.thm{number}.rounds",
+            f"FedAvg that averages {drawn} in every round: "
+            f"f(x_T)-f* keeps to the bound of Theorem 1 with B + 4*H^2*G2{share}.",
+            method="local_sgd",
+            measure="function_gap",
+            bound="L/mu/(a+N)*(2*(sigma2/n + 3*zeta2_star + 8*(H-1)**2*G2 + 4*q*H**2*G2)/mu + mu*a/2*V0)",
+            lets=LETS | lets,
+            when=("mu > 0", "sampled <= n", "n >= 2", "floor(N/H) == N/H"),
+            setting=NOISY,
+            grid=around(
+                dict(L=1, mu=0.1, n=4, H=2, N=4, G2=2, zeta2_star=0.1, sigma2=1, **size),
+                dict(mu=0.9),
+                dict(H=1, sigma2=0),
+                dict(n=10),
+            ),
+            source=Source(SOURCE, f"Theorem {number}", Reading.PAPER),
+        )
+        for number, drawn, share, lets, size in (
+            (2, "one drawn worker", "", {"sampled": "1", "q": "1"}, {}),
+            (
+                3,
+                "S workers, drawn without replacement,",
+                "*(n-S)/((n-1)*S)",
+                {"q": "(n-sampled)/((n-1)*sampled)"},
+                {"sampled": 2},
+            ),
+        )
+    ),
 ]

@@ -5,12 +5,12 @@ from __future__ import annotations
 import itertools
 import math
 import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from functools import lru_cache
 from typing import Any
 
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
@@ -22,9 +22,10 @@ with later():
 
     from verify_rates.problems import get_problem
     from verify_rates.solvers.topologies import get_topology
-    from verify_rates.solvers.topologies.switching import best_alpha, matchings, rho_of
+    from verify_rates.solvers.topologies.switching import best_alpha, matchings, rho_of, switching
     from verify_rates.solvers.topologies.switching import decomposed as by_matchings
     from verify_rates.theory.letters.numbers import number
+    from verify_rates.theory.lyapunov.rate import rate
     from verify_rates.theory.protocols.evidence import Found
     from verify_rates.theory.protocols.lines import function, pace_of
 
@@ -424,7 +425,7 @@ def expected_grad_norm(problem: Any, mixed: list[tuple[float, np.ndarray]], gamm
 def sampled_bound(
     graph: str, share: float, c: float, N: int, seed: int, sigma2: float = 0.5, zeta2: float = 1.0
 ) -> Found:
-    """Compare the exact mean squared gradient norm under sampled matchings with the bound."""
+    """Compare the bound with the exact mean squared gradient norm on a quadratic, and with a rate for its class."""
     problem, Ls, p = noisy_quadratic(seed, sigma2, zeta2), decomposed(graph), activation(graph, share)
     alpha, rho = best_alpha(Ls, p)
     k = problem.constants
@@ -442,9 +443,33 @@ def sampled_bound(
         values[name] = number(text, values)
     if values["D"] >= 0.5:
         raise UsageError(f"matcha.6 says nothing at c = {c}: D = {values['D']:.3g}.")
-    measured = float(expected_grad_norm(problem, mixings(Ls, p, alpha), values["gamma"], N).mean())
+    mixed = mixings(Ls, p, alpha)
+    measured = float(expected_grad_norm(problem, mixed, values["gamma"], N).mean())
     said = number(BOUND, values)
-    return Found.exact(measured, said, message=f"rho = {rho:.5f}, exact expectation {measured:.5g}, bound {said:.5g}")
+    message = f"rho = {rho:.5f}, exact expectation {measured:.5g}, bound {said:.5g}"
+    proved = _of_the_class(mixed, values)
+    if not measured <= proved <= said:
+        return Found.exact(measured, said, message=message)
+    return Found(measured, proved, said, proves=True, message=f"{message}; a rate proves {proved:.5g} for the class")
+
+
+def _of_the_class(mixed: list[tuple[float, np.ndarray]], values: Mapping[str, float]) -> float:
+    """A bound on the mean squared gradient norm for all functions with these constants; inf if none is found."""
+    chances, matrices = zip(*mixed, strict=True)
+    constants = {name: values[name] for name in ("L", "sigma2", "zeta2_sup")}
+    try:
+        answer = rate(
+            "gossip_sgd",
+            {"gamma": values["gamma"]},
+            functions="smooth",
+            mixing=switching(matrices, np.array(chances) / sum(chances)),
+            rounds=int(values["N"]),
+            initial_value=values["F0"],
+            **constants,
+        )
+    except (UsageError, Unsupported):
+        return math.inf
+    return answer.bound(int(values["N"]))
 
 
 CLAIMS = [

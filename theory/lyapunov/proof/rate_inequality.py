@@ -13,8 +13,8 @@ import numpy as np
 import scipy.sparse as sp
 from flint import fmpq, fmpq_mat, fmpz_mat
 
-from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov.rounds._classes import linear_map_of
+from verify_rates.theory.lyapunov.rounds._copies import ORIGIN_MATTERS, OriginMatters
 from verify_rates.theory.lyapunov.rounds.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
 from verify_rates.theory.sdp.cones import products, smat, triangle
 from verify_rates.theory.sdp.conic import Conic
@@ -105,10 +105,7 @@ class RateInequality:
                     table.append((row, number_of(u), number_of(v), EVERY_BLOCK if block is None else block))
                     factors.append(c)
         if any(self.world.origin.mean.keys() & v.mean.keys() for v in vectors):
-            raise Unsupported(
-                "the rate of a step or a measure that depends on where the origin is: x* may be anywhere; "
-                "if a field is a copy of the model, name it in start= of @vr.method"
-            )
+            raise OriginMatters(ORIGIN_MATTERS)
         rows, left, right, counted_in = np.array(table, int).reshape(-1, 4).T
         return _Terms(vectors, rows, left, right, counted_in, factors)
 

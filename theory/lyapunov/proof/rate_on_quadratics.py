@@ -293,8 +293,15 @@ class Quadratics:
 
     @property
     def left_out(self) -> float:
-        """The share of the workers whose own fields a round may leave as they are."""
-        return float(1 - self.round.participation) if self.round.spans[1] else 0.0
+        """What is left after a round of the fields that only some rounds or some workers renew.
+
+        The noise of a pair grows with the distance of its points.  V pays for it with half of the renewal.
+        """
+        scripted = self.round
+        of_pairs = (
+            1 - scripted.least_renewal / 2 if Word.SAME_GRAD in scripted.words and scripted.least_renewal < 1 else 0
+        )
+        return float(max(of_pairs, 1 - scripted.participation if scripted.spans[1] else 0))
 
     def floor(self, take: Take) -> float:
         """The largest floor from noise."""

@@ -90,7 +90,9 @@ class CentredRound(ScriptedRound):
     def _is_noisy(self) -> bool:
         """Whether a constant other than the heterogeneity at x* may enter the floor."""
         setting = self.setting
-        return bool(setting.sigma2 or setting.Delta2 or setting.zeta2_sup or setting.G2 is not None or self.operators)
+        calls = (call for step in (*self.first_steps, *self.all_steps) for call in step.calls)
+        has_noise = setting.sigma2 and any(call.word in (Word.GRAD, Word.SAME_GRAD) for call in calls)
+        return bool(has_noise or setting.Delta2 or setting.zeta2_sup or setting.G2 is not None or self.operators)
 
     @property
     def _may_shift(self) -> bool:

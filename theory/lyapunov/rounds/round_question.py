@@ -30,7 +30,10 @@ def round_question(method: str | Method, hyper: Mapping[str, object], problem: M
     checked_solver(question.solver)
     for name, value in question.hyper._asdict().items():
         if callable(value) or isinstance(value, list):
-            raise UsageError(f"{name} of {question.method.name} must be constant; a schedule has no rate per round.")
+            raise UsageError(
+                f"{name} of {question.method.name} must be constant: a schedule has no rate per round; "
+                "worst_case takes schedules, and rate with rounds=k tunes a constant step size to k rounds."
+            )
     return replace(
         question,
         setting=replace(question.setting, apart=False, W=None),

@@ -323,6 +323,16 @@ class ScriptedRound:
         """The least probability with which a worker is sampled."""
         return min((call.p for step in self.all_steps for call in step.calls if call.word in SAMPLES), default=ONE)
 
+    @cached_property
+    def least_renewal(self) -> Fraction:
+        """The least probability with which a round changes a place that matters, such as a reference point."""
+
+        def keeps(steps: Sequence[Script], k: int) -> bool:
+            return all(step.vectors[k].mean == {k + 1: ONE} for step in steps)
+
+        renewals = (sum(p for p, steps in self.outcomes if not keeps(steps, k)) for k in self.heard)
+        return min(filter(None, renewals), default=ONE)
+
     @property
     def matrices(self) -> int:
         """The number of changing matrices in a round."""
@@ -621,7 +631,7 @@ class ScriptedRound:
                 points.append(v)
             return NOTHING
 
-        if Word.SAME_GRAD in self.words:  # a pair's second point is a field, such as a reference point
+        if Word.SAME_GRAD in self.words or self._cancels_offsets:  # a field estimates the gradient at such a point
             self.ends(NOTHING, places, at_rest)
         steps = self.outcomes[0].steps
         for t in range(self.ahead + 1 if self.ahead else 0):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, TypeAlias, cast
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, is_truth, nearest
-from verify_rates.solvers._sampling import keeps_own_fields, sample_size, samples_means
+from verify_rates.solvers._sampling import sample_size, samples_means
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
 from verify_rates.support.later import later
@@ -283,7 +283,7 @@ def _constants_of(compressor: Compressor | Mapping[str, SupportsFloat | None], d
     return constants
 
 
-def with_chance(setting: Setting, method: Method, sigma2: object, sampled: object) -> Setting:
+def with_chance(setting: Setting, sigma2: object, sampled: object) -> Setting:
     """Add noise and sampled workers to the setting."""
     n = setting.n
     noise = at_least_zero("sigma2", sigma2)
@@ -291,10 +291,7 @@ def with_chance(setting: Setting, method: Method, sigma2: object, sampled: objec
         raise UsageError("independent noise leaves a term sigma2/n; give the number n of workers.")
     if sampled is None:
         return replace(setting, sigma2=noise)
-    size = sample_size(sampled, n)
-    if keeps_own_fields(method):
-        raise Unsupported(f"the worst case of sampled workers: {method.name} keeps a field on every worker")
-    return replace(setting, sigma2=noise, sampled=size)
+    return replace(setting, sigma2=noise, sampled=sample_size(sampled, n))
 
 
 def with_sample_read(setting: Setting, method: Method, hyper: Hyper) -> Setting:

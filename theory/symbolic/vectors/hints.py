@@ -26,6 +26,10 @@ class Hint(enum.Enum):
         "Splitting methods mostly have a rate for measure='residual'.",
         "Splitting methods mostly have a rate for the residual (rate --measure residual).",
     )
+    LOJASIEWICZ = (
+        "A linear rate under the inequality of Polyak and Lojasiewicz takes functions='smooth' and a number for pl.",
+        "A linear rate under the inequality of Polyak and Lojasiewicz takes --functions smooth and a number for --pl.",
+    )
     LOOK_AHEAD = ("A larger value of ahead may find one.", "A larger --ahead may find one.")
     NEIGHBOURHOOD = (
         "With a number for zeta2_star, vr.rate or vr.neighbourhood bounds that neighbourhood.",
