@@ -44,6 +44,7 @@ from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, also_wi
 from verify_rates.proofs_check.trace import arguments, conditions, read_number, trace
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.support.later import later
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.vectors.algebra import typed
 
 with later():
@@ -200,7 +201,7 @@ def certify_contraction(
         raise Refused(f"there is no contraction to prove: {found.why}")
     if isinstance(found, ChainedContraction) and (chained := certificate_of_contraction(found.search)):
         return chained
-    V, steps = Stated.of(found.lyapunov, method), found.statement["steps per round"]
+    V, steps = Stated.of(found.lyapunov, method), found.statement[Key.STEPS_PER_ROUND]
     return certify(
         method,
         hyper,

@@ -86,6 +86,12 @@ def test_every_number_may_be_a_text(name):
     assert given.get("compressor", given) == {name: 0.5}
 
 
+@pytest.mark.parametrize(("function", "analysis"), [("rate", Analysis.RATE), ("worst_case", Analysis.WORST_CASE)])
+def test_a_function_describes_all_its_assumptions(function, analysis):
+    entries = " ".join(line.partition(" : ")[0] for line in getattr(vr, function).__doc__.splitlines() if " : " in line)
+    assert set(entries.replace(",", " ").split()) >= taken_by(analysis).keys()
+
+
 def test_a_worst_case_reads_the_text_of_a_bound_on_gradients():
     assert vr.worst_case("gd", {"gamma": 1}, steps=1, n=1, G2="1/2").statement["G2"] == 0.5
 

@@ -82,7 +82,7 @@ def test_the_theorem_follows_from_the_printed_inequalities(name):
 
 def test_no_proof_is_printed_for_a_theorem_that_is_too_strong():
     with pytest.raises(vr.Unsupported, match="on one page"):
-        replace(answer("sgd"), floor=0.999 * answer("sgd").floor).latex()
+        replace(answer("sgd"), floor=0.999 * answer("sgd").floor).latex(proof=True)
 
 
 @pytest.mark.parametrize("name", ["delayed", "long"])
@@ -166,6 +166,15 @@ class Hyper(NamedTuple):
 def late(s, w, h, t):
     q, arrived = vr.delay(w, s.q, vr.compress(w, vr.grad(w, s.x)))
     return State(s.x - h.gamma * vr.mean(w, s.v + arrived), h.rho * s.v, q)
+
+
+def test_a_first_round_that_differs_counts_in_the_start_of_a_mean():
+    def careful(s, w, h, t):
+        return s._replace(x=s.x - (h.gamma if t else h.gamma / 2) * vr.mean(w, vr.grad(w, s.x)))
+
+    page = vr.rate(Method("mine", careful, State, Hyper), {"gamma": 0.5}, **NOISE).latex(proof=True)
+    assert r"For all $k \ge 1$" in page
+    assert r"\mathbb E\,V_1 + \textstyle\sum_{k<1} \mathbb E\bigl[f(x^{k}) - f^\star\bigr] \le" in page
 
 
 def test_a_delayed_message_is_written_as_in_papers():

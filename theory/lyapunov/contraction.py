@@ -41,6 +41,7 @@ from verify_rates.theory.lyapunov.numerical.programs import (
 )
 from verify_rates.theory.lyapunov.rounds.rounding import at_least
 from verify_rates.theory.sdp.verify import ROUNDING
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.interpreters.steps import run
 from verify_rates.theory.symbolic.interpreters.worlds import world_of
@@ -259,7 +260,7 @@ def _with_model(one_round: Round, answer: Contraction) -> Contraction:
     if one_round.worst_case(initial=V, measure="distance", accuracy=ROUGH_ACCURACY).ok:
         return answer
     why = f"{answer.why}; V does not bound the distance of x to x*"
-    return replace(answer, why=why, statement=answer.statement | {"bounds x": False})
+    return replace(answer, why=why, statement=answer.statement | {Key.BOUNDS_X: False})
 
 
 def _narrowest(one_round: Round) -> Contraction:

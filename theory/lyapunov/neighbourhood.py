@@ -64,7 +64,7 @@ class Neighbourhood(LyapunovAnswer):
 
     def _lines(self) -> Iterator[str]:
         unit = "steps" if Statement(self.statement).counts_steps else "rounds"
-        skipped = self.statement["reached after rounds"]
+        skipped = Statement(self.statement).warm_up_rounds
         yield f"k counts {unit}" + (f" after the first {skipped}" if skipped else "")
         if math.isfinite(self.start):
             yield f"V_0 <= {printed(self.start)} (||x_0 - x*||^2 + zeta2_star/L^2)"

@@ -172,13 +172,14 @@ class _Mean(_Writer):
     """The sum of the descents telescopes."""
 
     def scope(self) -> str:
-        return r"For all $k \ge 0$"
+        return rf"For all $k \ge {self.descent.first}$"
 
     def inequalities(self) -> Iterator[str]:
         E, descent = self.E, self.descent
         yield rf"{E}V_{{k+1}} + {self._gain()} \le {_plus(f'{E}V_k', descent.cost)},"
         yield rf"{_plus(f'{E}V_k', descent.slack)} \ge 0,"
-        yield rf"V_0 \le {descent.start}."
+        earlier = rf"{E}V_{descent.first} + \textstyle\sum_{{k<{descent.first}}} {self._gain()}"
+        yield rf"{earlier if descent.first else 'V_0'} \le {descent.start}."
 
     def _gain(self) -> str:
         statement, lag = self.setting.statement, self.descent.lag
@@ -190,6 +191,8 @@ class _Mean(_Writer):
         return rf"\tfrac1{{{steps}}} \textstyle\sum_{{{counted}}} {measured}"
 
     def conclusion(self) -> str:
+        if self.descent.first:
+            return "Add (3), and (1) for the other rounds before $k$. Bound the last $V$ by (2), and divide by $k$."
         return "Add (1) over the first $k$ rounds, bound the last $V$ by (2) and the first by (3), and divide by $k$."
 
 

@@ -107,8 +107,6 @@ def _weight(number: Fraction, largest: Fraction) -> str:
 def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound) -> Environment:
     """The proof of the theorem that states these numbers."""
     program, costs = proof.program, printed_costs(proof, stated)
-    if program.round.first_rounds and program.shape.take is not Take.LAST:
-        raise Unsupported("a proof on one page of a mean whose first rounds differ; its certificate proves it")
     letter = _page.size_of_start(setting.statement)
 
     def text(cost: Cost) -> str:

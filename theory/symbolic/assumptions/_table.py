@@ -256,7 +256,7 @@ TABLE = (
     Declared(
         "compressor",
         Analysis.ALL,
-        "Take --delta or its like from a compressor, as topk:10 or topk:1%. It needs --d. "
+        "Take delta or its like from a compressor, as topk:10 or topk:1%. It needs the dimension d. "
         "Each link may have its own: 'uplink: omega=1 + downlink: delta=0.5'.",
         Written.TEXT,
         say.one_compressor,
@@ -349,7 +349,7 @@ TABLE = (
     Declared(
         "mixing",
         Analysis.ALL,
-        "For gossip: a bound on |eigenvalues| (0.5), their range (0,0.5), or a topology with --workers (ring).",
+        "For gossip: a bound on |eigenvalues| (0.5), their range (0,0.5), or a topology, with n (ring).",
         Written.TEXT,
         say.mixing,
     ),
@@ -424,7 +424,10 @@ def takes(analysis: Analysis) -> Callable[[Function], Function]:
         rule, _, entries = after.partition("\n")
         indent = rule.removesuffix("-" * len("Parameters"))
         listed, gap, rest = entries.partition("\n\n")
-        added = "".join(f"\n{indent}{row.name} : {row.help}" for row in rows)
+        entries_of = (line.partition(" : ")[0] for line in listed.splitlines() if " : " in line)
+        described = {name.strip() for names in entries_of for name in names.split(",")}
+        missing = (row for name, row in taken_by(analysis).items() if name not in described)
+        added = "".join(f"\n{indent}{row.name} : {row.help}" for row in missing)
         function.__doc__ = f"{before}{heading}{rule}\n{listed}{added}{gap}{rest}"
         return function
 
