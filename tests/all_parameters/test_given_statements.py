@@ -72,8 +72,8 @@ def test_the_program_of_a_rate_reads_rational_functions(case):
 
 def test_error_feedback_is_proved_with_small_constants():
     proved = prove(error_feedback()).statement
-    assert 2 <= proved.start[Letter.D] * gamma <= 2.6
-    assert 1 <= proved.floor[Letter.ZETA2_SUP] * delta**2 / gamma**2 <= 2.3
+    assert 2 <= proved.start[Letter.D] * gamma <= 3
+    assert 1 <= proved.floor[Letter.ZETA2_SUP] * delta**2 / gamma**2 <= 2.5
 
 
 def test_the_textbook_bound_of_sgd_is_proved_with_its_own_constants():

@@ -9,13 +9,13 @@ from __future__ import annotations
 import itertools
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
 from flint import fmpq
 
-from verify_rates.theory.lyapunov._letters.barrier import Iterate, interior_point, symmetric
+from verify_rates.theory.lyapunov._letters.barrier import MAX_STEPS, Iterate, interior_point, symmetric
 from verify_rates.theory.lyapunov._letters.linear import (
     UNIT,
     Linear,
@@ -30,7 +30,7 @@ from verify_rates.theory.lyapunov._letters.linear import (
 )
 from verify_rates.theory.lyapunov._letters.pieces import Piece, pieces_of
 from verify_rates.theory.lyapunov._letters.scalars import Exponents, Laurent, indices
-from verify_rates.theory.lyapunov._letters.statement import NoProof
+from verify_rates.theory.lyapunov._letters.statement import NoProof, NoProofAtPoint
 from verify_rates.theory.lyapunov._letters.system import Functional, System
 
 ROOM = 16  # while scales are learnt, unknown constants are so many times their guesses
@@ -75,14 +75,17 @@ def _at(depths: Sequence[int]) -> list[fmpq]:
 
 
 class Family:
-    """A system after the Bernstein expansion in its plain variables.  Its given terms are ``room`` times as large."""
+    """A system after the Bernstein expansion in its plain variables.
 
-    def __init__(self, system: System, room: int = 1) -> None:
+    The given terms of its bound are ``room`` times as large, and the ``vanishing`` constants are 0.
+    """
+
+    def __init__(self, system: System, room: int = 1, vanishing: Iterable[Unknown] = ()) -> None:
         self.system = system
         self.room = room
         self.count = count = system.chart.count - len(system.plain)
         self.zero = (0,) * count
-        self.equations: list[Linear] = []
+        self.equations: list[Linear] = [{(constant, self.zero): fmpq(1)} for constant in vanishing]
         for equation in map(self._expanded, system.equations):
             by_power: dict[Exponents, Linear] = defaultdict(dict)
             for (unknown, exponents), c in equation.items():
@@ -107,7 +110,7 @@ class Family:
         by_unknown: dict[Unknown, Laurent] = defaultdict(dict)
         for (unknown, exponents), c in linear.items():
             if min(exponents[self.count :], default=0) < 0:
-                raise NoProof("mu or 1/n stands in a denominator")
+                raise NoProofAtPoint("mu or 1/n stands in a denominator")
             by_unknown[unknown][exponents] = c
         total: Linear = {}
         for whole, polynomial in by_unknown.items():
@@ -129,7 +132,7 @@ class Family:
             held = [{unknown for unknown, _ in equation} for equation in self.equations]
             gone = {unknown for unknowns in held if len(unknowns) == 1 for unknown in unknowns}
             if UNIT in gone:
-                raise NoProof("no V of this form pays for the measure")
+                raise NoProofAtPoint("no V of this form pays for the measure")
             if not gone:
                 break
             for linear in self._linears:
@@ -154,21 +157,28 @@ class Family:
 
     # --- centres -----------------------------------------------------------------------------------------------------
 
-    def _equations_at(self, point: Sequence[fmpq]) -> Iterator[Row]:
+    def _equations_at(self, point: Sequence[fmpq], free: Collection[Unknown]) -> Iterator[Row]:
         for linear in self.equations:
             row: Row = defaultdict(fmpq)
             for (unknown, exponents), c in linear.items():
                 row[unknown] += math.prod(map(pow, point, exponents), start=c)
             yield row
         for unknown, guess in self.system.guesses.items():
-            if unknown in self._numbers:
+            if unknown in self._numbers and unknown not in free:
                 value = self.room if unknown.role is Role.SHARE else ROOM * guess
                 yield {unknown: fmpq(1), UNIT: -fmpq(*value.as_integer_ratio())}
 
-    def centre(self, point: Sequence[fmpq], near: Centre | None = None, relaxed: float = 0.0) -> Centre:
-        """NoProof if there is no interior at this point."""
+    def centre(
+        self,
+        point: Sequence[fmpq],
+        near: Centre | None = None,
+        relaxed: float = 0.0,
+        prices: Mapping[Unknown, float] | None = None,
+    ) -> Centre:
+        """NoProof if there is no interior here.  Constants with ``prices`` are free, and their cost is least."""
         sizes = dict(zip(self.unknowns, near.sizes, strict=False)) if near else None
-        _, free, basis = solutions(self.unknowns, self._equations_at(point), sizes)
+        _, free, basis = solutions(self.unknowns, self._equations_at(point, prices or ()), sizes)
+        cost = np.dot(list(prices.values()), basis[list(map(self._numbers.get, prices)), :-1]) if prices else None
         logs = np.log2([float(x) for x in point])
         by_order = defaultdict(list)
         for piece, table in zip(self.live, self._tables, strict=True):
@@ -183,16 +193,20 @@ class Family:
         iterate = None
         if near:
             first = near.iterate._replace(y=near.values[[self._numbers[unknown] for unknown in free[:-1]]])
-            iterate = interior_point(groups, near=first, steps=WARM_STEPS)
-        iterate = iterate or interior_point(groups)
+            iterate = interior_point(groups, cost, first, MAX_STEPS if prices else WARM_STEPS)
+        iterate = iterate or interior_point(groups, cost)
         if not iterate:
-            raise NoProof("at some parameters no V of this form has the bound")
+            raise NoProofAtPoint("at some parameters no V of this form has the bound")
         diagonals = [np.diag(slack) for group in iterate.slacks() for slack in group]
         scalings = zip(itertools.chain(*iterate.scalings), itertools.chain(*iterate.values), strict=True)
         values = basis @ np.append(iterate.y, 1)
         widths = np.linalg.norm(basis[:, :-1] @ iterate.inverse_root, axis=1)
         own_sizes = np.concatenate([np.hypot(values, widths) + np.finfo(float).tiny, *diagonals])
         return Centre(iterate, logs, diagonals, [R / np.sqrt(v)[:, None] for R, v in scalings], values, own_sizes)
+
+    def value(self, unknown: Unknown, centre: Centre) -> float:
+        """At a centre."""
+        return float(centre.values[self._numbers[unknown]])
 
     def walk(self, depths: Sequence[int]) -> Centre:
         """The centre at these depths.  Each solve on the way there starts from the one before."""

@@ -18,9 +18,10 @@ from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._letters.ansatz import Ansatz, settled
 from verify_rates.theory.lyapunov._letters.charts import Chart, Cut
 from verify_rates.theory.lyapunov._letters.family import BEYOND, ROOM, Family, Scales
-from verify_rates.theory.lyapunov._letters.proof import ChartProof, LetterProof, chart_proof
-from verify_rates.theory.lyapunov._letters.statement import NoProof, RateStatement
+from verify_rates.theory.lyapunov._letters.proof import ChartProof, LetterProof
+from verify_rates.theory.lyapunov._letters.statement import NoProof, NoProofAtPoint, RateStatement
 from verify_rates.theory.lyapunov._letters.system import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form, System
+from verify_rates.theory.lyapunov._letters.tidying import tidied
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.random_round import Letter
 
@@ -61,7 +62,11 @@ def ladder(statement: RateStatement, divisors: Sequence[int]) -> LetterProof:
             continue
         largest = {name: _rounded_up(max(one.constants[name] for one in charts)) for name in statement.constants}
         return LetterProof(charts[0].chart.statement.with_constants(largest), charts, excluded)
-    raise reasons[-1]
+    raise _furthest(reasons)
+
+
+def _furthest(reasons: Sequence[NoProof]) -> NoProof:
+    return min(reversed(reasons), key=lambda why: isinstance(why, NoProofAtPoint))
 
 
 def _rounded_up(value: Fraction) -> Fraction:
@@ -121,7 +126,7 @@ def _attempt(statement: RateStatement, form: Form, divisors: Sequence[int]) -> l
         except NoProof as why:
             _log.debug("the step over %d: %s", divisor, why)
             reasons.append(why)
-    raise reasons[-1]
+    raise _furthest(reasons)
 
 
 def _covered(family: Family, cuts_left: int) -> list[ChartProof]:
@@ -166,10 +171,5 @@ def _proof(family: Family, scales: Scales) -> ChartProof:
             _log.debug("polynomials: %s", why)
             reasons.append(why)
             continue
-        proof = chart_proof(ansatz, numbers)
-        if needless := ansatz.needless(numbers):
-            ansatz.equations += [{unknown: fmpq(1)} for unknown in needless]
-            with suppress(NoProof):
-                proof = chart_proof(ansatz, ansatz.solve())
-        return proof
-    raise reasons[-1]
+        return tidied(ansatz, numbers)
+    raise _furthest(reasons)

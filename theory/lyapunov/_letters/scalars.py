@@ -15,7 +15,7 @@ from flint import fmpq, fmpq_mpoly, fmpq_mpoly_ctx
 from flint.utils.flint_exceptions import DomainError
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.symbolic.vectors.rationals import _InParameters
+from verify_rates.theory.symbolic.vectors.rationals import _InParameters, literal
 
 MAX_ELEVATION = 3  # of the degrees, before a sign counts as unknown
 Exponents = tuple[int, ...]
@@ -43,6 +43,8 @@ class Sym(_InParameters):
     def _with(self, other: object, operation: _Operation) -> Scalar:
         if isinstance(other, Sym):
             return quotient(*operation(self.top, self.bottom, other.top, other.bottom))
+        if isinstance(other, float):
+            other = Fraction(literal(other))
         if not isinstance(other, (int, Fraction)):
             return NotImplemented
         constant = self.top.context().constant
@@ -75,8 +77,8 @@ class Sym(_InParameters):
     def __abs__(self) -> Sym:
         return self if self > 0 else -self
 
-    def __pow__(self, power: int | Fraction) -> Scalar:
-        if not isinstance(power, (int, Fraction)) or power.denominator != 1:
+    def __pow__(self, power: Scalar | float) -> Scalar:
+        if isinstance(power, Sym) or power != int(power):
             self._refuse()
         k = int(power)
         return quotient(self.top**k, self.bottom**k) if k >= 0 else quotient(self.bottom**-k, self.top**-k)
@@ -92,7 +94,7 @@ class Sym(_InParameters):
         return str(self.top), str(self.bottom)
 
     def _order(self, other: Scalar | float) -> int:
-        order = sign(self - (other if isinstance(other, Sym) else Fraction(other)))
+        order = sign(self - other)
         if order is None:
             raise Unsupported("a rate for all parameters, if the step compares one with a number inside its range")
         return order

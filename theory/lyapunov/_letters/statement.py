@@ -22,6 +22,10 @@ class NoProof(Exception):
     """The search found none, for this reason.  That refutes nothing."""
 
 
+class NoProofAtPoint(NoProof):
+    """Already at one point of the region there is none."""
+
+
 class Range(enum.Enum):
     """The values of a parameter.  It is a function of a variable u in (0, 1], and u near 0 is the hard case."""
 

@@ -320,7 +320,8 @@ def mixing(record: Record) -> Iterator[Sentence]:
         yield Sentence(f"the mixing matrix of all steps has the rows {rows}")
         return
     is_open = "s" in record.letters
-    text, latex = ("-s, s" if is_open else ", ".join(map(written, ends)) for written in (as_text, as_typed))
+    in_letters = "-s, s" if ends[0] < 0 or not ends[1] else "0, s"
+    text, latex = (in_letters if is_open else ", ".join(map(written, ends)) for written in (as_text, as_typed))
     which = "its own symmetric mixing matrix for every step" if changes else "one symmetric mixing matrix for all steps"
     subject = "every step that gossips has its own $W$, which is" if changes else "$W$ is the same in all steps,"
     yield Sentence(

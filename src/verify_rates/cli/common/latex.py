@@ -15,6 +15,7 @@ from verify_rates.errors import Unsupported, UsageError
 
 if TYPE_CHECKING:
     from verify_rates.theory.formulas.formula import Formula
+    from verify_rates.theory.lyapunov._theorems.answer import RateFormula
     from verify_rates.theory.typeset.text import Latex
 
 Command = TypeVar("Command", bound=Callable[..., object])
@@ -24,7 +25,7 @@ OPTIONS = (
     ),
     click.option("--proof", is_flag=True, help="The page must have a proof. Without --latex it is printed."),
     click.option("--formula", is_flag=True, help="Find the answer in letters, and the region in which it holds."),
-    click.option("--formula-seconds", type=NUMBER, metavar="S", help="CPU time for --formula (default: 30)."),
+    click.option("--formula-seconds", type=NUMBER, metavar="S", help="CPU time for --formula (default: 30, noisy 60)."),
 )
 
 
@@ -44,7 +45,7 @@ class Answer(Protocol):
     @property
     def latex(self) -> Callable[..., Latex]: ...
 
-    def formula(self, seconds: float | None = None) -> Formula: ...
+    def formula(self, seconds: float | None = None) -> Formula | RateFormula: ...
 
 
 @dataclass(frozen=True)
@@ -91,8 +92,12 @@ class PaperOptions:
         doing("searching for a formula")
         formula = answer.formula(self.seconds)
         click.echo(f"\n{formula}", err=self.as_json)
-        if formula.ok:
-            self._put(formula.latex(self.proof))
+        return self.write(formula, self.proof)
+
+    def write(self, formula: Formula | RateFormula, with_proof: bool) -> bool:
+        """The LaTeX of a formula, where it is asked for.  False if the formula or a proof is missing."""
+        if formula.ok and (self.path is not None or self.proof):
+            self._put(formula.latex(with_proof))
         return formula.ok and (formula.theorem is not None or not self.proof)
 
     def _put(self, latex: Latex) -> None:

@@ -1,0 +1,131 @@
+"""A theorem for all parameters in words: its region, its assumptions and its inequality."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cached_property
+
+from verify_rates.theory.lyapunov._letters.charts import Chart
+from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, Range
+from verify_rates.theory.lyapunov._theorems.bound import LetterBound
+from verify_rates.theory.lyapunov._theorems.monomials import Monomial, factor, monomials_of
+from verify_rates.theory.lyapunov._theorems.search import Finding
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic.assumptions._record import Key
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+
+QUANTITIES = {"distance": "||x_@ - x*||^2", "function_gap": "[f(x_@) - f*]", "grad_norm": "||grad f(x_@)||^2"}
+OF_THE_PROOF_AT_NUMBERS = ("tuned", "target", "D", Key.MEAN_OVER)
+RANGES = {  # @ is the parameter, and ? the relation at its closed end
+    Range.SHARE: "0 < @ ? 1",
+    Range.COMPLEMENT: "0 ? @ < 1",
+    Range.ODDS: "0 ? @",
+    Range.RECIPROCAL: "1 ? @",
+}
+
+
+@dataclass(frozen=True)
+class Wording:
+    """``asked`` is the statement of the rate at numbers."""
+
+    asked: Statement
+    finding: Finding
+    bound: LetterBound
+
+    @property
+    def open_hypers(self) -> list[str]:
+        """The hyper-parameters that have no number."""
+        statement = self.finding.statement
+        return [STEP_SIZE, *(name for name in statement.values if name in statement.question.hyper._fields)]
+
+    @cached_property
+    def statement(self) -> Statement:
+        """The theorem's own."""
+        sketch = self.finding.sketch
+        question = sketch.question
+        own = question.statement
+        data = {key: value for key, value in self.asked.data.items() if key not in OF_THE_PROOF_AT_NUMBERS}
+        data |= {key: own[key] for key in ("hyper", "compressor") if key in own}
+        data[Key.STEPS_PER_ROUND] = question.steps
+        if isinstance(question.measure, str):
+            data["measure"] = question.measure
+        parameters = {parameter.name for parameter in self.finding.statement.parameters}
+        return Statement(data, frozenset({"L", *map(str, sketch.letters), *parameters.difference(self.open_hypers)}))
+
+    def _is_closed(self, name: str) -> bool:
+        """Whether the theorem covers the end of a range at which the step may go another way."""
+        certificate = self.finding.certificate
+        if certificate is None:
+            return not Chart(self.finding.statement).tested()
+        (entry,) = (one for one in certificate["parameters"] if one["name"] in (name, f"root_{name}"))
+        return any(relation == "<=" for relation, _ in (entry["low"], *entry["highs"]))
+
+    def _range(self, parameter: Parameter, latex: bool) -> str:
+        name = parameter.name
+        text = RANGES[parameter.range].replace("? 1", "? L" if name == "mu" else "? 1")
+        text = text.replace("?", (r"\le" if latex else "<=") if self._is_closed(name) else "<")
+        return text.replace("@", factor(name).latex() if latex else name)
+
+    def region(self, latex: bool = False) -> list[str]:
+        """The ranges, and last the limit of the step size.  The assumptions tell those of L and n."""
+        ranges = [self._range(one, latex) for one in self.finding.statement.parameters if one.name != "n"]
+        return [*ranges, self._range(Parameter(STEP_SIZE), latex).removesuffix("1") + self.bound.limit(latex)]
+
+    def ties(self) -> dict[str, Monomial]:
+        """The hyper-parameters that follow a constant of the problem."""
+        statement = self.finding.statement
+        names = {parameter.name for parameter in statement.parameters}
+        tied = (name for name in self.open_hypers[1:] if name not in names)
+        return {name: monomials_of(statement.values[name], statement.parameters)[0] for name in tied}
+
+    def _quantity(self, index: str) -> str:
+        measure = self.statement.data["measure"]
+        return "E" * bool(self.statement.draws) + QUANTITIES.get(measure, f"[{measure} at @]").replace("@", index)
+
+    @property
+    def inequality(self) -> str:
+        """With the measure on the left."""
+        left = {
+            Take.LAST: self._quantity("k"),
+            Take.MEAN: f"mean_{{j<k}} {self._quantity('j')}",
+            Take.MEAN_OF_STEPS: f"mean_{{t<{self.statement.steps_per_round}k}} {self._quantity('t')}",
+        }
+        return f"{left[self.finding.statement.take]} <= {' + '.join(self.bound.terms())}"
+
+    @property
+    def unit(self) -> str:
+        """What k counts."""
+        return "steps" if self.statement.steps_per_round == 1 else "rounds"
+
+    def complexity_of(self, bound: LetterBound) -> str:
+        """Nothing if a shorter step raises the floor."""
+        if not bound.rounds:
+            return ""
+        accuracy = f"eps >= {bound.least_accuracy()}" if bound.lasting else "eps"
+        return f"with the best gamma, {bound.complexity()} {self.unit} reach {accuracy}"
+
+    def assumptions(self) -> Iterator[str]:
+        """All that the theorem assumes besides its region, and what its letters mean."""
+        statement = self.statement
+        question = self.finding.sketch.question
+        fixed = {name: _number(value) for name, value in question.hyper._asdict().items()}
+        fixed = {name: text for name, text in fixed.items() if name not in self.open_hypers}
+        fixed |= {name: tie.text() for name, tie in self.ties().items()}
+        values = ", ".join(f"{name} = {text}" for name, text in fixed.items())
+        yield statement.data["method"] + (f" with {values}" if values else "")
+        if self.finding.certificate is None:
+            yield "c is some small number and C some large one; neither depends on a parameter"
+        steps = statement.steps_per_round
+        counted = "steps" if steps == 1 else f"rounds of {steps} steps"
+        initial = "D = ||x_0 - x*||^2" if statement.has_minimiser else "F0 = f(x_0) - inf f"
+        yield f"k counts {counted}, from {self.bound.first} on; x is the mean of the workers' models; {initial}"
+        yield from (assumption.text for assumption in statement.assumptions)
+        if statement.draws:
+            yield f"the bound holds {statement.expectation}"
+
+
+def _number(value: Fraction | int) -> str:
+    decimal = f"{float(value):.12g}"
+    return decimal if Fraction(decimal) == value else str(value)
