@@ -75,8 +75,8 @@ def draw(entries: dict[str, Entry], path: Path) -> None:
     from matplotlib.figure import Figure
     from matplotlib.lines import Line2D
 
-    shown = sorted((name for name, e in entries.items() if judges_a_paper(e)), key=lambda name: -entries[name]["ratio"])
     colour = {row.claim: c for rows, c in zip(FAMILIES.values(), COLOURS, strict=True) for row in rows}
+    shown = sorted((name for name in colour if judges_a_paper(entries[name])), key=lambda name: -entries[name]["ratio"])
     figure = Figure(figsize=(9, 9), layout="constrained")
     axes = figure.subplots()
     for y, name in enumerate(shown):

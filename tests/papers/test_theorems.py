@@ -27,7 +27,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import karimireddy_2019, koloskova_2019, koloskova_2020, sharma_2026, sharp
 from verify_rates.theory.theorems.line import run_on_line
-from verify_rates.theory.theorems.rows import ROWS
+from verify_rates.theory.theorems.rows import ROWS, SPECIAL_CASES
 
 ROOT = Path(__file__).resolve().parents[2]
 ROUNDING = 1e-10
@@ -190,7 +190,7 @@ def test_a_row_is_what_is_computed(name):
 
 def test_the_table_covers_the_field():
     entries, known = table.stored(), claims()
-    assert list(entries) == list(ROWS) and len(entries) == 48
+    assert list(entries) == list(ROWS) and len(entries) == 48 + len(SPECIAL_CASES)
     assert sum(e.get("proved on the grid", False) for e in entries.values()) >= 44
     for name, e in entries.items():
         assert (e.get("least ratio", 1) < 1 - table.RTOL_STORED) == (e["verdict"] == "refuted"), name

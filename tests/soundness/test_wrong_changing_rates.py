@@ -1,6 +1,7 @@
 """Instances that beat earlier bounds with samples, changing matrices and adversaries."""
 
 import itertools
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
@@ -149,3 +150,34 @@ def a_sample_at_first(s, w, h, t):
 @pytest.mark.parametrize("method", [all_at_first, a_sample_at_first])
 def test_a_sample_in_any_round_makes_the_bound_an_expectation(method):
     assert "in expectation" in str(vr.rate(method, {"gamma": 0.5}, mu=0.5, n=2))
+
+
+@dataclass(frozen=True)
+class Attacked(vr.Operator):
+    """An attacker adds a vector of at most this length."""
+
+    size: float
+    repeats = False
+
+    def apply(self, v):
+        return v
+
+    def near(self, v):
+        return v
+
+    def each(self, a):
+        yield self.size**2 - (a.u - a.v) @ (a.u - a.v)
+
+
+@vr.method(state=Central, hyper=Hyper)
+def half_attacked(s, w, h, t):
+    g = vr.grad(w, s.x)
+    return Central(s.x - h.gamma * (vr.mean(w, vr.sample(w, g, 0.5)) + Attacked(0.5)(w, vr.mean(w, g) / 2)))
+
+
+def test_an_attacker_may_see_the_sample():
+    answer = vr.rate(half_attacked, {"gamma": 1}, mu=0.99, n=2, zeta2_star=1, sampled=1)
+    x = 1.0  # f_i = x^2/2 +- x, and the attacker copies the sampled worker's sign
+    for sign in [1, -1] * 50:
+        x -= (x + sign) / 2 + (x / 2 + 0.5 * sign)
+    assert x**2 <= answer.bound(100) < np.inf

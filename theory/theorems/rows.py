@@ -40,12 +40,12 @@ FAMILIES = {
         Row("wang_2018.pasgd", "local SGD", NC, GRADIENT),
         Row("yu_2019b.thm1", "local momentum", NC, GRADIENT),
         Row("li_2020.thm1", "FedAvg", SC, GAP),
-        Row("li_2020.thm2", "FedAvg, sampled", SC, DISTANCE, "first round"),
-        Row("li_2020.thm3", "FedAvg, sampled", SC, DISTANCE, "first round"),
+        Row("li_2020.thm2.rounds", "FedAvg, sampled", SC, GAP, "one worker is drawn"),
+        Row("li_2020.thm3.rounds", "FedAvg, sampled", SC, GAP),
         Row("wang_2021.thm1", "FedAvg", C, GAP),
         Row("yang_2021.thm1", "FedAvg", NC, GRADIENT),
-        Row("karimireddy_2020.convex", "SCAFFOLD", C, GAP, ALL_WORKERS),
-        Row("karimireddy_2020.nonconvex", "SCAFFOLD", NC, GRADIENT, ALL_WORKERS),
+        Row("karimireddy_2020.convex.sampled", "SCAFFOLD, sampled", C, GAP),
+        Row("karimireddy_2020.nonconvex.sampled", "SCAFFOLD, sampled", NC, GRADIENT),
         Row("scaffnew.1", "ProxSkip", SC, RATE, "Scaffnew; exact for the theorem's potential"),
         Row("pathak_2020.fedsplit", "FedSplit", SC, RATE, "exact local solutions"),
         Row("li_2020b.fedprox", "FedProx", C, "lost descent", "convex, all workers, exact local solutions"),
@@ -83,7 +83,13 @@ FAMILIES = {
         Row("arjevani_2020.thm1", "delayed GD", "quadratic", GAP),
     ),
 }
-ROWS = {row.claim: row for rows in FAMILIES.values() for row in rows}
+SPECIAL_CASES = (  # of rows above; the page leaves them out of its bounds
+    Row("li_2020.thm2", "FedAvg, sampled", SC, DISTANCE, "first round"),
+    Row("li_2020.thm3", "FedAvg, sampled", SC, DISTANCE, "first round"),
+    Row("karimireddy_2020.convex", "SCAFFOLD", C, GAP, ALL_WORKERS),
+    Row("karimireddy_2020.nonconvex", "SCAFFOLD", NC, GRADIENT, ALL_WORKERS),
+)
+ROWS = {row.claim: row for rows in (*FAMILIES.values(), SPECIAL_CASES) for row in rows}
 
 # Theorems whose step sizes are compared. In their claims c = 1 is the largest step that the theorem allows.
 # The value says whether the method needs a common minimiser to contract.
