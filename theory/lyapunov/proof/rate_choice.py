@@ -249,13 +249,13 @@ class Bounds:
         """
         if self.take is not Take.LAST or not self.starts_in_doubles:
             return self._walk()
-        proofs = self._fastest() if self.round.is_thorough and self.goal == Goal() else self._walk(patient=False)
+        proofs = self.fastest() if self.round.is_thorough and self.goal == Goal() else self._walk(patient=False)
         if proofs or (self.goal.target is None and self.at_share(PROGRESS_SHARES[-1]) is None):
             return proofs
         return self._walk()
 
-    def _fastest(self) -> list[Proof]:
-        """The bound with the least factor, by bisection; or none."""
+    def fastest(self, roughly: bool = False) -> list[Proof]:
+        """The bounds that a bisection meets on its way to the least factor, the fastest first."""
 
         def proved(factor: Fraction, accuracy: float = TUNING_ACCURACY) -> Proof | None:
             proof = self._hasty(self.shape(factor)).least_start(accuracy)
@@ -264,16 +264,18 @@ class Bounds:
         if self.quadratics.likely_factor >= 1:
             return []
         refuted = self._factor_at(PROGRESS_SHARES[0])
-        best = proved(refuted) or proved(self._factor_at(PROGRESS_SHARES[-1]))
-        if best is None:
+        first = proved(refuted) or proved(self._factor_at(PROGRESS_SHARES[-1]))
+        if first is None:
             return []
-        while best.factor - refuted > min(FACTOR_RESOLUTION, LEAST_GAIN * (1 - best.factor)):
-            between = 1 - _rounded_down(float(1 - (best.factor + refuted) / 2), FACTOR_DIGITS)
+        proofs = [first]
+        resolution = 1.0 if roughly else FACTOR_RESOLUTION
+        while (least := proofs[0].factor) - refuted > min(resolution, LEAST_GAIN * (1 - least)):
+            between = 1 - _rounded_down(float(1 - (least + refuted) / 2), FACTOR_DIGITS)
             if proof := proved(between):
-                best = proof
+                proofs.insert(0, proof)
             else:
                 refuted = between
-        return [proved(best.factor, ACCURACY) or best]
+        return proofs if roughly else [proved(least, ACCURACY) or proofs[0], *proofs[1:]]
 
     def _walk(self, patient: bool = True) -> list[Proof]:
         """The bounds at several shares, the best first."""

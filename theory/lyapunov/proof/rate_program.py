@@ -27,6 +27,7 @@ import numpy as np
 
 from verify_rates.theory.lyapunov.proof._forced import with_forced_flats
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
+from verify_rates.theory.lyapunov.rounds._classes import is_smooth
 from verify_rates.theory.lyapunov.rounds.random_round import (
     Condition,
     Letter,
@@ -474,9 +475,8 @@ class RateProgram:
         search = Search(np.zeros(self._count), arrays, solver=self.round.question.solver)
         numbers = interior_choice(search, cost, equations, limits, accuracy, self.round.sums_queues, self.patient)
         proof = self._proof([c / numbers[weight] for c in numbers]) if numbers and numbers[weight] > 0 else None
-        may_lie_on_a_border = (
-            self.shape.take is not Take.LAST and self.round.is_thorough and not (proof and proof.holds)
-        )
+        is_unusual = self.round.is_thorough or not is_smooth(self.round.setting)
+        may_lie_on_a_border = is_unusual and self.shape.take is not Take.LAST and not (proof and proof.holds)
         if may_lie_on_a_border and (reduced := with_forced_flats(self.inequalities, self._equations())):
             return replace(self, reduced=reduced)._solved(cost, limits, accuracy)
         return proof

@@ -8,7 +8,7 @@ from functools import cache
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from verify_rates.solvers.words import of_each_worker
-from verify_rates.theory.symbolic.assumptions.classes import FunctionClass, Linear, get_class
+from verify_rates.theory.symbolic.assumptions.classes import Linear, get_class
 from verify_rates.theory.symbolic.assumptions.interpolation import Rule
 from verify_rates.theory.symbolic.assumptions.setting import Setting, Term
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from verify_rates.theory.symbolic.assumptions.interpolation import Rows
 
 SMOOTH_CLASSES = ("smooth_strongly_convex", "smooth")
+NARROWEST = Fraction(1, 10**6)  # 1 - mu/L of the class that stands for mu = L
 GRADIENT, MOVE, EXCESS = range(3)  # the formal vectors on which a rule runs
 SYMMETRIES = {Linear.SYMMETRIC: 1, Linear.SKEW: -1, Linear.ANY: 0}
 
@@ -123,24 +124,25 @@ def has_one_proximal_point(term: Term, step_size: Fraction) -> bool:
     return any(a * step_size * step_size - b * step_size + c > 0 for a, b, c in _on_differences(term))
 
 
-def _for_rates(term: Term) -> FunctionClass:
-    """A rate holds at every scale, so it has no use for a bound on gradients or on a set."""
+def _widened(term: Term) -> Term:
+    """A rate holds at every scale, so it has no use for a bound on gradients or on a set.
+
+    A class with ``mu = L`` has no interior, which a search needs.
+    """
     functions = term.functions
     if functions.indicator or functions.lipschitz:
-        return get_class("convex")
-    if functions.name == "smooth_strongly_convex" and term.mu == term.L:
-        return get_class("quadratic")
-    return functions
+        return term._replace(functions=get_class("convex"))
+    return term._replace(mu=term.L * (1 - NARROWEST)) if functions.takes_L and term.mu == term.L else term
 
 
 def terms_of(setting: Setting) -> list[Term]:
     """All functions by their numbers, each with the class for which its rate is proved."""
-    return [term._replace(functions=_for_rates(term)) for term in setting.terms]
+    return list(map(_widened, setting.terms))
 
 
 def is_smooth(setting: Setting) -> bool:
     """Whether the workers have smooth functions with ``mu < L``, and nothing else is known of them."""
-    return terms_of(setting)[0].functions.name in SMOOTH_CLASSES
+    return setting.functions.name in SMOOTH_CLASSES and setting.mu != setting.L
 
 
 def holds_quadratics(setting: Setting) -> bool:

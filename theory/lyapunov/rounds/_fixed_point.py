@@ -186,7 +186,7 @@ class CentredRound(ScriptedRound):
         is_flat = not any(mu for mu, _ in world.curvatures)
         pairs = zip(world.terms, world.curvatures, strict=True)
         are_free = [not is_cocoercive(term) if is_flat else L is None for term, (_, L) in pairs]
-        if not any(are_free) or self.operators:
+        if not any(are_free) or self.operators or self.setting.G2 is not None:
             return []
         vanishing = list(moves)
         latest = {point.function: point.g for point in world.points}
@@ -309,8 +309,9 @@ class CentredRound(ScriptedRound):
         return [moves[k] for k in sorted(self.carried.difference(*self._summed_queues))]
 
     def _points(self, writer: Writer) -> list[Vec]:
-        """A field that settles beside x* is no point at which a gradient tells anything."""
-        return [] if self.starts_beside else super()._points(writer)
+        """Gradients tell nothing at a field that settles beside x*, and nothing bounds a subgradient there."""
+        is_unbounded = self.takes_subgradients and not self.setting.functions.at_minimiser
+        return [] if self.starts_beside or is_unbounded else super()._points(writer)
 
     def _further_features(self, writer: Writer) -> tuple[list[Vec], list[Form]]:
         """The state of a splitting method is often no point of any function, so V reads the coming calls instead."""
