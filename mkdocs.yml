@@ -64,6 +64,7 @@ nav:
       - claims.md
       - attacks.md
       - rates.md
+      - federated.md
       - latex.md
       - worst_cases.md
       - runs.md
