@@ -1,7 +1,7 @@
 from typing import NamedTuple
 
 from verify_rates.solvers.method import method
-from verify_rates.solvers.words import Shared, grad, mean
+from verify_rates.solvers.words import Shared, divide, grad, mean, sqrt, times
 
 
 class State(NamedTuple):
@@ -23,3 +23,35 @@ def acco(s, w, h, t):
     y = s.x - h.gamma * mean(w, first)
     x = s.x - h.gamma / 2 * mean(w, first + second)
     return State(x=x, y=y)
+
+
+class AdamState(NamedTuple):
+    x: Shared  # (d,) the model
+    y: Shared  # (d,) the estimate
+    m: Shared  # (d,) mean of the gradients
+    v: Shared  # (d,) mean of their squares
+
+
+class AdamHyper(NamedTuple):
+    gamma: float  # step size
+    beta: float = 0.9  # memory of the mean
+    theta: float = 0.95  # memory of the squares
+    eps: float = 1e-8  # added to the root
+
+
+def adam_step(s, w, h, t, g):
+    """The next model and both means, with bias correction."""
+    m = h.beta * s.m + (1 - h.beta) * g
+    v = h.theta * s.v + (1 - h.theta) * times(w, g, g)
+    direction = divide(w, m / (1 - h.beta ** (t + 1)), sqrt(w, v / (1 - h.theta ** (t + 1))) + h.eps)
+    return s.x - h.gamma * direction, m, v
+
+
+@method(state=AdamState, hyper=AdamHyper, start=("x", "y"), paper="acco")
+def acco_adam(s, w, h, t):
+    """ACCO with Adam, without weight decay: the estimate is a trial step on the first half, whose means are dropped."""
+    first = mean(w, grad(w, s.y))
+    second = mean(w, grad(w, s.x))
+    y, _, _ = adam_step(s, w, h, t, first)
+    x, m, v = adam_step(s, w, h, t, (first + second) / 2)
+    return AdamState(x=x, y=y, m=m, v=v)

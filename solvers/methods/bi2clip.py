@@ -33,7 +33,10 @@ def bi2clip(s, w, h, t):
     """
     x, y = s.x - h.gamma * biclip(w, grad(w, s.x), h.low, h.high), s.y
     if (t + 1) % h.H == 0:
-        y = y + h.eta * biclip(w, mean(w, x) - y, h.low_outer, h.high_outer)
+        progress = mean(w, x) - y
+        if h.low_outer > 0 or h.high_outer < NONE:
+            progress = biclip(w, progress, h.low_outer, h.high_outer)
+        y = y + h.eta * progress
         x = spread(w, y)
     return State(x=x, y=y)
 
@@ -43,6 +46,9 @@ def bi2clip_norm(s, w, h, t):
     """Bi2Clip, by norms: every gradient and the average progress are scaled into their thresholds."""
     x, y = s.x - h.gamma * rescale(w, grad(w, s.x), h.low, h.high), s.y
     if (t + 1) % h.H == 0:
-        y = y + h.eta * rescale(w, mean(w, x) - y, h.low_outer, h.high_outer)
+        progress = mean(w, x) - y
+        if h.low_outer > 0 or h.high_outer < NONE:
+            progress = rescale(w, progress, h.low_outer, h.high_outer)
+        y = y + h.eta * progress
         x = spread(w, y)
     return State(x=x, y=y)
