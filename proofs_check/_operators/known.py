@@ -8,6 +8,7 @@ An operator gives u for the argument v; r is the smaller side of v as a matrix, 
     orthogonalise rows eps      M (M'M + eps I)^(-1/2)
     newton_schulz rows          Muon's five steps
     robust_mean kappa           any shared u with |u - mean v|^2 <= kappa mean |v - mean v|^2
+    within kappa c              any shared u with |u - mean v|^2 <= kappa mean |y|^2 + c
     vote                        sign(mean(sign(v)))
     add_noise std               v plus a draw with the mean 0 and the variance d std^2
     running_spread theta        sqrt(theta v^2 + theta (1 - theta) y^2), entry by entry
@@ -171,6 +172,17 @@ def _robust_mean(_: Callable[[], int], kappa: Fraction) -> Known:
     return Known(lambda a: [_within_spread(kappa, a.v, less(a.u, (a.v[0], {})))], repeats=False, pools=True)
 
 
+def _within(_: Callable[[], int], kappa: Fraction, c: Fraction) -> Known:
+    _need(kappa >= 0 and c >= 0, "within has a negative number")
+
+    def each(a: Slots) -> list[Inequality]:
+        v, y = a.arguments
+        error = less(a.u, (v[0], {}))
+        return [(c, [(kappa, y, y), (-1, error, error)])]
+
+    return Known(each, arguments=2, repeats=False, pools=True)
+
+
 def _vote(d: Callable[[], int]) -> Known:
     def median(a: Slots) -> Vector:
         return linear((1, (a.v[0], {})), (1, a.hidden[0]))
@@ -224,6 +236,7 @@ BUILT_IN: dict[str, Callable[..., Known]] = {
     "orthogonalise": _orthogonalise,
     "newton_schulz": _newton_schulz,
     "robust_mean": _robust_mean,
+    "within": _within,
     "vote": _vote,
     "add_noise": lambda d, std: Known(lambda a: [_at_most(d() * std**2, less(a.u, a.v))], mean=(1, 1)),
     "running_spread": _running_spread,

@@ -338,8 +338,8 @@ class RobustMean(BuiltIn):
     @property
     def assumed(self) -> str:
         return (
-            f"the workers are the honest ones; robust_mean gives any u with ||u - mean v||^2 <= "
-            f"{float(self.kappa):.10g} mean ||v_i - mean v||^2, which may depend on all that was drawn"
+            f"the workers are the honest ones; the squared distance of robust_mean from their mean is at most "
+            f"{float(self.kappa):.10g} times their variance, and it may depend on all that was drawn before it"
         )
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
@@ -424,6 +424,31 @@ class Vote(BuiltIn):
         yield self.dimension - a.u @ a.u
         yield spread @ spread - shift @ shift
         yield (a.v.mean + shift) @ (a.u - a.best)
+
+
+@dataclass(frozen=True)
+class Within(BuiltIn):
+    """``free`` with one ``require``: any shared u with ``||u - mean v||^2 <= kappa mean ||y||^2 + c``."""
+
+    kappa: Number
+    c: Number
+    name = "within"
+    repeats = False
+    pools = True
+
+    @property
+    def assumed(self) -> str:
+        return "a free vector is any that meets its condition; it may depend on all that was drawn before it"
+
+    def apply(self, v: ndarray, *more: ndarray) -> ndarray:
+        return v.mean(axis=0) + np.sqrt((self.kappa * (more[0] ** 2).sum(axis=1).mean() + self.c) / v.shape[1])
+
+    def near(self, v: Symbol) -> Symbol:
+        return v.mean
+
+    def each(self, a: Use) -> Inequalities:
+        (y,) = a.more
+        yield self.c + self.kappa * (y @ y) - (a.u - a.v.mean) @ (a.u - a.v.mean)
 
 
 @dataclass(frozen=True)

@@ -105,3 +105,45 @@ def dp_fedavg(s, w, h, t):
         y = y - vr.add_noise(w, vr.mean(w, vr.rescale(w, vr.spread(w, y) - x, 0, h.c)), h.std)
         x = vr.spread(w, y)
     return Local(x=x, y=y)
+
+
+def _adam(w, m, v, g):
+    """The direction and both means, without bias correction."""
+    m, v = 0.9 * m + 0.1 * g, 0.95 * v + 0.05 * vr.times(w, g, g)
+    return vr.divide(w, m, vr.sqrt(w, v) + 1e-8), m, v
+
+
+class LocalMoments(NamedTuple):
+    x: vr.PerWorker
+    y: vr.Shared
+    u: vr.Shared
+    m: vr.PerWorker
+    v: vr.PerWorker
+
+
+class Ahead(NamedTuple):
+    x: vr.Shared
+    m: vr.Shared
+    v: vr.Shared
+    early: vr.Shared  # the half of the gradient that was taken at the trial point
+
+
+def _diloco(s, w, h, t):
+    direction, m, v = _adam(w, s.m, s.v, vr.grad(w, s.x))
+    x, y, u = s.x - h.gamma * direction, s.y, s.u
+    if (t + 1) % h.H == 0:
+        progress = y - vr.mean(w, x)
+        u = 0.9 * u + progress
+        y = y - 0.7 * (0.9 * u + progress)
+        x = vr.spread(w, y)
+    return LocalMoments(x=x, y=y, u=u, m=m, v=v)
+
+
+def _acco(s, w, h, t):
+    trial = s.x - h.gamma * _adam(w, s.m, s.v, s.early)[0]
+    direction, m, v = _adam(w, s.m, s.v, (s.early + vr.mean(w, vr.grad(w, s.x))) / 2)
+    return Ahead(x=s.x - h.gamma * direction, m=m, v=v, early=vr.mean(w, vr.grad(w, trial)))
+
+
+diloco = in_rounds(_diloco, LocalMoments)
+acco = Method("acco", _acco, Ahead, Hyper)

@@ -21,6 +21,7 @@ from verify_rates.theory.worst_case.question import Question
 STEPS = 6000  # of the run
 SKEWS = np.geomspace(0.03, 1.5, 14)  # the usual value of the noise, over its standard deviation; one for each instance
 MAX_WORKERS = 64
+NEARLY = 0.999  # a floor within this share of a trivial bound counts as trivial
 
 
 def warning_on(question: Question, floor: float) -> str:
@@ -32,12 +33,12 @@ def warning_on(question: Question, floor: float) -> str:
     def largest(square: float, d: int | None) -> float:
         return size.largest(math.sqrt(square), d) if size else square
 
-    if setting.G2 is not None and floor >= (by_G2 := largest(float(setting.G2), setting.d)):
+    if setting.G2 is not None and floor >= NEARLY * (by_G2 := largest(float(setting.G2), setting.d)):
         return f"the floor is no better than the bound {by_G2:.4g} that G2 gives for every method"
     F0 = float(question.initial_value)
     is_dual = size and {"sign": "max", "orthogonalise": "spectral"}.get(size.word) == (setting.norm or "")
     at_start = largest(2 * float(setting.L) * F0, 1 if is_dual else setting.d)
-    if floor < at_start:
+    if floor < NEARLY * at_start:
         return ""
     return f"if F0 = {F0:g}, the floor is no better than the bound {at_start:.4g} of a method that never moves"
 
