@@ -409,10 +409,11 @@ def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, correcte
     quotient, _ = rate("adam", hyper, d=1, **ONE).proof.program.round.operators[1]
     rng = np.random.default_rng(0)
     m, v, a, z = np.zeros((4, 2000))
-    growth = np.append(rng.uniform(0.7, 1.3, 1999), theta / beta if beta else 2)  # the last reaches the largest step
+    growth = np.append(rng.uniform(0.7, 1.3, 1999), theta / beta if beta else 9)  # the last reaches the largest step
     noise = np.append(10 ** rng.uniform(-2, 1, 1999), 0)
+    size = np.append(np.ones(1999), 1e30)
     for t in range(80):
-        g = growth**t * (1 + noise * rng.normal(size=2000))
+        g = size * growth**t * (1 + noise * rng.normal(size=2000))
         m, v = beta * m + (1 - beta) * g, theta * v + (1 - theta) * g * g
         a, z = theta * a + (1 - theta) * g, np.sqrt(theta * z * z + theta * (1 - theta) * (g - a) ** 2)
         of_m, of_v = (1 - memory ** (t + 1) if corrected else 1 for memory in (beta, theta))

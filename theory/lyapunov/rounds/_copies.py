@@ -14,6 +14,7 @@ from verify_rates.theory.symbolic.vectors.algebra import ONE, Vec
 MOST_COPIES = 3
 SHIFT = Vec({0: ONE}, shared=False)
 ORIGIN_MATTERS = "the rate of a step or a measure that depends on where the origin is: x* may be anywhere"
+DECAY = "weight decay beside steps of bounded length keeps x in a ball, where any gradient may remain"
 
 
 class OriginMatters(Unsupported):
@@ -30,6 +31,8 @@ def about_the_origin(scripted: ScriptedRound) -> str:
                 start = tuple(name for name in method.kinds if name in {*method.start, *copies})
                 remedy = f"; {' and '.join(copies)} should start at x_0 and not at 0: write start={start} in @vr.method"
                 return ORIGIN_MATTERS + remedy * bool(copies)
+    if scripted.operators:
+        return f"{ORIGIN_MATTERS}; {DECAY}"
     return f"{ORIGIN_MATTERS}; if a field is a copy of the model, name it in start= of @vr.method"
 
 

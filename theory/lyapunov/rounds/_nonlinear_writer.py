@@ -84,4 +84,20 @@ class NonlinearWriter(Writer, ThroughOperate):
     def script(self, vectors: Iterable[Vec] = (), forms: Iterable[Form] = ()) -> Script:
         if any(call.word is Word.OPERATE and not call.operator for call in self.calls):
             self.refuse("free", ONE_BALL)
-        return super().script(vectors, forms)
+        script = super().script(vectors, forms)
+        return (
+            _without_unused_samples(script, len(self.places)) if any(call.operator for call in self.calls) else script
+        )
+
+
+def _without_unused_samples(script: Script, places: int) -> Script:
+    """A sample that has changed places with an operator still draws, but its unbounded argument must not count."""
+    arguments = (v for call in script.calls for v in (call.argument, *call.more))
+    used = {k for v in (*arguments, *script.vectors) for side in v.sides for k in side}
+    calls = (
+        call._replace(argument=0 * call.argument)
+        if call.word in SAMPLES and k not in used and not script.forms
+        else call
+        for k, call in enumerate(script.calls, 1 + places)
+    )
+    return script._replace(calls=tuple(calls))

@@ -12,12 +12,10 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError, nearest
-from verify_rates.solvers._operators.built_in import Sign, Vote
-from verify_rates.solvers._operators.declared import Operator, ThroughOperate
-from verify_rates.solvers.words import of_each_worker
+from verify_rates.solvers._operators.declared import Operator
+from verify_rates.solvers.words import World, of_each_worker
 from verify_rates.theory.lyapunov.rounds._classes import has_corners, has_one_proximal_point, terms_of
 from verify_rates.theory.symbolic.assumptions.setting import Setting
-from verify_rates.theory.symbolic.interpreters._operator_calls import for_proofs
 from verify_rates.theory.symbolic.vectors.algebra import (
     ONE,
     ZERO,
@@ -142,7 +140,7 @@ def deviations(v: Vec) -> Vec:
     return Vec({}, v.dev, False)
 
 
-class Writer(ThroughOperate):
+class Writer(World):
     """Writes down what a step or a measure does.
 
     ``shared`` says for each place whether all workers hold one vector.  ``tosses`` says how the first coins fall; all
@@ -283,22 +281,6 @@ class Writer(ThroughOperate):
         if low == high:
             return means(v) + high * deviations(v)
         return means(v) + deviations(self._result(Call(Word.GOSSIP, deviations(v))))
-
-    def operate(self, v: Vec, name: str, more: Sequence[Vec], numbers: Sequence[Fraction]) -> Vec:
-        operator, inner, outer = for_proofs(name, numbers, [v, *more], self.setting)
-        if not outer:
-            return 0 * v
-        if isinstance(operator, Sign) and (votes := self._averaged_signs(v)):
-            return self.mean(self._result(Call(Word.OPERATE, votes, operator=Vote(d=operator.d))))
-        return outer * self._result(Call(Word.OPERATE, v / inner, operator=operator, more=tuple(more)), v.shared)
-
-    def _averaged_signs(self, v: Vec) -> Vec | None:
-        """The workers' vectors, if v is a positive multiple of the mean of their signs."""
-        if not v.shared or len(v.mean) != 1:
-            return None
-        ((register, factor),) = v.mean.items()
-        call = self.calls[register - len(self.places) - 1] if register > len(self.places) else None
-        return call.argument if call and isinstance(call.operator, Sign) and call.argument.dev and factor > 0 else None
 
     def _toss(self) -> bool:
         if self._coins == len(self.tosses):

@@ -24,6 +24,7 @@ from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.lyapunov._adam.moments import with_moments
 from verify_rates.theory.lyapunov.rounds._classes import is_smooth, terms_of, why_not_covered
+from verify_rates.theory.lyapunov.rounds._nonlinear_writer import NonlinearWriter
 from verify_rates.theory.lyapunov.rounds._offsets import held_offsets
 from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Products, RandomRound, coordinates, square
 from verify_rates.theory.lyapunov.rounds.script import (
@@ -799,7 +800,7 @@ def _writer_of(
     method: Method, names: Sequence[str], setting: Setting, noisy: bool = False, tosses: Sequence[bool] = ()
 ) -> Writer:
     shared = [method.kinds[name] in (Kind.SHARED, Kind.SHARED_QUEUE) for name in names]
-    return Writer(setting, shared, noisy, tosses)
+    return NonlinearWriter(setting, shared, noisy, tosses)
 
 
 def _state_of(method: Method, names: Sequence[str], places: Sequence[Vec]) -> State:
