@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check import rates
-from verify_rates.proofs_check._parameters.checker import FORMAT, check_theorem, evaluated, scripts_at, sums_of
+from verify_rates.proofs_check._parameters.checker import FORMAT, OF_THE_PROBLEM, check_theorem, evaluated, scripts_at, sums_of
 from verify_rates.proofs_check._parameters.matrices import matrix_of
 from verify_rates.proofs_check._parameters.region import parameters_of
 from verify_rates.proofs_check._parameters.stating import (
@@ -25,8 +25,9 @@ from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.pieces import Division, Exchange
 from verify_rates.theory.lyapunov._letters.proof import ChartProof, Evidence, LetterProof
 from verify_rates.theory.lyapunov._letters.scalars import Laurent, from_laurent
-from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Range, symbol
+from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Range, RateStatement, symbol
 
+FORMULAS = (*OF_THE_PROBLEM, "mixing")
 SETTLED_BLOCKS = 2  # their columns are unknowns; those of a draw's block are an unknown and a side
 
 
@@ -48,15 +49,20 @@ def confirm_theorem(certificate: Data, method: str | Method | None = None, measu
     Returns the proved sentence.
     """
     sentence = check_theorem(certificate)
+    require_subject(certificate, lambda: statement_of(certificate, method, measure))
+    return sentence
+
+
+def require_subject(certificate: Data, statement: Callable[[], RateStatement]) -> None:
+    """Refuse unless an accepted certificate has the method, the problems, the region and the take of a statement."""
     try:
-        traced = stated(statement_of(certificate, method, measure))
+        traced = stated(statement())
         own, again = (_read(fields, certificate) for fields in (certificate, traced))
     except (Refused, UsageError, Unsupported, ValueError, TypeError, ArithmeticError, LookupError) as error:
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name, value in again.items():
         if own[name] != value:
             raise Refused(f"its field {name!r} is not that of {traced['about']['method']}")
-    return sentence
 
 
 def _read(fields: Data, certificate: Data) -> Data:
@@ -76,7 +82,8 @@ def _read(fields: Data, certificate: Data) -> Data:
     return {
         "parameters": region,
         "about": about | {"hyper": evaluated(about["hyper"], values)},
-        "start": fields["start"],
+        "problem": fields["problem"] | {name: evaluated(fields["problem"][name], values) for name in FORMULAS},
+        **{name: fields.get(name) for name in ("start", "take", "lag", "one matrix")},
         "coins": evaluated(fields.get("coins"), values),
         "measure": scripts_at([fields["measure"]], values),
         **{name: scripts_at(fields.get(name, []), values) for name in ("steps", "first")},

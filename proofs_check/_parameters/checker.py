@@ -306,7 +306,9 @@ def _check_piece(certificate: dict, data: dict) -> None:
 
 def _check_bound(bound: dict, piece: Piece, proof: _Proof) -> None:
     """Both bounds are affine in q^k or 1/k, so it is enough to compare their first values and their limits."""
-    slower = value_of(bound["factor"], piece.values) - proof.factors[0]
+    factor = value_of(bound["factor"], piece.values)
+    _need(is_shown(1 - factor), "the factor is at most 1")
+    slower = factor - proof.factors[0]
     _need(is_shown(slower) if proof.take == "last" else not slower, "the multipliers prove a larger factor")
     for name in ("D", *ERRORS):
         start, floor = (value_of(bound[part].get(name, "0"), piece.values) for part in ("start", "floor"))

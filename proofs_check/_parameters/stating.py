@@ -48,6 +48,7 @@ ENDS = {  # the low end and whether it is included; the same of the high end
     Range.RECIPROCAL: (1, True, None, False),
 }
 NUMBER = r"[-0-9/]+|\(.*"  # as the search prints a fraction, or a quotient of polynomials
+SCALE = ("L_above", "L_below")
 UNITS = (0, -1, 1)  # that are tried for a parameter of a method
 SOME_VARIABLE = sp.Rational(1, 4)  # at which a question is asked, before functions take the place of its numbers
 
@@ -124,17 +125,33 @@ def _in_parameters(chart: Chart) -> Callable[[object], object]:
     return walk
 
 
-def _faces_left_out(chart: Chart) -> set[int]:
-    """The variables at whose end 1 the step goes another way, as it may for ``beta == 0``."""
+def _for_every_L(chart: Chart, units: Mapping[str, int]) -> Chart:
+    """The method gets its parameters at any L, so a step that compares gamma with a number is noticed.
+
+    L is the quotient of two more parameters.
+    """
+    statement = chart.statement
+    more = tuple(map(Parameter, SCALE))
+    scale = more[0].symbol / more[1].symbol
+    scaled = {one.name: one.symbol * scale ** units[one.name] for one in chart.parameters}
+    hyper = {name: substituted(v, scaled) for name, v in statement.values.items() if name in chart.question.hyper._fields}
+    limits = tuple(limit / scale for limit in statement.limits)
+    return Chart(replace(statement, parameters=(*statement.parameters, *more), values=statement.values | hyper, limits=limits))
+
+
+def _faces_left_out(chart: Chart) -> set[str]:
+    """The parameters at whose included end the step goes another way, as it may for ``beta == 0``."""
     names = list(map(variable, range(chart.count)))
+    owners = [STEP_SIZE, *(parameter.name for parameter in chart.parameters)]
     tested = list(map(str, chart.tested()))
     for count in range(chart.count + 1):
         for faces in itertools.combinations(range(chart.count), count):
             box = Box([Ends(False, k not in faces) for k in range(chart.count)])
             with suppress(Refused):
                 values = [value_of(text, dict(zip(names, box.variables, strict=True))) for text in tested]
-                if all(is_shown(value, strictly=True) or is_shown(-value, strictly=True) for value in values):
-                    return set(faces)
+                keep_signs = all(is_shown(value, strictly=True) or is_shown(-value, strictly=True) for value in values)
+                if keep_signs and all(owners[k] not in SCALE for k in faces):
+                    return {owners[k] for k in faces}
     raise Unsupported("a theorem for all parameters, if the step compares one with a number inside its range")
 
 
@@ -201,13 +218,13 @@ def stated(statement: RateStatement) -> Data:
     def limit(value: sp.Expr, is_included: bool, name: str) -> list[str]:
         return ["<=" if is_included else "<", with_L(value, units[name])]
 
-    left_out = _faces_left_out(chart)
+    left_out = _faces_left_out(_for_every_L(chart, units))
     parameters = []
-    for k, (name, kind, _) in enumerate(chart.parameters, 1):
+    for name, kind, _ in chart.parameters:
         low, has_low, high, has_high = ENDS[kind]
-        highs = [] if high is None else [limit(high, has_high and k not in left_out, name)]
-        parameters.append({"name": name, "low": limit(low, has_low and k not in left_out, name), "highs": highs})
-    highs = [limit(high, 0 not in left_out, STEP_SIZE) for high in chart.statement.limits]
+        highs = [] if high is None else [limit(high, has_high and name not in left_out, name)]
+        parameters.append({"name": name, "low": limit(low, has_low and name not in left_out, name), "highs": highs})
+    highs = [limit(high, STEP_SIZE not in left_out, STEP_SIZE) for high in chart.statement.limits]
     parameters.append({"name": STEP_SIZE, "low": ["<", "0"] if statement.limits else highs[0], "highs": highs})
     symbols = {name: symbol(name) for name in units}
     fields["problem"]["mu"] = with_L(expression(fields["problem"]["mu"], symbols), OF_THE_PROBLEM["mu"])
@@ -261,6 +278,7 @@ def statement_with(
     """The statement with these values of the method's and the problem's numbers.  Its question is made for it."""
     parameters: tuple[Parameter, ...] = fields["parameters"]
     point = {one.name: one.value(SOME_VARIABLE) for one in parameters}
+    point[STEP_SIZE] = substituted(values[STEP_SIZE], point)
 
     def number(value: sp.Expr) -> object:
         if isinstance(value, tuple):

@@ -1,0 +1,1 @@
+"""Prove a claim for all values of its parameters."""
