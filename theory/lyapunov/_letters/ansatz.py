@@ -8,7 +8,7 @@ import itertools
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -43,6 +43,7 @@ RELAXED = 1e-8  # added to every diagonal while rows that must vanish are sought
 TIGHTENED = 0.03  # the share of it that is left in the second solve
 SHRUNK = 0.4  # a diagonal entry that falls below this share of itself then must vanish
 MAX_REDUCTIONS = 8
+MAX_DENOMINATOR, KERNEL_TOLERANCE = 32, 2e-4  # of a vector in a kernel
 ROUNDING = 1e-13  # smaller coefficients are 0
 MAX_CONSTANT = 200  # times its guess
 NEEDLESS = 0.03  # a constant below this share of its guess is tried at 0
@@ -70,6 +71,8 @@ class Scaled:
     common: Exponents
     entries: Entries
     degrees: Exponents = ()
+    # By the degrees and the place of a coefficient: its columns that are combinations of the others.
+    dependent: dict[tuple[Exponents, Exponents], list[int]] = field(default_factory=lambda: defaultdict(list))
 
 
 class _Coefficient(NamedTuple):
@@ -198,6 +201,15 @@ class Ansatz:
                     row[unknown] += c * bernstein_share(exponents, matrix.degrees, place)
             self.equations.append(row)
 
+    def _vector_vanishes(self, matrix: Scaled, place: Exponents, vector: Mapping[int, fmpq]) -> None:
+        """The coefficient maps this vector to 0."""
+        rows: dict[int, Row] = defaultdict(lambda: defaultdict(fmpq))
+        for where, entry in matrix.entries.items():
+            for (i, j), ((unknown, exponents), c) in itertools.product({where, where[::-1]}, entry.items()):
+                if j in vector and divides(exponents, place):
+                    rows[i][unknown] += vector[j] * c * bernstein_share(exponents, matrix.degrees, place)
+        self.equations += rows.values()
+
     def _coefficients(self, basis: np.ndarray) -> Iterator[tuple[_Coefficient, np.ndarray]]:
         """Without their rows of zeros.  Where only the diagonal is 0, the row gets equations."""
         for matrix in self.matrices:
@@ -209,6 +221,7 @@ class Ansatz:
                 kept = np.diag(present)
                 for column in alive[present.any(axis=0) & ~kept]:
                     self._row_vanishes(matrix, place, column)
+                kept = kept & ~np.isin(alive, matrix.dependent.get((matrix.degrees, place), []))
                 if kept.any():
                     yield _Coefficient(matrix, place, list(alive[kept])), own[:, kept][:, :, kept]
 
@@ -242,9 +255,14 @@ class Ansatz:
                 break
             known = len(self.equations)
             slacks = zip(program.coefficients, first.slacks(), second.slacks(), strict=True)
-            for (matrix, place, columns), old, new in itertools.chain(*(zip(*one, strict=False) for one in slacks)):
+            compared = list(itertools.chain(*(zip(*one, strict=False) for one in slacks)))
+            for (matrix, place, columns), old, new in compared:
                 for column in np.array(columns)[np.diag(new) < SHRUNK * np.diag(old)]:
                     self._row_vanishes(matrix, place, column)
+            for (matrix, place, columns), old, new in compared if len(self.equations) == known else ():
+                for pivot, vector in _kernel(old, new).items():
+                    matrix.dependent[matrix.degrees, place].append(columns[pivot])
+                    self._vector_vanishes(matrix, place, {k: c for k, c in zip(columns, vector, strict=True) if c})
             if len(self.equations) == known:
                 return program, second
         raise NoProof("each point that was tried has a proof, but no polynomials join them")
@@ -274,6 +292,22 @@ class Ansatz:
             own = {(UNIT, exponents + padding): c for exponents, c in as_laurent(linear, numbers).items()}
             add_product(functions[unknown.whole], own, self.family.basis_of(unknown))
         return {unknown: as_laurent(linear) for unknown, linear in functions.items()}
+
+
+def _kernel(old: np.ndarray, new: np.ndarray) -> dict[int, list[fmpq]]:
+    """Simple vectors along which a slack shrinks with the relaxation, by their pivots.  A tight bound leaves them."""
+    values, vectors = np.linalg.eigh(new)
+    rows = vectors[:, (values < RELAXED) & (values < SHRUNK * np.linalg.eigvalsh(old))].T
+    pivots = []
+    for k in range(len(rows)):
+        pivot = int(np.abs(rows[k]).argmax())
+        pivots.append(pivot)
+        row = rows[k] / rows[k, pivot]
+        rows -= np.outer(rows[:, pivot], row)
+        rows[k] = row
+    simple = [[Fraction(x).limit_denominator(MAX_DENOMINATOR) for x in row] for row in rows]
+    is_simple = np.allclose(np.array(simple, float).reshape(rows.shape), rows, rtol=0, atol=KERNEL_TOLERANCE)
+    return {pivot: list(map(rational, row)) for pivot, row in zip(pivots, simple, strict=True) if is_simple}
 
 
 def _is_semidefinite(matrix: Scaled, numbers: Mapping[Unknown, fmpq]) -> bool:

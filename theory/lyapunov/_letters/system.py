@@ -19,6 +19,7 @@ from verify_rates.theory.lyapunov._letters.scalars import (
     laurent,
     monomial,
     order_of,
+    sign,
 )
 from verify_rates.theory.lyapunov._letters.statement import substituted
 from verify_rates.theory.lyapunov.proof.rate_inequality import EVERY_BLOCK, RateInequality
@@ -228,14 +229,24 @@ class System:
         of_descents: dict[int, Scalar] = {k: 1 / (1 - factor) for k, factor in enumerate(factors, 1 + len(factors))}
         return dict.fromkeys(range(1, 1 + len(factors)), ONE), {0: ONE} | of_descents
 
+    def _starts_below_floor(self, letter: Letter) -> bool:
+        """As ``(1 - q^k) floor`` does.  Only the first value must then be paid for, since V rises in the same way."""
+        statement = self.chart.statement
+        if statement.take is not Take.LAST or self.form.functions > 1 or statement.constants:
+            return False
+        return letter in statement.floor and sign(self.chart.scalar(statement.start[letter])) == -1
+
     def _compare(self) -> None:
         statement = self.chart.statement
         constants = {name: Unknown(Role.CONSTANT, (name,)) for name in statement.constants}
         self.guesses |= {unknown: statement.constants[name] for name, unknown in constants.items()}
         progress = 1 - self.program.shape.factors[0] or ONE
         parts = zip(("start", "floor"), (statement.start, statement.floor), self._shares, (ONE, progress), strict=True)
-        for part, terms, shares, unit in parts:
-            for letter, term in terms.items():
+        for part, terms, own_shares, unit in parts:
+            for letter, stated in terms.items():
+                term, shares = stated, own_shares
+                if part == "start" and self._starts_below_floor(letter):
+                    term, shares = stated + statement.floor[letter], own_shares | {0: ONE}
                 none = dict.fromkeys(constants, 0)
                 given = self.chart.scalar(substituted(term, none))
                 budget = {
