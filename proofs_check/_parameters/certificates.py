@@ -6,7 +6,14 @@ from collections.abc import Callable, Iterator, Sequence
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check import rates
-from verify_rates.proofs_check._parameters.checker import FORMAT, OF_THE_PROBLEM, check_theorem, evaluated, scripts_at, sums_of
+from verify_rates.proofs_check._parameters.checker import (
+    FORMAT,
+    OF_THE_PROBLEM,
+    check_theorem,
+    evaluated,
+    scripts_at,
+    sums_of,
+)
 from verify_rates.proofs_check._parameters.matrices import matrix_of
 from verify_rates.proofs_check._parameters.region import parameters_of
 from verify_rates.proofs_check._parameters.stating import (
@@ -82,7 +89,7 @@ def _read(fields: Data, certificate: Data) -> Data:
     return {
         "parameters": region,
         "about": about | {"hyper": evaluated(about["hyper"], values)},
-        "problem": fields["problem"] | {name: evaluated(fields["problem"][name], values) for name in FORMULAS},
+        "problem": fields["problem"] | {name: evaluated(fields["problem"].get(name), values) for name in FORMULAS},
         **{name: fields.get(name) for name in ("start", "take", "lag", "one matrix")},
         "coins": evaluated(fields.get("coins"), values),
         "measure": scripts_at([fields["measure"]], values),

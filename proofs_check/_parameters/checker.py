@@ -9,11 +9,12 @@ where start and floor are sums of D and of the constants of noise and heterogene
 The checker sees that all formulas scale with L (units.py), and that the pieces cover the region (region.py).  On each
 piece it runs the scripts itself, on rational functions whose denominators keep their sign (scalars.py).  It adds up
 the inequalities of rate_checker.py, and shows that what is left is semidefinite on the whole piece (matrices.py).
-Three conditions differ from those at numbers, so that none divides by L - mu or by n - 1:
+These conditions differ from those at numbers, so that none divides by L - mu or by n - 1:
 
     pair i j        that of smooth convex functions, whatever mu is; or that of smooth nonconvex ones
     strong i j      f_i >= f_j + <g_j, x_i - x_j> + mu/2 |x_i - x_j|^2
     across i j      a pair at two different workers, and "strong across" likewise; where n is a formula, that of any n
+    pl i            2 pl (f_i - inf f) <= |mean g_i|^2, at a point that all workers share
 
 Use: ``python -m verify_rates.proofs_check._parameters.checker FILE``; exit code 0 (accepted) or 1 (refused).
 """
@@ -63,7 +64,7 @@ FORMAT = "verify-rates theorem 1"
 FIELDS = "format about parameters problem start steps measure lag take bound pieces sha256".split()  # noqa: SIM905
 OPTIONAL_FIELDS = ("coins", "first", "one matrix")
 OF_A_PIECE = ("steps", "spans", "features", "functions", "multipliers", "bases")
-OF_THE_PROBLEM = {"mu": 1, "n": 0, "delta": 0, "omega": 0}  # formulas, and their units
+OF_THE_PROBLEM = {"mu": 1, "n": 0, "delta": 0, "omega": 0, "pl": 1}  # formulas, and their units; pl may be left out
 ERRORS = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2")  # the bound is linear in these, and in D
 ANY, NONE = "any", "0"  # what is assumed of such a constant, if anything
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "gossip", *SAMPLES)  # those whose units are known
@@ -121,7 +122,7 @@ def _check_units(certificate: dict, parameters: dict[str, Parameter]) -> None:
             units.require(limit.formula, unit, f"a limit of {name}", list(parameters)[:number])
     problem, bound = certificate["problem"], certificate["bound"]
     for name, unit in OF_THE_PROBLEM.items():
-        if problem[name] is not None:
+        if problem.get(name) is not None:
             units.require(problem[name], unit, name)
     for formula in (*(problem["mixing"] or ()), *certificate.get("coins", ()), bound["factor"]):
         units.require(formula, 0, "a share")
@@ -167,7 +168,16 @@ class _Run(Run):
         with self.proof.box.inside():
             super()._new_sample(p)
 
+    def _lojasiewicz(self, w: Fraction, i: int) -> None:
+        _need(w >= 0, "a multiplier is negative")
+        g = self._shared_gradient(i)
+        self.product(-w, g, g, (MEAN,))
+        self.values[i] += cast(Fraction, 2 * w * self.proof.pl)
+
     def condition(self, w: Fraction, name: str, *numbers: int) -> None:
+        if name == "pl":
+            self._lojasiewicz(w, *numbers)
+            return
         plain = {"strong": "pair", "strong across": "across"}.get(name)
         if plain is None:
             _need(name in CONDITIONS, f"there is no condition {name!r} here")
@@ -211,6 +221,10 @@ class _Proof(Rate):
         super().__init__(read | {"problem": _problem(stated, piece.values)})
         self.mu = value_of(stated["mu"], piece.values)
         _need(self.mu >= 0 and (self.problem.convex or not self.mu), "it needs mu >= 0, and convex functions for a mu")
+        self.pl = value_of(stated.get("pl") or "0", piece.values)
+        _need(
+            self.pl >= 0 and not (self.problem.convex and self.pl), "it needs pl >= 0, and nonconvex functions for a pl"
+        )
         n = value_of(stated["n"], piece.values)
         _need(n >= 1 and (isinstance(n, Quotient) or n.denominator == 1), "n is a number of workers")
         self.problem.n = cast(Fraction, n)
@@ -324,7 +338,8 @@ def check_theorem(certificate: dict, expected: Expected = None) -> str:
     """The proved sentence; Refused if the certificate does not prove it, or states something else than expected."""
     _sealed(certificate, [*FIELDS, *_present(certificate, OPTIONAL_FIELDS)], FORMAT, "a certificate of a theorem")
     about = _keys(certificate["about"], ("method", "hyper", "measure"), "about")
-    problem = _keys(certificate["problem"], ("functions", "mixing", *OF_THE_PROBLEM, *ERRORS), "the problem")
+    formulas = [name for name in OF_THE_PROBLEM if name != "pl"] + _present(certificate["problem"], ("pl",))
+    problem = _keys(certificate["problem"], ("functions", "mixing", *formulas, *ERRORS), "the problem")
     bound = _keys(certificate["bound"], ("factor", "start", "floor"), "bound")
     pieces = [_keys(piece, OF_A_PIECE, "a piece") for piece in _list(certificate["pieces"], "pieces")]
     _need(1 <= len(pieces) <= MAX_PIECES, f"a proof has 1 to {MAX_PIECES} pieces")

@@ -69,6 +69,9 @@ class Box:
         for degrees, coefficients in polynomials.raised(table, ELEVATIONS):
             if all(c > 0 for (c,) in coefficients.values()):
                 return not strictly or self._reach_all_faces(list(coefficients), degrees)
+            corners = itertools.product(*({0, n} for n in degrees))
+            if any(coefficients.get(corner, [0])[0] < 0 for corner in corners):  # these are values
+                break
         return False
 
     def _reach_all_faces(self, indices: list[polynomials.Powers], degrees: polynomials.Powers) -> bool:

@@ -73,6 +73,8 @@ def _problem(problem: dict, has_one_matrix: bool) -> str:
         for name, kind in COMPRESSORS.items()
         if problem[name] is not None
     ]
+    if problem.get("pl") is not None:
+        limits.append(f"|grad f|^2 >= 2 {_bracketed(problem['pl'])} (f - inf f) everywhere")
     if problem["mixing"] is not None:
         matrices = "all steps mix by one symmetric matrix" if has_one_matrix else "mixing is symmetric"
         limits.append(f"{matrices} with eigenvalues in [{', '.join(problem['mixing'])}] on deviations")

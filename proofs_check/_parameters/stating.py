@@ -134,9 +134,13 @@ def _for_every_L(chart: Chart, units: Mapping[str, int]) -> Chart:
     more = tuple(map(Parameter, SCALE))
     scale = more[0].symbol / more[1].symbol
     scaled = {one.name: one.symbol * scale ** units[one.name] for one in chart.parameters}
-    hyper = {name: substituted(v, scaled) for name, v in statement.values.items() if name in chart.question.hyper._fields}
+    hyper = {
+        name: substituted(v, scaled) for name, v in statement.values.items() if name in chart.question.hyper._fields
+    }
     limits = tuple(limit / scale for limit in statement.limits)
-    return Chart(replace(statement, parameters=(*statement.parameters, *more), values=statement.values | hyper, limits=limits))
+    return Chart(
+        replace(statement, parameters=(*statement.parameters, *more), values=statement.values | hyper, limits=limits)
+    )
 
 
 def _faces_left_out(chart: Chart) -> set[str]:
@@ -158,7 +162,7 @@ def _faces_left_out(chart: Chart) -> set[str]:
 def _traced(chart: Chart) -> Data:
     """The method and its problems, at L = 1."""
     scripted = chart.round
-    problem = rates._problem(scripted.setting) | {"mu": str(scripted.strong)}
+    problem = rates._problem(scripted.setting) | {"mu": str(scripted.strong), "pl": rates._text(scripted.setting.pl)}
     known = {"functions", "L", "mixing", *OF_THE_PROBLEM, *ERRORS}
     if unknown := [name for name, value in problem.items() if value and name not in known]:
         raise Unsupported(f"a certificate for all parameters with {unknown[0]}")
@@ -191,7 +195,7 @@ def _guesses(chart: Chart) -> Iterator[dict[str, int]]:
     hyper = {
         s.name for name in values.keys() & chart.question.hyper._fields for s in sp.Tuple(values[name]).free_symbols
     }
-    of_mu = {s.name for s in sp.Tuple(values.get("mu", 0)).free_symbols}
+    of_mu = {s.name for s in sp.Tuple(values.get("mu", 0), values.get("pl", 0)).free_symbols}
     names = [parameter.name for parameter in chart.parameters]
     choices = [(1,) if {name} == of_mu else UNITS if name in hyper else (0,) for name in names]
     for units in itertools.product(*choices):
@@ -227,7 +231,9 @@ def stated(statement: RateStatement) -> Data:
     highs = [limit(high, STEP_SIZE not in left_out, STEP_SIZE) for high in chart.statement.limits]
     parameters.append({"name": STEP_SIZE, "low": ["<", "0"] if statement.limits else highs[0], "highs": highs})
     symbols = {name: symbol(name) for name in units}
-    fields["problem"]["mu"] = with_L(expression(fields["problem"]["mu"], symbols), OF_THE_PROBLEM["mu"])
+    for name, unit in OF_THE_PROBLEM.items():
+        if unit and fields["problem"][name]:
+            fields["problem"][name] = with_L(expression(fields["problem"][name], symbols), unit)
     bound: Data = {"factor": with_L(statement.factor, 0)}
     for part, terms in (("start", statement.start), ("floor", statement.floor)):
         bound[part] = {str(name): with_L(term, of_bound[name]) for name, term in terms.items() if name in of_bound}
@@ -250,7 +256,7 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
         else:
             parameters.append(Parameter(name, Range.SHARE if highs[0].is_included else Range.COMPLEMENT))
     about, problem, bound = certificate["about"], certificate["problem"], certificate["bound"]
-    texts = {name: problem[name] for name in OF_THE_PROBLEM if problem[name] is not None} | about["hyper"]
+    texts = {name: problem[name] for name in OF_THE_PROBLEM if problem.get(name) is not None} | about["hyper"]
     values = {name: read(text) for name, text in texts.items()}
     if problem["mixing"]:
         values["mixing"] = tuple(map(read, problem["mixing"]))

@@ -4,20 +4,12 @@ zeta2_sup bounds their mean, which is the same for n = 2.
 
 from __future__ import annotations
 
-from typing import Any
-
-from verify_rates.solvers.measures import function_gap
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
+from verify_rates.theory.theorems._means import mean_gap_after_steps
 from verify_rates.theory.theorems.common import NOISY, around
 
 PAPER = Paper("A Field Guide to Federated Optimization", "arXiv 2107.06917", kind="convergence")
-
-
-def mean_gap_after_steps(states: list[Any], w: Any, h: Any) -> Any:
-    """The mean of ``f(x_t) - f*`` over t = 1..N."""
-    return sum(function_gap(s, w, h) for s in states[1:]) / (len(states) - 1)
-
 
 CLAIMS = [
     Claim(

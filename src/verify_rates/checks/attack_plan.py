@@ -76,14 +76,14 @@ def joined(result: Result, found: Attack | None) -> Result:
     """The result with what the attack found.  A counterexample is one more check, and its witness comes first."""
     if found is None or (result.verdict is Verdict.REFUTED and not found.check):
         return result
-    checks = result.checks
-    message = f"{result.message}; {found.sentence}"
-    if found.check:
-        checks = [found.check, *checks]
-        detail = found.check.message and f" ({found.check.message})"
-        border = found.border and f"; {found.border}"
-        message = f"false at {shown(found.beaten)}{detail}{border}"
-    return replace(result, checks=checks, verdict=judge(result.claim, checks), message=message, attack=found)
+    if not found.check:
+        return replace(result, message=f"{result.message}; {found.sentence}", attack=found)
+    checks = [found.check, *result.checks]
+    detail = found.check.message and f" ({found.check.message})"
+    border = found.border and f"; {found.border}"
+    message = f"false at {shown(found.beaten)}{detail}{border}"
+    verdict = judge(result.claim, checks)
+    return replace(result, checks=checks, verdict=verdict, message=message, attack=found, scope="", certificates={})
 
 
 class _Campaign:

@@ -7,9 +7,10 @@ import time
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from verify_rates.checks._all_parameters.budget import seconds_for
 from verify_rates.checks.base.meanings import shared, unused, without_start
 from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import Check, State, Verdict, judge, kinds_in_words, outcome, undecided
+from verify_rates.checks.base.verdicts import PASSES, Check, State, Verdict, judge, kinds_in_words, outcome, undecided
 from verify_rates.checks.by_runs.formula import check_formula
 from verify_rates.checks.reports.result import Result
 from verify_rates.solvers.own import blamed
@@ -17,6 +18,7 @@ from verify_rates.support.later import later
 from verify_rates.theory.claims import COVERS, Claim, claims
 
 with later():  # a stored result needs none of these
+    from verify_rates.checks._all_parameters.scope import Source, kept_of, scope_of
     from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, with_chosen_letters
     from verify_rates.checks.attacks.orders import check_order
     from verify_rates.checks.base.points import check_names, check_points
@@ -46,13 +48,38 @@ def examined(claim: Claim, settings: Json) -> Result:
     if not claim.not_checkable:
         with blamed():
             checks = evidence(claim, SUITES[settings["suite"]], settings["seed"], settings["data"])
-    result = Result(claim, judge(claim, checks), checks, "", time.perf_counter() - began)
+    result = _for_all_parameters(_told(Result(claim, judge(claim, checks), checks, "")), settings["suite"])
+    return replace(result, seconds=time.perf_counter() - began)
+
+
+def _told(result: Result) -> Result:
+    claim, checks = result.claim, result.checks
     if claim.unknown_constants:
         return replace(result, message=checks[-1].message)
     sentences = [_message(result), shared(claim, checks), without_start(claim), unused(claim, checks)]
     if claim.chooses_points and result.verdict is not Verdict.REFUTED:
         sentences.append(chosen_points(checks))
     return replace(result, message="; ".join(filter(None, sentences)))
+
+
+def _for_all_parameters(result: Result, suite: str) -> Result:
+    """The result with the scope of a proof, if there is one.  The quick suite only checks those of the catalogue."""
+    claim = result.claim
+    if result.verdict not in PASSES or claim.check:
+        return result
+    is_searched = suite != "quick" or claims().get(claim.id) != claim
+    scope = scope_of(claim, Source(kept_of(claim), seconds_for(suite) * is_searched))
+    if scope is None:
+        return result
+    proved = f"proved in fractions {scope.text}"
+    is_raised = scope.is_whole and result.verdict is not Verdict.CERTIFIED
+    return replace(
+        result,
+        verdict=Verdict.CERTIFIED if is_raised else result.verdict,
+        message=f"{proved}; besides, {result.message}" if is_raised else f"{result.message}; {proved}",
+        scope=scope.text,
+        certificates=scope.certificates,
+    )
 
 
 def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None = None) -> list[Check]:
@@ -110,7 +137,8 @@ def mutated(result: Result, factor: float) -> Result:
     checks = [_unless_signed(check, factor) for check in result.checks]
     verdict = judge(result.claim, checks, factor)
     scaled = [_scaled(check, factor) for check in checks]
-    return replace(result, verdict=verdict, checks=scaled, message=f"bound times {factor:g}: {verdict.sentence}")
+    message = f"bound times {factor:g}: {verdict.sentence}"
+    return replace(result, verdict=verdict, checks=scaled, message=message, scope="", certificates={})
 
 
 def _unless_signed(check: Check, factor: float) -> Check:

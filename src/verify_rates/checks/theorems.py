@@ -26,6 +26,7 @@ STORED = Path(__file__).with_suffix(".json")
 RTOL_STORED = 1e-3  # the table shows ratios with three digits
 RTOL_SEARCHED = 0.05  # step sizes are searched to 0.2 %, and the best one may lie in a flat valley
 DIGITS = 9
+WHOLE_ROUNDS = ", after whole rounds"  # the page says it once for all rows
 READ = {"paper": "paper", "paper (secondary)": "second hand", "recalled": "from memory", "derived": "our form"}
 
 Entry = Json
@@ -57,6 +58,8 @@ def entry_of(result: Result) -> Entry:
         "points": len(grid),
         "noisy runs": claim.setting.noise and has_runs,
     }
+    if result.scope:
+        entry["scope"] = result.scope
     pairs = [(check.bound, check.upper) for check in grid if check.bound and _has_upper_end(check)]
     if len(pairs) < len(grid):
         return entry
@@ -159,6 +162,8 @@ def _verdict_words(entry: Entry) -> str:
     if _recollection_fails(entry):
         return RECOLLECTION_FAILS
     verdict = Verdict(entry["verdict"])
+    if "scope" in entry:
+        return f"{verdict.value} {entry['scope'].removesuffix(WHOLE_ROUNDS)}"
     return "case holds" if verdict is Verdict.CONSISTENT and entry.get("proved on the grid") else verdict.value
 
 

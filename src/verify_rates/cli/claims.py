@@ -9,7 +9,7 @@ import re
 import shutil
 import sys
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -84,7 +84,8 @@ REPLAYS_SHOWN = 5  # refuted claims whose replay is spelt out
 @click.option(
     "--witness-dir",
     metavar="DIR",
-    help="Write the witnesses of refuted claims here, each with a NumPy script.",
+    help="Write the witnesses of refuted claims here, each with a NumPy script, "
+    "and the certificates of claims that are proved for all parameters.",
 )
 def check(globs, suite, files, attack, data, json_out, html, junit, seed, jobs, scheduler, strict, fresh, witness_dir):
     """Check claims against exact worst cases and runs.
@@ -113,6 +114,8 @@ def check(globs, suite, files, attack, data, json_out, html, junit, seed, jobs, 
     )
     _deliver(report, json_out, junit)
     _keep_witnesses(report, witness_dir, files)
+    if witness_dir:
+        _keep_certificates(report, Path(witness_dir))
     if html:
         say(f"The report is in {write_html(report, html)}.")
     if closing := report.closing():
@@ -163,6 +166,17 @@ def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
         report.save(json_out)
     if junit:
         save(report, junit)
+
+
+def _keep_certificates(results: Iterable[Result], folder: Path) -> None:
+    """Those of proofs for all parameters, as files for ``check-certificate``."""
+    for result in results:
+        for part, certificate in result.certificates.items():
+            path = folder / f"{_file_name(result.claim.id)}.{part}.certificate.json"
+            try:
+                write_atomically(path, json.dumps(certificate) + "\n")
+            except OSError as error:
+                raise UsageError(f"cannot write the certificate {str(path)!r}: {error.strerror or error}.") from None
 
 
 def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> None:

@@ -77,6 +77,8 @@ def basis(result: Result) -> str:
         told.append(f"{what} {_counted(where, count)}")
     if any(c.certified for c in used):
         told.append("rational certificates")
+    if result.scope:
+        told.append(f"proved {result.scope}")
     return ", ".join(told)
 
 

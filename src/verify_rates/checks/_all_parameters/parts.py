@@ -73,6 +73,7 @@ class Part:
             start=bound.start,
             floor=bound.floor,
             constants=constants or {},
+            lag=int(self.claim.take == "run"),  # its mean is taken after the steps
         )
         fixed = {STEP_SIZE: step_size} if STEP_SIZE in self.values else {}
         return replace(statement, values={**statement.values, **fixed})
@@ -125,11 +126,13 @@ class Part:
         def is_nonnegative(difference: sp.Expr) -> bool:
             return any(signs.is_nonnegative(substituted(difference, constants)) for signs in all_signs)
 
-        firsts = (is_nonnegative(starts[letter]) or is_nonnegative(starts[letter] + floors[letter]) for letter in Letter)
+        firsts = (
+            is_nonnegative(starts[letter]) or is_nonnegative(starts[letter] + floors[letter]) for letter in Letter
+        )
         return all(map(is_nonnegative, differences)) and all(firsts)
 
     def bounds_noise_by_G2(self, proved: Bound) -> bool:
-        """A claim's G2 bounds the gradients with their noise.  So a theorem may take min(sigma2, G2) as the variance."""
+        """A claim's G2 bounds the gradients with their noise.  So the variance is at most min(sigma2, G2)."""
         noises = {Letter.SIGMA2, Letter.G2}
         return noises <= {*self.bound.floor} and noises.isdisjoint({*proved.start, *self.bound.start})
 
@@ -146,7 +149,9 @@ class Part:
                 return tuple(map(written, expression))
             return signs.resolved(substituted(expression, {name: value}))
 
-        start, floor = ({k: written(term) for k, term in terms.items()} for terms in (self.bound.start, self.bound.floor))
+        start, floor = (
+            {k: written(term) for k, term in terms.items()} for terms in (self.bound.start, self.bound.floor)
+        )
         return replace(
             self,
             name=self.name + label,

@@ -23,7 +23,9 @@ TINY = Fraction(1, 2**24)
 SHARES = (TINY, Fraction(1, 16), Fraction(1, 4), Fraction(1, 2), Fraction(3, 4), Fraction(1))  # where limits are read
 MAX_LIMITED = 3  # parameters on which a fitted limit depends
 SLOPE_TOLERANCE = 0.01
-ROUNDING = 1e-9  # relative, of a root in doubles
+MAX_DENOMINATOR = 1000
+DIGITS = 3
+ROUNDING = 1e-6  # relative, of a root in doubles
 WIDENINGS = (1, 1.02, 1.1, 1.3)  # of a fitted limit, until it is shown to be one
 N = symbol("n")
 
@@ -80,7 +82,9 @@ def _limits(part: Part) -> Iterator[sp.Expr]:
         yield from itertools.islice(filter(part.allows_only_steps_up_to, _monomials(part)), 1)
     for limit in part.limits:
         signs = Signs(part.parameters)
-        if all(signs.is_nonnegative(value.xreplace({GAMMA: limit})) for value, _ in part.polynomials if value.has(GAMMA)):
+        if all(
+            signs.is_nonnegative(value.xreplace({GAMMA: limit})) for value, _ in part.polynomials if value.has(GAMMA)
+        ):
             yield limit
             return
 
@@ -112,10 +116,14 @@ def _monomials(part: Part) -> Iterator[sp.Expr]:
     largest = max(longest(point) / math.prod(map(pow, point, powers)) for point in points)
     if math.isfinite(largest):
         shape = sp.Mul(*(one.share**power for one, power in zip(used, powers, strict=True)))
-        yield from (sp.factor(_rounded_up(largest * widening) * shape) for widening in WIDENINGS)
+        yield from (sp.factor(_simple_above(largest * widening) * shape) for widening in WIDENINGS)
 
 
-def _rounded_up(number: float) -> sp.Expr:
-    simple = Fraction(number).limit_denominator(1000)
-    is_simple = math.isclose(simple, number, rel_tol=ROUNDING * 1000)
-    return sp.Rational(simple if is_simple else Fraction(Context(3, ROUND_CEILING).create_decimal(number)))
+def _simple_above(number: float) -> sp.Expr:
+    simple = Fraction(number).limit_denominator(MAX_DENOMINATOR)
+    return sp.Rational(simple) if math.isclose(simple, number, rel_tol=ROUNDING) else rounded_up(sp.Rational(number))
+
+
+def rounded_up(number: sp.Expr) -> sp.Expr:
+    """To a few digits."""
+    return sp.Rational(Fraction(Context(DIGITS, ROUND_CEILING).divide(int(number.p), int(number.q))))

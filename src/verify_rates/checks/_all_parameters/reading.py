@@ -23,6 +23,7 @@ from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, NoProof, 
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.random_round import Letter
 from verify_rates.theory.symbolic.reachable.reach import period
+from verify_rates.theory.theorems._means import MEANS_AFTER_STEPS
 
 N, L = symbol("N"), symbol("L")
 ERRORS = (Letter.SIGMA2, Letter.ZETA2_STAR, Letter.ZETA2_SUP, Letter.G2, Letter.DELTA2)
@@ -34,6 +35,7 @@ COUNTS = {"H": (2, 4, 8), "tau": (1, 2, 4)}  # they stay numbers in a proof
 RADIUS = Parameter("s", Range.COMPLEMENT)  # of the mixing matrix's spectrum: the root of rho
 LOSS = Parameter("loss", Range.COMPLEMENT)  # the root of 1 - delta
 SOME_NUMBER = 0.25
+NONCONVEX = "smooth"
 
 Numbers = Mapping[str, sp.Expr]
 
@@ -92,8 +94,15 @@ def has_form_of_a_rate(claim: Claim) -> bool:
         return False
     if claim.measure == CONTRACTION or letters_in(claim.measure) or setting.objective is not None:
         return False
-    is_taken = claim.take in ("last", "mean", "best") or (claim.take, claim.measure, start) == JENSEN
-    return is_taken and (setting.per_worker or setting.n == 1) and initial_of(claim) == start
+    initial = initial_of(claim)
+    is_taken = claim.take in ("last", "mean", "best") or (claim.take, claim.measure, initial) == JENSEN
+    is_taken = is_taken or (claim.take == "run" and claim.measure in MEANS_AFTER_STEPS)
+    return is_taken and (setting.per_worker or setting.n == 1) and initial in (start, STARTS[NONCONVEX])
+
+
+def _class_of(claim: Claim) -> str:
+    """A bound in f(x_0) - f* is proved for all smooth functions.  Strongly convex ones meet the PL condition."""
+    return NONCONVEX if initial_of(claim) == STARTS[NONCONVEX] else claim.setting.functions
 
 
 def _relations(claim: Claim) -> list[sp.Rel]:
@@ -154,7 +163,7 @@ class _Texts:
 
     @property
     def start(self) -> str:
-        return STARTS_AT_ONE[STARTS[self.claim.setting.functions]]
+        return STARTS_AT_ONE[STARTS[_class_of(self.claim)]]
 
     def read(self, expression: sp.Expr) -> sp.Expr:
         value = substituted(_plain(expression), self.known)
@@ -196,10 +205,15 @@ class _Texts:
         _refuse_unless(setting.noise or Letter.SIGMA2 not in named, "the claim has no noise, but names it")
         named = named - {Letter.DELTA2} | ({Letter.DELTA2} if setting.compressor == "absolute" else set())
         _refuse_unless(all(self.known.get(letter, 0) == 0 for letter in SQUARES), "the claim fixes a size")
-        assumed: dict[str, object] = {str(letter): int(letter not in self.known) for letter in ERRORS if letter in named}
+        assumed: dict[str, object] = {
+            str(letter): int(letter not in self.known) for letter in ERRORS if letter in named
+        }
         if setting.shared_minimiser:
             assumed[Letter.ZETA2_STAR] = 0
-        return assumed | {"functions": setting.functions, "measure": self.claim.measure}
+        if _class_of(self.claim) == NONCONVEX:
+            assumed.pop(Letter.ZETA2_STAR, None)
+        measure = MEANS_AFTER_STEPS[self.claim.measure] if self.claim.take == "run" else self.claim.measure
+        return assumed | {"functions": _class_of(self.claim), "measure": measure}
 
 
 def _bound(texts: _Texts, steps_per_round: int) -> tuple[sp.Expr, Terms, Terms]:
@@ -240,7 +254,7 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     used = _names(factor, *start.values(), *floor.values(), *values.values(), *(one.value for one in conditions))
 
     of_problem = ["n", *({COMPRESSORS.get(claim.setting.compressor)} & OF_THE_PROBLEM.keys())]
-    if claim.setting.functions != "smooth" and "mu" in {*used, *texts.known}:
+    if claim.setting.functions != NONCONVEX and "mu" in {*used, *texts.known}:
         of_problem.append("mu")
     values |= {field: texts.read(symbol(field)) for field in of_problem}
     ranges = {field: OF_THE_PROBLEM[field] for field in of_problem}
@@ -264,6 +278,8 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
         scaled = {letter: [terms[letter] for terms in (start, floor) if letter in terms] for letter in Letter}
     if values[STEP_SIZE] == GAMMA:
         del values[STEP_SIZE]
+    if "mu" in values and _class_of(claim) == NONCONVEX:
+        values["pl"] = values.pop("mu")
     take = Take.LAST if claim.take == "last" else Take.MEAN_OF_STEPS
     whole = Part(claim, name, take, parameters, values, texts.assumed(), tuple(conditions), Bound(factor, start, floor))
     whole = whole.where("L", sp.S.One)

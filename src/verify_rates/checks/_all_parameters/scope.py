@@ -15,9 +15,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 import sympy as sp
+from sympy.polys.polyerrors import BasePolynomialError
 
 from verify_rates.checks._all_parameters.parts import Bound, Part
-from verify_rates.checks._all_parameters.proposals import proposals
+from verify_rates.checks._all_parameters.proposals import proposals, rounded_up
 from verify_rates.checks._all_parameters.reading import UNITS, Reading, has_form_of_a_rate, numbers_of, read, unit_of
 from verify_rates.checks._all_parameters.signs import GAMMA
 from verify_rates.checks.base.records import Json
@@ -38,7 +39,8 @@ KEPT = Path(__file__).with_name("kept")
 MAX_HALVINGS = 5  # of a part
 SHARE_OF_A_TRY = 1 / 3  # of the time that is left
 GUESS = 4.0  # at an unknown constant
-FAILURES = (NoProof, Refused, Unsupported, UsageError)
+# A user's formula or step may fail in any of these ways when it meets functions in place of numbers.
+FAILURES = (NoProof, Unsupported, UsageError, ValueError, TypeError, ArithmeticError, BasePolynomialError)
 
 
 class Proved(NamedTuple):
@@ -55,12 +57,11 @@ class Scope(NamedTuple):
     Attributes
     ----------
     is_whole : no parameter has to keep a value, and every N is covered.
-    constants : values of the claim's unknown constants with which it holds.
+    certificates : by the names of their parts.
     """
 
     text: str
     is_whole: bool
-    constants: Mapping[str, sp.Expr]
     certificates: Mapping[str, Json]
 
 
@@ -123,9 +124,11 @@ def scope_of(claim: Claim, source: Source) -> Scope | None:
     ranges = list(dict.fromkeys(text for reading in readings.values() for text in reading.ranges))
     has_rounds = any(reading.steps_per_round > 1 for reading in readings.values())
     text = "for all parameters" + f" with {_listed(ranges)}" * bool(ranges) + f" at {', '.join(places)}" * bool(places)
+    if constants:
+        text += f", where {_listed([f'{name} = {float(value):g}' for name, value in constants.items()])} will do"
     text += ", after whole rounds" * has_rounds
     certificates = {one.part.name: one.certificate for one in proved}
-    return Scope(text, not (places or has_rounds), constants, certificates)
+    return Scope(text, not (places or has_rounds), certificates)
 
 
 def _listed(texts: Sequence[str]) -> str:
@@ -187,7 +190,7 @@ def _faces_left_out(part: Part, certificate: Json) -> Iterator[Part]:
 def _constants(proved: Sequence[Proved]) -> dict[str, sp.Expr]:
     """Values of the claim's unknown constants.  Refused unless all theorems imply the claim with them."""
     each = list(map(_own_constants, proved))
-    largest = {name: max(own[name] for own in each) for name in itertools.chain(*each[:1])}
+    largest = {name: rounded_up(max(own[name] for own in each)) for name in itertools.chain(*each[:1])}
     checked = proved if largest or len(proved) == 1 else ()
     if not all(one.part.follows_from(one.bound, largest) for one in checked):
         raise Refused("its theorem is not shown to imply the claim")

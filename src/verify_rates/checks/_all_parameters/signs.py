@@ -53,7 +53,9 @@ def value_at(expression: sp.Expr, values: Mapping[str, Scalar]) -> Scalar:
 def _terms(expression: sp.Expr) -> int:
     """At least as many as its numerator or its denominator can have."""
     if expression.is_Pow and expression.exp.is_Rational:
-        return math.comb(_terms(expression.base) + min(abs(expression.exp.p), MAX_TERMS) - 1, _terms(expression.base) - 1)
+        return math.comb(
+            _terms(expression.base) + min(abs(expression.exp.p), MAX_TERMS) - 1, _terms(expression.base) - 1
+        )
     sizes = map(_terms, expression.args)
     return min(MAX_TERMS + 1, math.prod(sizes) if expression.is_Mul else max(1, sum(sizes)))
 
@@ -189,7 +191,9 @@ class Signs:
 
 
 def _is_irrational(part: sp.Expr) -> bool:
-    return not (part.is_Rational or part.is_Symbol or part.is_Add or part.is_Mul or (part.is_Pow and part.exp.is_Integer))
+    return not (
+        part.is_Rational or part.is_Symbol or part.is_Add or part.is_Mul or (part.is_Pow and part.exp.is_Integer)
+    )
 
 
 def polynomial_conditions(parameters: Sequence[Parameter], conditions: Sequence[Condition]) -> list[Condition]:

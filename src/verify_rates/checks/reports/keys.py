@@ -17,6 +17,7 @@ from importlib import metadata
 from pathlib import Path
 
 from verify_rates.arguments.userfile import digest, local_sources
+from verify_rates.checks._all_parameters.budget import seconds_for
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import SCHEMA_VERSION
 from verify_rates.errors import UsageError
@@ -51,7 +52,7 @@ def key(
     """The name of a claim's entry.  It is a hash of:
 
     - the package's sources and the versions of its libraries;
-    - the claim's record, the suite and the seed;
+    - the claim's record, the suite, the time for a proof for all parameters, and the seed;
     - the user's files (``files``, and those of its method and measures), with the neighbours that they import;
     - the user's functions that the claim names, with the values that they read;
     - the bytes of all data files.
@@ -67,6 +68,7 @@ def key(
         "files": digest(sorted(sources)),
         "objects": dict(_objects(claim, functions)),
         "suite": suite,
+        "seconds": seconds_for(suite),
         "seed": seed,
         "data": None if data is None else _file_digest(Path(data)),
     }

@@ -42,6 +42,8 @@ def on_answers(results: Sequence[Result]) -> Iterator[str]:
     yield from on_open_step_sizes(results)
     if proved := [result for result in results if result.proof]:
         yield f"Also {proved[0].proof}: {_ids(proved)}."
+    for scope in dict.fromkeys(result.scope for result in results if result.scope):
+        yield f"Certified {scope}: {_ids([result for result in results if result.scope == scope])}."
     for result in results:
         has_answer = result.claim.unknown_constants or result.claim.chooses_points
         if has_answer and not needs_remark(result):
@@ -88,7 +90,7 @@ def on_coverage(results: Sequence[Result], attacked: bool) -> Iterator[str]:
 
 def _at_listed_points_only(result: Result) -> bool:
     is_searched = result.claim.unknown_constants or (result.attack and result.attack.points)
-    return not (result.proof or result.claim.covers or is_searched)
+    return not (result.proof or result.scope or result.claim.covers or is_searched)
 
 
 def on_open_step_sizes(results: Sequence[Result]) -> Iterator[str]:

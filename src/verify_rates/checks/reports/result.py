@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 
 from verify_rates.checks.attacks.attack_record import Attack
 from verify_rates.checks.base.records import Json
@@ -32,6 +33,8 @@ class Result(Typeset):
     seconds: float = 0.0
     cached: bool = False
     attack: Attack | None = None  # the search of the claim's whole domain, where one was asked for
+    scope: str = ""  # of a proof that goes beyond the checked points, such as "for all parameters at H = 2, 4 and 8"
+    certificates: Mapping[str, Json] = field(default_factory=dict, repr=False)  # of that proof, by their parts
 
     @property
     def tightness(self) -> float | None:
@@ -138,6 +141,7 @@ class Result(Typeset):
             "provenance": claim.provenance,
             "message": self.message,
             "proof": self.proof,
+            "scope": self.scope,
             "seconds": round(self.seconds, 3),
             "cached": self.cached,
             "checks": [check.to_json() for check in self.checks],

@@ -64,7 +64,7 @@ class Store:
     def put(self, key: str, result: Result) -> None:
         """Write the result; where the disk refuses, a warning, and the run goes on."""
         try:
-            write_atomically(self.path(key), json.dumps(result.to_json()))
+            write_atomically(self.path(key), json.dumps(result.to_json() | {"certificates": result.certificates}))
         except OSError as error:
             warning = f"the result of {result.claim.id} is not kept: {error.strerror or error}"
             warnings.warn(warning, StoreWarning, stacklevel=2)
@@ -110,4 +110,5 @@ def from_json(claim: Claim, data: Point) -> Result:
     if data["id"] != claim.id:
         raise ValueError("another claim's result")
     checks = [check_from(entry) for entry in data["checks"]]
-    return Result(claim, Verdict(data["verdict"]), checks, data["message"], float(data["seconds"]))
+    result = Result(claim, Verdict(data["verdict"]), checks, data["message"], float(data["seconds"]))
+    return replace(result, scope=data.get("scope", ""), certificates=data.get("certificates", {}))

@@ -1,0 +1,250 @@
+"""A claim gets a scope only if an accepted theorem implies it as it is stated."""
+
+import json
+import random
+from dataclasses import replace
+from fractions import Fraction
+from typing import NamedTuple
+
+import pytest
+import sympy as sp
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates.checks._all_parameters.budget import VARIABLE
+from verify_rates.checks._all_parameters.scope import KEPT, Source, kept_of, scope_of
+from verify_rates.checks._all_parameters.signs import GAMMA, Condition, keep_below, polynomial_conditions
+from verify_rates.checks.pipeline import mutated
+from verify_rates.checks.reports.store import Store
+from verify_rates.cli import main
+from verify_rates.errors import UsageError
+from verify_rates.solvers.method import method
+from verify_rates.solvers.words import Shared, grad, mean
+from verify_rates.theory.claims import Claim, Setting, claims
+from verify_rates.theory.lyapunov._letters.statement import Parameter, symbol
+
+AT_H = "at H = 2, 4 and 8"
+ROUNDS = ", after whole rounds"
+SCOPES = {
+    "acco.3.per_worker": "",
+    "beznosikov_2020.cgd": " with mu > 0",
+    "deco.5.per_worker": " at tau = 1, 2 and 4",
+    "gorbunov_2020.dcgd": "",
+    "khaled_2019.cor1": f" {AT_H}{ROUNDS}",
+    "lian_2017.thm1": "",
+    "mergecomp.2": ", where C = 1.4 will do",
+}
+
+
+def kept_scope(claim, parts=None):
+    kept = {name: path for name, path in kept_of(claim).items() if parts is None or name.startswith(parts)}
+    return scope_of(claim, Source(kept))
+
+
+@pytest.mark.parametrize("name", SCOPES)
+def test_a_kept_certificate_proves_its_claim(name):
+    assert kept_scope(claims()[name]).text == "for all parameters" + SCOPES[name]
+
+
+@pytest.mark.slow
+def test_every_kept_certificate_is_needed_and_fits_its_claim_and_the_step():
+    for folder in KEPT.iterdir():
+        claim = claims()[folder.name]
+        assert kept_scope(claim).certificates.keys() == kept_of(claim).keys(), folder.name
+
+
+def changed(name, old=None, new=None, setting=None, **fields):
+    claim = claims()[name]
+    if old:
+        assert old in claim.bound
+        fields["bound"] = claim.bound.replace(old, new)
+    return replace(claim, setting=replace(claim.setting, **setting or {}), **fields)
+
+
+DECO, LOCAL, STRONG = "deco.5.per_worker", "khaled_2020.thm2", "khaled_2020.thm1"
+NOT_IMPLIED = {
+    "a smaller start": changed(DECO, "4*F0", "3.99*F0"),
+    "a better power of delta": changed(DECO, "delta**2", "delta"),
+    "a term that is left out": changed(DECO, " + 2*tau*sigma2/n", ""),
+    "a bound that falls faster": changed(DECO, "(gamma*N)", "(gamma*N**2)"),
+    "a bound that is right for L = 1 alone": changed(DECO, "4*L**2", "4*L"),
+    "a constant that is taken off": changed(DECO, "4*F0/(gamma*N)", "4*F0/(gamma*N) - 1e-9"),
+    "a longer step": changed(DECO, when=("c <= 1.01",)),
+    "a step without a limit": changed(DECO, when=()),
+    "a limit for long runs alone": changed(DECO, when=("c <= N",)),
+    "the class of the average": changed(DECO, setting={"per_worker": False}),
+    "another compressor": changed(DECO, setting={"compressor": "unbiased"}),
+    "another method": changed(DECO, method="ef_sgd"),
+    "another measure": changed(DECO, measure="function_gap"),
+    "the last state": changed(DECO, take="last"),
+    "the average of nonconvex iterates": changed(DECO, take="average_iterate"),
+    "any first state": changed(DECO, free=True),
+    "a lower bound": changed(DECO, relation=">="),
+    "a part of a claim": changed(DECO, partial=True),
+    "heterogeneity at one point": changed(DECO, "zeta2_sup", "zeta2_star"),
+    "another kind of heterogeneity": changed(DECO, "zeta2_sup", "zeta2"),
+    "workers that differ": changed(LOCAL, when=("gamma <= 1/(4*L)",)),
+    "nonconvex functions": changed(LOCAL, setting={"functions": "smooth"}),
+    "a start in function values": changed(LOCAL, initial="function_gap"),
+    "a limit that is right for L = 1 alone": changed(LOCAL, when=("gamma <= 1/4", "zeta2_sup == 0")),
+    "a schedule": changed(LOCAL, lets={"gamma": "c/(4*L*(t + 1))"}),
+    "noise that the bound does not name": changed(LOCAL, bound="2*V0/(gamma*N)"),
+    "a faster factor": changed(STRONG, "(1-gamma*mu)**N", "(1-1.01*gamma*mu)**N"),
+    "one step ahead": changed(STRONG, "**N", "**(N + 1)"),
+    "a faster exponential": changed(STRONG, "(1-gamma*mu)**N", "exp(-1.1*gamma*mu*N)"),
+    "a longer step for a large omega": changed("gorbunov_2020.dcgd", when=("gamma*L*(1+omega/n) <= 1", "mu > 0")),
+    "a denominator of any sign": changed("lian_2017.thm1", when=("b > 0", "rho < 1")),
+    "shorter runs": changed("khaled_2019.cor1", when=("H <= 2*sqrt(N/n)",)),
+    "G2 that pays for too little": changed("yu_2019a.thm1", "4*gamma**2", "3.9*gamma**2"),
+    "an order without heterogeneity": changed("mergecomp.2", " + zeta2_sup", ""),
+}
+IMPLIED = {
+    "a larger start": changed(DECO, "4*F0", "5*F0"),
+    "the best step": changed(DECO, take="best"),
+    "another letter of the start": changed(LOCAL, "2*V0/(gamma*N)", "2*R2/(gamma*N) + R2*L/N"),
+    "a slower factor": changed(STRONG, "(1-gamma*mu)**N", "(1-gamma*mu/2)**N"),
+    "a free step size": changed(LOCAL, lets={}),
+}
+
+
+@pytest.mark.parametrize("name", NOT_IMPLIED)
+def test_a_kept_theorem_does_not_prove_another_claim(name):
+    assert kept_scope(NOT_IMPLIED[name], ("H2", "tau1", "all")) is None
+
+
+@pytest.mark.parametrize("name", IMPLIED)
+def test_a_kept_theorem_proves_a_weaker_claim(name):
+    assert kept_scope(IMPLIED[name], ("H2", "tau1"))
+
+
+def test_half_of_a_region_is_no_proof():
+    claim = claims()["khaled_2025.thm1"]
+    assert kept_scope(claim, "H2").text == f"for all parameters with alpha > 0 at H = 2, p = 1{ROUNDS}"
+    assert kept_scope(claim, "H2-low") is None
+
+
+def test_a_certificate_for_other_numbers_is_refused():
+    claim = claims()[LOCAL]
+    assert scope_of(claim, Source({"H4": kept_of(claim)["H2"]})) is None
+
+
+def test_conditions_that_are_said_to_limit_the_step_do():
+    delta, rng = symbol("delta"), random.Random(0)
+    answers = set()
+    for _ in range(12):
+        a, b, limit = (sp.Rational(rng.randint(1, 12), 4) for _ in range(3))
+        longest = 1 / sp.Max(a, sp.sqrt(b * (1 - delta)) / delta)
+        conditions = polynomial_conditions([Parameter("delta")], [Condition(1 - GAMMA / longest)])
+        is_shown = keep_below([Parameter("delta")], conditions, limit * delta)
+        points = (sp.Rational(k, 32) for k in range(1, 33))
+        assert not is_shown or all((longest - limit * delta).subs(delta, point) <= 0 for point in points)
+        answers.add(is_shown)
+    assert answers == {True, False}
+
+
+# --- claims of users ---
+
+
+class State(NamedTuple):
+    x: Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+    beta: float = 0.5
+
+
+@method(state=State, hyper=Hyper)
+def waits_without_beta(s, w, h, t):
+    return State(x=s.x if h.beta == 0 else s.x - h.gamma * mean(w, grad(w, s.x)))
+
+
+@method(state=State, hyper=Hyper)
+def hurries_without_beta(s, w, h, t):
+    g = mean(w, grad(w, s.x))
+    return State(x=s.x - h.gamma * g if h.beta == 0 else s.x - 3 * h.gamma / 4 * g)
+
+
+@method(state=State, hyper=Hyper)
+def waits_at_long_steps(s, w, h, t):
+    return State(x=s.x if h.gamma > 5 else s.x - h.gamma * mean(w, grad(w, s.x)))
+
+
+def sgd(bound="2*F0/(gamma*N) + L*gamma*sigma2/n", name="gd", **fields):
+    record = {"when": ("gamma <= 1/L",), "grid": ({"L": 1, "gamma": 0.5, "n": 2, "sigma2": 1, "N": 1},)} | fields
+    setting = Setting(functions="smooth", noise=True, per_worker=True)
+    return Claim(
+        "mine.1", "SGD.", name, measure="grad_norm", take="mean", bound=bound, setting=setting, source="me", **record
+    )
+
+
+def searched(claim):
+    scope = scope_of(claim, Source({}, 10))
+    return scope and scope.text
+
+
+def test_a_fixed_step_size_and_an_order():
+    fixed = sgd("4*L*F0/N + sigma2/(2*n)", lets={"gamma": "1/(2*L)"}, when=(), grid=())
+    assert searched(fixed) == "for all parameters"
+    order = searched(sgd("C1*F0/(gamma*N) + C2*L*gamma*sigma2/n"))
+    C1, C2 = (Fraction(word) for word in order.split() if word[0].isdigit())
+    assert 4 / 3 <= C1 <= 3 and 1 <= C2 <= 2
+
+
+@pytest.mark.parametrize(
+    "bound",
+    ["F0/(gamma*N) + L*gamma*sigma2/n", "2*F0/(gamma*N) + L*gamma*sigma2/n**2", "2*F0/(gamma*N) + gamma*sigma2/n"],
+)
+def test_a_false_claim_has_no_scope(bound):
+    assert searched(sgd(bound)) is None
+
+
+def test_a_face_that_the_step_treats_apart_is_proved_apart():
+    fields = {"bound": "3*F0/(gamma*N) + 2*L*gamma*sigma2/n", "domain": {"beta": (0.0, 0.9)}}
+    scope = scope_of(sgd(name=hurries_without_beta, **fields), Source({}, 10))
+    assert (scope.text, list(scope.certificates)) == ("for all parameters with 0 <= beta < 1", ["all", "all-beta"])
+    assert scope_of(sgd(name=waits_without_beta, **fields), Source({}, 3)) is None
+
+
+def test_a_parameter_that_the_claim_never_mentions_is_named_in_the_scope():
+    assert searched(sgd(name=waits_without_beta)) == "for all parameters at beta = 1/2"
+
+
+def test_a_step_that_is_another_for_a_small_L_has_no_scope():
+    assert searched(sgd(name=waits_at_long_steps)) is None
+
+
+def test_check_tells_the_scope_and_stores_it(monkeypatch, tmp_path):
+    monkeypatch.setenv(VARIABLE, "10")
+    report = vr.check([sgd()])
+    (result,) = report
+    assert (result.verdict.value, result.scope) == ("certified", "for all parameters")
+    assert "proved in fractions for all parameters" in result.message
+    assert "Certified for all parameters: mine.1." in str(report)
+    assert report.to_json()["claims"][0]["scope"] == result.scope
+    assert not mutated(result, 0.5).scope
+    store = Store(tmp_path)
+    store.put("key", result)
+    again = store.get("key", result.claim)
+    assert (again.scope, again.certificates) == (result.scope, result.certificates)
+
+
+def test_without_a_proof_the_verdict_of_the_grid_stands(monkeypatch):
+    monkeypatch.setenv(VARIABLE, "10")
+    (result,) = vr.check([sgd(when=("gamma <= 3/L",))])
+    assert (result.verdict.value, result.scope) == ("certified", "")
+
+
+def test_the_time_must_be_a_number(monkeypatch):
+    monkeypatch.setenv(VARIABLE, "long")
+    with pytest.raises(UsageError, match="number of seconds"):
+        vr.check([sgd()])
+
+
+@pytest.mark.slow
+def test_the_command_writes_certificates_that_it_accepts(tmp_path):
+    answer = CliRunner().invoke(main, ["check", "gorbunov_2020.dcgd", "--witness-dir", str(tmp_path), "--jobs", "1"])
+    assert "Certified for all parameters: gorbunov_2020.dcgd." in answer.output
+    (path,) = tmp_path.glob("*.certificate.json")
+    assert json.loads(path.read_text())["about"]["method"] == "cgd"
+    assert CliRunner().invoke(main, ["check-certificate", str(path)]).exit_code == 0
