@@ -20,6 +20,7 @@ with later():
 
     from verify_rates.theory.letters.numbers import holds
     from verify_rates.theory.letters.symbols import parse_condition
+    from verify_rates.theory.protocols._rates import rate_within
     from verify_rates.theory.protocols.evidence import Found, relative, trace
     from verify_rates.theory.protocols.lines import function, pace_of, printed
     from verify_rates.theory.protocols.streams import same_maximum
@@ -208,6 +209,22 @@ WITH_NOISE: dict[str, Any] = dict(
     families=("one_minus_cos",),
     source="derived",
 )
+
+
+@claim(
+    "acco.adam",
+    "ACCO with Adam has mean E||grad f||_1 <= 1550*(F0 + 1)/k + 0.6 over k steps of 0.001, without weight decay. "
+    "Eight workers have 1-smooth functions of d = 4 entries, which may differ in any way, and sigma2 = 1.",
+    method="acco_adam",
+    kind="table",
+    grid=({"start": 1550, "floor": 0.6},),
+    covers="numbers",
+)
+def _with_adam(start: float, floor: float) -> Found:
+    """Prove a rate, and compare its numbers."""
+    return rate_within("acco_adam", {"gamma": 1e-3}, start, floor, n=8, d=4)
+
+
 CLAIMS = [
     Claim(
         "acco.10",

@@ -21,6 +21,7 @@ from verify_rates.theory.papers.slowmo import (
 from verify_rates.theory.sources import Reading, Source
 
 with later():
+    from verify_rates.theory.protocols._rates import rate_within
     from verify_rates.theory.protocols.evidence import Found, each_case
     from verify_rates.theory.protocols.lines import function, pace_function, pace_of, printed
     from verify_rates.theory.protocols.messages import Network, ring_all_reduce
@@ -171,6 +172,24 @@ ON_QUADRATICS: dict[str, Any] = dict(
     when=("Abs(beta) < 1",),
     domain={"H": (1, 5), "c": (-1.0, 7.0), "beta": (-2.0, 2.0)},
 )
+
+
+@claim(
+    "co2.clipped",
+    "The paper's theory leaves out the clipping. With it, the mean of E sum_l min(g_l^2, 2|g_l|) over k rounds is at "
+    "most 650*(F0 + 1)/k + 0.02, where g is the gradient. Here gamma = 0.001, H = 2, beta = 0.5, limit = 0.004, "
+    "d = 10, and eight workers have L = sigma2 = zeta2_sup = 1 and G2 = 100.",
+    method="co2",
+    kind="table",
+    grid=({"start": 650, "floor": 0.02},),
+    covers="numbers",
+)
+def _clipped(start: float, floor: float) -> Found:
+    """Prove a rate, and compare its numbers."""
+    hyper = {"gamma": 1e-3, "H": 2, "beta": 0.5, "limit": 0.004}
+    return rate_within("co2", hyper, start, floor, n=8, zeta2_sup=1, G2=100, d=10)
+
+
 CLAIMS = [
     Claim(
         "co2.1",

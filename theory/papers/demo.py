@@ -7,6 +7,7 @@ from __future__ import annotations
 import bisect
 from fractions import Fraction
 
+from verify_rates.solvers.words import World
 from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Paper, claim, product
 
@@ -15,6 +16,7 @@ with later():
     import sympy as sp
 
     from verify_rates.solvers.chunks import dct_basis
+    from verify_rates.solvers.method import get_method
     from verify_rates.theory.letters.numbers import number
     from verify_rates.theory.protocols.evidence import Found, relative, trace
     from verify_rates.theory.protocols.messages import ring_share
@@ -35,6 +37,7 @@ ROUNDING = 1e-14  # products of orthonormal matrices and sums of 64 squares of o
 LEAK = 1.0  # demo.4: the share of (1-beta)*e that leaks
 BYTES = 12  # demo.7: int64 index and float32 value
 TABLE_RTOL = 0.005  # the paper rounds to two or three digits and its parameter counts to four
+TINY_SHARE = 1e-3  # demo.sign: of an entry that is sent with the wrong sign
 DENSE_BYTES = 2  # demo.9: bf16
 LIMIT_RTOL = 10 * STEPS  # demo.3: each step loses 1-beta of a residual, which is a few times larger than the iterates
 
@@ -304,6 +307,45 @@ def first_crossing(k: int, more_than: int) -> Found:
     """Find the smallest n whose all-gather receives more, and compare with the stated limit."""
     n = 2 + bisect.bisect(range(2, 200), False, key=lambda n: _receives_more(k, 64, n))
     return Found.exact(n, more_than + 1, "==", proves=True, message=f"it receives more from n = {n} on")
+
+
+@claim(
+    "demo.sign",
+    "Our finding about the class, and no fault of the paper: a contractive compressor is not enough for DeMo with the "
+    "sign. If it keeps the largest entry, and sends the others tiny and with the wrong sign, f rises on a slope.",
+    method="demo_sign",
+    kind="property",
+    grid=({"d": 8, "beta": 0.999},),
+    covers="numbers",
+)
+def _climbs(d: int, beta: float) -> Found:
+    """Run one worker on a linear function.  Count the messages that are not contractive, and a fall of f."""
+    slope = np.linspace(1, 2, d)
+    faults = []
+
+    class Misleading(World):
+        def grad(self, x: np.ndarray) -> np.ndarray:
+            return slope[None]
+
+        def mean(self, v: np.ndarray) -> np.ndarray:
+            return v[0]
+
+        def sign(self, v: np.ndarray) -> np.ndarray:
+            return np.sign(v)
+
+        def compress(self, v: np.ndarray) -> np.ndarray:
+            sent = np.where(np.arange(d) == abs(v).argmax(), v, -TINY_SHARE * v)
+            faults.append(((sent - v) ** 2).sum() > (1 - 1 / (2 * d)) * (v**2).sum())
+            return sent
+
+    method = get_method("demo_sign")
+    world = Misleading()
+    s, h = method.state(np.zeros(d), np.zeros((1, d))), method.hypers(gamma=1.0, beta=beta)
+    for t in range(STEPS):
+        s = method.step(s, world, h, t)
+    rise = float(slope @ s.x) / STEPS / slope.sum()
+    message = f"f rises by {rise:.2f} gamma ||grad f||_1 a step, with delta = 1/{2 * d}"
+    return Found.exact(sum(faults) + (rise <= 0), 0, proves=True, message=message)
 
 
 CLAIMS = [

@@ -13,6 +13,7 @@ from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
+    from verify_rates.theory.lyapunov.rate import rate
     from verify_rates.theory.protocols.evidence import Found, each_case
     from verify_rates.theory.protocols.lines import function, pace_of, printed
     from verify_rates.theory.protocols.messages import Network, ring_all_reduce
@@ -196,6 +197,25 @@ def _drift_of_many(n: int, H: int, kappa: int) -> Found:
 
 
 LAST_GAP: dict[str, Any] = dict(method="local_sgd", measure="function_gap", setting=LOCAL)
+
+
+@claim(
+    "lupa.pl",
+    "Under the paper's own PL condition, without convexity, local SGD has E[f(x_k) - f*] <= 1.01*0.993^k*F0 + 0.005 "
+    "after k rounds of 4 steps of 0.01. Eight workers have one function with L = 1 and pl = 0.1, and sigma2 = 1.",
+    method="local_sgd",
+    kind="table",
+    grid=({"start": 1.01, "factor": 0.993, "floor": 0.005},),
+    covers="numbers",
+)
+def _under_pl(start: float, factor: float, floor: float) -> Found:
+    """The share of the bound that a Lyapunov function proves.  A larger one than 1 would refute nothing."""
+    problem = {"functions": "smooth", "pl": 0.1, "n": 8, "zeta2_sup": 0, "sigma2": 1}
+    answer = rate("local_sgd", {"gamma": 0.01, "H": 4}, factor=factor, **problem)
+    share = max(answer.constant / start, (answer.offset + answer.floor) / floor)
+    return Found(0.0, share, 1.0, proves=answer.ok, message=answer.inequality if answer.ok else answer.why)
+
+
 CLAIMS = [
     Claim(
         "lupa.1",

@@ -432,8 +432,7 @@ CLAIMS = [
     ),
     Claim(
         "mt_dao.7",
-        "Nonconvex bound of MT-DAO-SGDM from beta_omega and psi_full."
-        " Only runs check it: no rate covers its coins, and worst cases have no instance for many of them.",
+        "Nonconvex bound of MT-DAO-SGDM from beta_omega and psi_full.",
         method="mt_dao_sgdm",
         measure="grad_norm",
         take="mean",
@@ -443,6 +442,8 @@ CLAIMS = [
         ),
         lets=LETS,
         setting=Setting(functions="smooth", noise=True, per_worker=True),
+        initial="function_gap",
+        grid=tuple({**scheme, "c": 1, "N": 1, "L": 1, "n": 4, "sigma2": 1, "zeta2_sup": 1} for scheme in SCHEMES),
         runs=tuple({**p, **scheme, "c": 1, "N": 150} for p in (QUADRATIC, NONCONVEX) for scheme in SCHEMES),
         source="derived",
         when=("c <= 1", "alpha + a <= 1"),

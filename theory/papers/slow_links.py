@@ -10,6 +10,7 @@ from verify_rates.theory.protocols.evidence import Found
 
 with later():
     from verify_rates.theory.lyapunov.contraction import contraction
+    from verify_rates.theory.protocols._rates import rate_within
 
 PAPER = Paper("Methods for slow links", kind="convergence")
 
@@ -40,3 +41,30 @@ CLAIMS = [
 def outer_settings(alpha: float, beta: float, factor: float) -> Found:
     found = contraction("diloco", {"gamma": 0.5, "H": 4, "alpha": alpha, "beta": beta, "adam": 0}, mu=0.1)
     return Found(found.lower, found.upper, factor, proves=found.rigorous)
+
+
+@claim(
+    "slow_links.3",
+    "With Adam or Muon inside, or Adam at the server, the mean dual norm of the gradient over k rounds is at most "
+    "start*(F0 + 1)/k + floor. Eight workers have one 1-smooth function of d = 4 entries, and sigma2 = 1. "
+    "The step size is 0.001, and a round has two steps. Streaming DiLoCo has one part, and Muon a 2 by 2 matrix. "
+    "FedAdam has eta = 0.001, theta = 0.95 and eps = 1e-8, and needs G2 = 100. All else is at its default.",
+    method="diloco",
+    kind="table",
+    grid=(
+        {"method": "diloco", "start": 140, "floor": 2.7},
+        {"method": "streaming_diloco", "start": 460, "floor": 1.9},
+        {"method": "muloco", "start": 150, "floor": 1.0},
+        {"method": "fedadam", "start": 1500, "floor": 0.5},
+    ),
+    covers="numbers",
+)
+def adaptive_steps(method: str, start: float, floor: float) -> Found:
+    """Prove a rate, and compare its numbers."""
+    own = {
+        "streaming_diloco": {"parts": 1},
+        "muloco": {"rows": 2},
+        "fedadam": {"eta": 1e-3, "theta": 0.95, "eps": 1e-8},
+    }
+    hyper = {"gamma": 1e-3, "H": 2, **own.get(method, {})}
+    return rate_within(method, hyper, start, floor, n=8, zeta2_sup=0, d=4, G2=100 if method == "fedadam" else None)

@@ -24,6 +24,7 @@ with later():
     from verify_rates.solvers.words import rescale
     from verify_rates.theory.letters.numbers import number
     from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory.protocols._rates import rate_within
     from verify_rates.theory.protocols.evidence import Found
     from verify_rates.theory.timeline.traffic import traffic
 
@@ -171,12 +172,27 @@ def volume(method: str, d: int, H: int, n: int = 4) -> Found:
     return Found.exact(up, 32.0 * d, "==", proves=True, message=f"{up:g} bits a round of {made.steps_per_round} steps")
 
 
+@claim(
+    "tailopt.2.variance",
+    "With a finite variance, clipped local steps need no bound on the gradient g: the mean of E min(||g||^2, 4||g||) "
+    "over k rounds is at most 360*(F0 + 1)/k + 0.61. Here gamma = 0.001, H = 4, the threshold is 4, the server only "
+    "averages, and eight workers have L = sigma2 = zeta2_sup = 1. By coordinates, the measure is summed over d = 10.",
+    method="bi2clip_norm",
+    kind="table",
+    grid=product(method=("bi2clip_norm", "bi2clip"), start=360, floor=0.61),
+    covers="numbers",
+)
+def _finite_variance(method: str, start: float, floor: float) -> Found:
+    """Prove a rate, and compare its numbers."""
+    return rate_within(method, {"gamma": 1e-3, "H": 4, "high": 4}, start, floor, n=8, zeta2_sup=1, d=10)
+
+
 CLAIMS = [
     Claim(
         "tailopt.2",
         "Clipped SGD on smooth functions with E||g||^a <= G^a: the mean squared gradient norm is at most "
         "2*F0/(gamma*T) + G^(2a)*u^(-2(a-1)) + L*gamma*G^a*u^(2-a). Only runs check it: "
-        "worst cases need a finite variance, and its noise has heavy tails.",
+        "its noise has heavy tails, and even for a = 2 its bias of clipping is no inequality in inner products.",
         method="bi2clip_norm",
         measure="grad_norm",
         take="mean",
