@@ -74,9 +74,11 @@ class Term:
     own: tuple[Map, ...] = ()  # the user's functions
 
     def within(self, kind: str) -> bool:
+        """Whether the term belongs to this class."""
         return kind in classes_around(self.kind)
 
     def grad(self, x: np.ndarray) -> np.ndarray:
+        """A gradient at x; UsageError if the term has none."""
         if self.gradient is None:
             raise UsageError(f"the run needs a gradient of {self.name}; give gradient= in make_term.")
         return self.gradient(x)

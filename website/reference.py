@@ -115,6 +115,8 @@ def _members(answer: type) -> Iterator[str]:
     for name, member in inspect.getmembers_static(answer):
         if name.startswith("_") or not (inspect.isfunction(member) or isinstance(member, property | cached_property)):
             continue
+        if name in getattr(answer, "__dataclass_fields__", ()):  # a field's default is no method
+            continue
         call = name + _parameters(member) if inspect.isfunction(member) else name
         summary = (inspect.getdoc(member) or "").partition("\n\n")[0]
         yield f"- `{call}`: {prose(summary)}" if summary else f"- `{call}`"

@@ -40,6 +40,7 @@ def _missing(what: str) -> Any:
     """A property of a fixed topology that a changing one does not have."""
 
     def refuse(self: Switching) -> NoReturn:
+        """Unsupported: a topology that changes has no single graph or matrix."""
         raise Unsupported(
             f"{what} of topology {self.name!r}: it changes from step to step and has no single graph or mixing matrix"
         )
@@ -91,10 +92,12 @@ class Switching:
 
     @property
     def n(self) -> int:
+        """The number of workers."""
         return self.members.shape[1]
 
     @property
     def random(self) -> bool:
+        """Whether the graph of a step is drawn."""
         return self.chances is not None
 
     @cached_property

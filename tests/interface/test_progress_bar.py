@@ -71,6 +71,8 @@ def test_parts_of_counted_work_stay_silent():
 @pytest.mark.parametrize(
     ("work", "words"),
     [
+        (lambda: vr.rate("gd", mu=0.5, sigma2=1, n=2), "best so far: gamma = "),
+        (lambda: vr.rate("heavy_ball", {"gamma": 0.1, "beta": 0.5}, mu=0.5, sigma2=1, n=2), "best so far: factor 0."),
         (lambda: vr.tune("gd", mu=0.1, L=1, by="quadratic"), "settings tried"),
         (lambda: vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=5, engine="numpy"), "% of the steps are done"),
     ],

@@ -122,6 +122,12 @@ def test_the_reference_has_every_name(site):
     assert {name.lower() for name in vr.__all__} <= page(site / "api.html").anchors
 
 
+def test_no_entry_of_the_reference_is_empty(site):
+    html = (site / "api.html").read_text(encoding="utf-8")
+    assert [entry[:20] for entry in html.split('<h3 id="')[1:] if "<p>" not in entry] == []
+    assert re.findall(r"<li><code>[^<]*</code></li>", html) == []
+
+
 def test_the_reference_has_every_option(site):
     html = (site / "commands.html").read_text(encoding="utf-8")
     entries = {entry.partition('"')[0]: entry for entry in html.split('<h3 id="')[1:]}

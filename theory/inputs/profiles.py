@@ -62,6 +62,7 @@ class Profile(Told):
 
     @property
     def mean(self) -> float:
+        """Of the measured values."""
         return float(np.mean(self.values))
 
     def __float__(self) -> float:
@@ -90,6 +91,7 @@ class Profile(Told):
         )
 
     def quantile(self, q: float | Sequence[float]) -> Any:
+        """Of the measured values, for q between 0 and 1."""
         return np.quantile(self.values, q)
 
     def to_dict(self) -> dict[str, Any]:

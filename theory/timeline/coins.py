@@ -48,12 +48,15 @@ class Expected(NamedTuple):
 
     @property
     def exact(self) -> bool:
+        """Whether the time comes from the chain of all states, and not from a sample."""
         return self.states > 0
 
     def to_dict(self) -> dict[str, Any]:
+        """Plain data."""
         return self._asdict() | {"exact": self.exact}
 
     def to_json(self, **options: Any) -> str:
+        """The same as JSON text."""
         return json.dumps(self.to_dict(), **options)
 
     def __str__(self) -> str:

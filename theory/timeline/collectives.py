@@ -103,6 +103,7 @@ class CollectiveTime(Told):
 
     @property
     def formula_reason(self) -> str:
+        """Why there is no formula; empty if there is one."""
         return self._formula[1]
 
     @property

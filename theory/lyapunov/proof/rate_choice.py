@@ -14,6 +14,7 @@ from fractions import Fraction
 from functools import cache, cached_property
 from typing import ClassVar, NamedTuple
 
+from verify_rates.support import _progress
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import Quadratics
 from verify_rates.theory.lyapunov.proof.rate_program import ACCURACY, Proof, RateProgram, Shape, Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
@@ -195,6 +196,7 @@ class Bounds:
 
     def at(self, factor: Fraction, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
         """The best bound with this factor.  ``near`` is a bound with another one."""
+        _progress.doing(f"trying the factor {float(factor):.8g}")
         return self._best_of(map(self.program, self.shapes(factor)), near, accuracy)
 
     def _hasty(self, shape: Shape) -> RateProgram:
@@ -284,6 +286,8 @@ class Bounds:
         for share in self._shares(tried):
             tried[share] = self.at_share(share, latest) if patient else self._hastily(share, latest)
             latest = tried[share] or latest
+            if leading := min(tried.values(), key=self.goal.cost):
+                _progress.best(f"factor {float(leading.factor):.8g}, floor {float(leading.floor):.3g}")
         return sorted(filter(None, tried.values()), key=self.goal.cost)
 
     def _shares(self, tried: dict[float, Proof | None]) -> Iterator[float]:
@@ -365,6 +369,7 @@ def best_step_size(
         moves += [_Trial(0, 4), _Trial(0, -4), _Trial(1, -4), _Trial(-1, 4)]
     length = 0.5
     while length > FINEST_LOG_STEP:
+        _progress.best(f"gamma = {best.parameters[0]:g}")
         for move in moves:
             trial = best.moved(move, length)
             if cost_at(*trial.parameters) < (1 - 2 * TUNING_ACCURACY) * cost_at(*best.parameters):

@@ -69,6 +69,7 @@ class Replay:
 
     @property
     def sentence(self) -> str:
+        """Whether the witness was reproduced, with its numbers."""
         evidence = "run on parabolas" if self.kind == "parabolas" else self.kind
         verb = "reproduced" if self.reproduced else "NOT reproduced"
         scaled = ""
@@ -80,6 +81,7 @@ class Replay:
         ) + (self.stated and f" The claim is the one that this file states: {self.stated}.")
 
     def to_json(self) -> Json:
+        """Plain data."""
         data = {name: value for name, value in asdict(self).items() if name != "stated"}
         return {**data, "reproduced": self.reproduced, "sentence": self.sentence}
 
