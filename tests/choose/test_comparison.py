@@ -14,6 +14,7 @@ import verify_rates as vr
 from verify_rates.arguments.userfile import forget
 from verify_rates.cli import main
 from verify_rates.theory.choose import decision, rows
+from verify_rates.theory.choose._utilisation import utilisation
 from verify_rates.theory.choose.decision import Task
 from verify_rates.theory.choose.options import COLUMNS
 from verify_rates.theory.choose.pace import Network
@@ -79,9 +80,57 @@ def test_every_row_has_a_guarantee_or_a_reason(noisy):
 def test_the_headline_gives_a_ratio_and_no_time(noisy):
     gd = next(option for option in noisy.options if option.method == "gd")
     ratio = gd.guarantee / noisy.safest.guarantee
-    first = str(noisy).partition("\n")[0]
+    (first,) = (line for line in str(noisy).splitlines() if line.startswith("Best guarantee"))
     assert first == f"Best guarantee: {noisy.safest.label}; {ratio:.3g} times as fast as gd."
     assert len(first) <= 100
+
+
+def test_the_text_leads_with_the_share_of_computing_and_then_the_settings(noisy):
+    text = str(noisy)
+    assert text.startswith("Share of the time spent computing")
+    assert text.index("Settings to try") < text.index("Best guarantee") and "Fastest run" not in text
+    assert noisy._repr_html_().count("<table>") == 3
+    assert json.loads(noisy.to_json())["to_try"][0]["option"]["H"] == noisy.to_try[0].option.H
+
+
+def test_the_nearness_of_a_setting_is_that_of_its_guarantees(noisy):
+    assert 1 <= len(noisy.to_try) <= 3
+    assert [case["mu"] for case in noisy.cases] == [0.5, 0.3, 0.03]
+    assert [case["sigma2"] for case in noisy.cases] == [0.1, 1, 10]
+    for setting in noisy.to_try:
+        assert setting.nearness[1] == pytest.approx(setting.option.guarantee / noisy.safest.guarantee)
+        assert min(filter(None, setting.nearness)) >= 1
+
+
+def test_a_guarantee_in_another_case_is_that_of_a_plan_for_it():
+    given, other = (Task(vr.get_problem(f"quadratic(n=4, {c})"), 0.1) for c in ("mu=0.3", "mu=0.03, sigma2=2"))
+    (row,) = joining("local_sgd", [2])
+    given.forecast(row)
+    assert given._with(other.constants).guarantee(row).rounds == other.guarantee(row).rounds
+
+
+def test_the_share_of_computing_on_a_ring():
+    """An average of 4 workers takes 6 latencies and 1.5 times the bytes: 24.3 s with 16 bits, 6.3 s with 4.
+
+    With overlap, the next average may begin while the last piece of this one is in flight.
+    """
+    network = Network(compute=1, latency="50ms", bandwidth="1Gbit/s", size="1B:bf16", n=4)
+    rows = {(row.message, row.overlaps): row for row in utilisation(network, [1, 16, 64]).exchanges}
+    assert len(rows) == 8
+    for message, seconds in (("16 bits", 24.3), ("8 bits", 12.3), ("4 bits", 6.3)):
+        waiting, overlapping = rows[message, False], rows[message, True]
+        assert waiting.shares == pytest.approx([H / (H + seconds) for H in (1, 16, 64)])
+        assert overlapping.shares == pytest.approx([min(1, H / (seconds - 0.05)) for H in (1, 16, 64)])
+        assert (waiting.mostly_from, waiting.hidden_from) == (math.ceil(9 * seconds), None)
+        assert (overlapping.mostly_from, overlapping.hidden_from) == (math.ceil(0.9 * seconds), math.ceil(seconds))
+
+
+@pytest.mark.parametrize(
+    ("step", "hyper", "inner"),
+    [("diloco", {"adam": 0}, "SGD"), ("diloco", {}, "AdamW"), ("muloco", {}, "Muon"), ("my_method", {}, "own")],
+)
+def test_a_row_names_its_inner_optimiser(noisy, step, hyper, inner):
+    assert replace(noisy.safest, step=step, hyper=hyper).cells()[COLUMNS.index("inner")] == inner
 
 
 def test_the_plot_marks_the_winners(noisy):
@@ -115,7 +164,7 @@ def test_noise_without_a_bound_has_runs_and_a_reason(few_kinds):
     problem = "quadratic(n=2, d=4, mu=0.5, noise=student, tail=1.5, scale=0.001)"
     answer = vr.decide(**SLOW_LINK, problem=problem, over={"H": [2]})
     assert answer.safest is None
-    assert str(answer).startswith("Fastest run")
+    assert f"Try the fastest run: {answer.fastest}." in str(answer)
     assert "no bound on its noise" in str(answer)
 
 

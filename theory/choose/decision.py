@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context
-from functools import cached_property
+from functools import cached_property, partial
 
 import numpy as np
 
@@ -20,9 +20,11 @@ from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import split_spec
 from verify_rates.support import _progress
 from verify_rates.theory.choose._problems import require_plannable
+from verify_rates.theory.choose._robust import nearness, other_cases, to_try
+from verify_rates.theory.choose._utilisation import Utilisation, utilisation
 from verify_rates.theory.choose.forecast import Constants, Forecast, forecast
 from verify_rates.theory.choose.guarantee import STREAMED, Guarantee, guarantee
-from verify_rates.theory.choose.options import CONSTANT_DIGITS, NOT_TRIED, Decision, Inputs, Option
+from verify_rates.theory.choose.options import CONSTANT_DIGITS, NOT_TRIED, Decision, Inputs, Option, _Case, _Setting
 from verify_rates.theory.choose.pace import Network
 from verify_rates.theory.choose.rows import Compression, Row, baseline, built_in, joining
 from verify_rates.theory.inputs.bends import BY_ROWS, at_own_size
@@ -47,6 +49,10 @@ DIVERGED = 1e3  # times the first squared distance
 OUTER_STEPS_RUN = 2  # for each kind and H, the best of the forecast
 WORTH_A_LONGER_ROUND = 0.05  # the share of its guarantee that a longer round must promise to save
 CONTENDER = 1.25  # a row within this factor of the best guarantee so far is tuned finely
+OTHER_CASES = 2  # an easier problem and a harder one
+MOST_CONTENDERS = 4  # rows that are proved for them
+WITHIN_REACH = 4  # times the best guarantee; a slower row is no contender
+MOST_HOPED = 1e18  # rounds; it stands for never
 EXACT_WORDS = frozenset({"prox", "full_grad", "grad_of"})  # sigma2 does not reach them
 TOP_K_STEP = 0.05  # the search for top-k begins at this share of the step size without compression
 
@@ -70,11 +76,13 @@ def decide(
     zeta2_star: float | None = None,
     methods: Sequence[str | Method] = (),
     progress: Progress | None = None,
+    early: Callable[[Utilisation], None] | None = None,
 ) -> Decision:
     """Compare gradient descent, local SGD, SCAFFOLD, DiLoCo and Streaming DiLoCo on a network.
 
     The time of a round is the steady state of :func:`verify_rates.timeline`.  The number of rounds comes from
-    :func:`verify_rates.rate` at a tuned step size, and from one seeded run on a small problem.
+    :func:`verify_rates.rate` at a tuned step size, and from one seeded run on a small problem.  The most promising
+    options are proved again for an easier and a harder problem, and those that stay near the best are to be tried.
 
     Parameters
     ----------
@@ -89,6 +97,7 @@ def decide(
     collective : carries out the averages, by default a ring.  Compressed messages are all-gathered if that is faster.
     methods : further methods, such as your own or "slowmo(beta=0.5)".
     progress : is called with the steps of the work that are done, their number, and the next one's name.
+    early : is called with the share of the time spent computing, before the slow work begins.
     """
     if not (isinstance(target, float) and 0 < target < 1):
         raise UsageError(f"the target is a share of the first squared distance, between 0 and 1, not {target!r}.")
@@ -101,12 +110,17 @@ def decide(
     rows = list(built_in(grid["H"], grid["tau"]))
     for method in [methods] if isinstance(methods, (str, Method)) else methods:
         rows += joining(method, grid["H"])
-    options = _Comparison(task, network, progress).options(rows)
+    shares = utilisation(network, grid["H"])
+    if early:
+        early(shares)
+    comparison = _Comparison(task, network, progress)
+    options = comparison.options(rows)
     if not any(option.run or option.guarantee for option in options):
         raise UsageError(f"no option reaches {target:g}; choose a larger target or an easier problem.")
     notes += _caveats(rows, task)
     name = problem if isinstance(problem, str) else problem.name
-    return Decision(tuple(options), _inputs(task, name, network, places, grid), tuple(notes))
+    decision = Decision(tuple(options), _inputs(task, name, network, places, grid), tuple(notes), shares)
+    return comparison.with_settings(decision)
 
 
 # --- the question -----------------------------------------------------------------------------------------------------
@@ -270,6 +284,13 @@ class Task:
             target=self.share * D,
         )
 
+    def _with(self, constants: Constants) -> Task:
+        """The same task for another class.  It has guarantees, and no runs."""
+        forecasts = {row: ahead._for(constants) for row, ahead in self._forecasts.items()}
+        task = Task(self.problem, self.share, forecasts)
+        vars(task)["constants"] = constants
+        return task
+
     def forecast(self, row: Row) -> Forecast:
         """The row on quadratics.  A step that they cannot read is expected to behave like local SGD."""
         linear = row.linear()
@@ -371,35 +392,87 @@ def _may_pay(entry: _Entry, walk: Sequence[_Entry]) -> bool:
     return hoped_for < (1 - WORTH_A_LONGER_ROUND) * min(earlier.guarantee for earlier in walk)
 
 
+def _guarantees(task: Task, entries: Sequence[_Entry]) -> list[float]:
+    """The guaranteed seconds of rows in another case; inf where there is no guarantee."""
+    seconds: list[float] = []
+    for entry in entries:
+        rival = CONTENDER * min(seconds, default=math.inf) / entry.seconds_per_round
+        seconds.append(entry.seconds_per_round * (task.guarantee(entry.row, rival).rounds or math.inf))
+    return seconds
+
+
 @dataclass
 class _Comparison:
     task: Task
     network: Network
     progress: Progress | None
     _best_guarantee: float = math.inf
+    _entries: list[_Entry] = field(default_factory=list)
+    _total: int = 0  # steps of the work
 
     def options(self, rows: Sequence[Row]) -> list[Option]:
         """The rows that were worth a run or a proof, with the fastest run first."""
         kinds: dict[object, list[Row]] = {}
         for row in dict.fromkeys(rows):
             kinds.setdefault(row.kind, []).append(row)
-        total = 2 * len(kinds) + 1
+        self._total = 2 * len(kinds) + 1 + OTHER_CASES
         groups = []
         for done, same_kind in enumerate(kinds.values()):
-            self._tell(done, total, f"timing {same_kind[0].name}")
+            self._tell(done, f"timing {same_kind[0].name}")
             groups.append(self._promising(same_kind))
         entries = [entry for group in groups for entry in group]
-        self._tell(len(kinds), total, "running")
+        self._tell(len(kinds), "running")
         self._run(entries)
         groups.sort(key=lambda group: (not group[0].row.is_walked, group[0].row.name == "diloco"))  # they guide others
         for done, group in enumerate(groups, len(kinds) + 1):
-            self._tell(done, total, f"proving {group[0].row.name}")
+            self._tell(done, f"proving {group[0].row.name}")
             self._prove(group)
         self._run_at_proved_step_sizes(entries)
-        self._tell(total, total, "done")
+        self._entries = entries
         return [self._option(entry) for entry in sorted(entries, key=lambda entry: (entry.run, entry.guarantee))]
 
-    def _tell(self, done: int, total: int, doing: str) -> None:
+    def with_settings(self, decision: Decision) -> Decision:
+        """Add the settings to try."""
+        given = self.task.constants
+        easier, harder = (self.task._with(constants) for constants in other_cases(given))
+        entries = self._contenders(easier, harder)
+        self._tell(self._total - 2, "proving for an easier problem")
+        if_easier = _guarantees(easier, entries)
+        self._tell(self._total - 1, "proving for a harder problem")
+        if_harder = _guarantees(harder, entries)
+        self._tell(self._total, "done")
+        as_given = [entry.guarantee for entry in entries]
+        ratios = nearness(dict(enumerate(zip(if_easier, as_given, if_harder, strict=True))))
+        settings = tuple(
+            _Setting(self._option(entries[k]), tuple(ratio if ratio < math.inf else None for ratio in ratios[k]))
+            for k in to_try(ratios)
+        )
+        cases = tuple(_Case(mu=c.mu, sigma2=c.sigma2) for c in (easier.constants, given, harder.constants))
+        return replace(decision, to_try=settings, cases=cases, compared=len(entries))
+
+    def _contenders(self, easier: Task, harder: Task) -> list[_Entry]:
+        """The best guarantee, and the proved rows that promise most in the other cases.
+
+        An easier problem wants shorter rounds, which quadratics do not show: their workers do not drift apart.
+        """
+        proved = sorted((entry for entry in self._entries if entry.proved.rounds), key=lambda entry: entry.guarantee)
+        if not proved:
+            return []
+        best = proved[0]
+        near = [entry for entry in proved if entry.guarantee <= WITHIN_REACH * best.guarantee]
+
+        def hoped_for(task: Task, entry: _Entry) -> float:
+            return entry.seconds_per_round * math.ceil(min(task.forecast(entry.row).best(math.inf)[1], MOST_HOPED))
+
+        shorter = [entry for entry in near if entry.row.H < best.row.H]
+        longer = [entry for entry in near if entry.row.H > best.row.H]
+        others = [entry for entry in near if entry.row.name != best.row.name]
+        by_hope = (min(near, key=partial(hoped_for, task)) for task in (easier, harder))
+        ranked = [best, *others[:1], *shorter[:1], *longer[:1], *by_hope]
+        return list({entry.row: entry for entry in ranked}.values())[:MOST_CONTENDERS]
+
+    def _tell(self, done: int, doing: str) -> None:
+        total = self._total
         _progress.doing(f"{doing}, {done} of {total}", done / total)
         if self.progress:
             self.progress(done, total, doing)

@@ -46,6 +46,12 @@ class Forecast:
     factors: np.ndarray
     floors: np.ndarray
     log_factors: np.ndarray  # for each of PRODUCTS
+    log_variances: np.ndarray | None = None  # the same
+
+    def _for(self, constants: Constants) -> Forecast:
+        """The same method for another mu and other noise."""
+        assert self.log_variances is not None and constants.L == self.constants.L
+        return _of_class(constants, self.log_factors, self.log_variances)
 
     @property
     def step_sizes(self) -> np.ndarray:
@@ -54,7 +60,8 @@ class Forecast:
 
     def factor(self, gamma: float) -> float:
         """The worst factor at any step size."""
-        return _worst_factor(self.log_factors, gamma * self.constants.mu, gamma * self.constants.L)
+        low, high = np.array([[gamma * self.constants.mu], [gamma * self.constants.L]])
+        return float(_worst_factors(self.log_factors, low, high)[0])
 
     def floor(self, gamma: float) -> float:
         """The worst floor at any step size."""
@@ -84,16 +91,21 @@ def forecast(
     >>> round(ahead.factor(1), 2), round(ahead.best(largest=2)[0], 1)
     (0.81, 1.8)
     """
-    L, mu = constants.L, constants.mu
+    L = constants.L
     plain = quadratic(method, {**hyper, "gamma": 1 / L}, gossip=0)
     readings = (replace(plain, share=scaling) for scaling in scalings)
     factors, variances = np.max([_by_curvature(reading, L * PRODUCTS) for reading in readings], axis=0)
     log_factors = np.log(np.clip(factors, LEAST_FACTOR, MAX_FACTOR))
     log_variances = np.log(np.clip(variances, LEAST_FACTOR / L**2, MAX_VARIANCE))
-    worst_factors = np.array([_worst_factor(log_factors, step * mu / L, step) for step in STEP_SIZES])
-    worst_variances = np.exp([_largest(log_variances, step * mu / L, step) for step in STEP_SIZES])
+    return _of_class(constants, log_factors, log_variances)
+
+
+def _of_class(constants: Constants, log_factors: np.ndarray, log_variances: np.ndarray) -> Forecast:
+    low = STEP_SIZES * constants.mu / constants.L
+    ends = np.interp(np.log([low, STEP_SIZES]), np.log(PRODUCTS), log_variances)
+    worst_variances = np.exp(_largest(log_variances, low, STEP_SIZES, ends))
     floors = worst_variances * STEP_SIZES**2 * constants.sigma2 / constants.n
-    return Forecast(constants, worst_factors, floors, log_factors)
+    return Forecast(constants, _worst_factors(log_factors, low, STEP_SIZES), floors, log_factors, log_variances)
 
 
 @np.errstate(all="ignore")
@@ -121,14 +133,12 @@ def _stationary(transition: np.ndarray, covariance: np.ndarray) -> np.ndarray:
     return covariance
 
 
-def _largest(values: np.ndarray, low: float, high: float) -> float:
-    """The largest value for products from low to high, by interpolation in their logarithm."""
-    inside = values[np.searchsorted(PRODUCTS, low) : np.searchsorted(PRODUCTS, high)]
-    ends = np.interp(np.log([low, high]), np.log(PRODUCTS), values)
-    return float(inside.max(initial=ends.max()))
+def _largest(values: np.ndarray, low: np.ndarray, high: np.ndarray, ends: np.ndarray) -> np.ndarray:
+    """For each range of products, the largest of its values and of the two at its ends."""
+    inside = (low[:, None] <= PRODUCTS) & (high[:, None] > PRODUCTS)
+    return np.maximum(np.where(inside, values, -np.inf).max(axis=1), ends.max(axis=0))
 
 
-def _worst_factor(log_factors: np.ndarray, low: float, high: float) -> float:
+def _worst_factors(log_factors: np.ndarray, low: np.ndarray, high: np.ndarray) -> np.ndarray:
     """The logarithm of a factor is nearly proportional to a small product, so the ends interpolate it linearly."""
-    inside = log_factors[np.searchsorted(PRODUCTS, low) : np.searchsorted(PRODUCTS, high)]
-    return math.exp(inside.max(initial=np.interp([low, high], PRODUCTS, log_factors).max()))
+    return np.exp(_largest(log_factors, low, high, np.interp([low, high], PRODUCTS, log_factors)))

@@ -17,7 +17,7 @@ import numpy as np
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.theory.choose.forecast import Constants, Forecast
-from verify_rates.theory.lyapunov.rate import rate
+from verify_rates.theory.lyapunov._one_factor import rate_with_factor
 from verify_rates.theory.lyapunov.rate_result import Rate
 
 MAX_PROGRAMS = 7  # for one guarantee
@@ -82,22 +82,19 @@ def guarantee(
     1200
     """
     c = ahead.constants
+    problem = {
+        "L": c.L,
+        "mu": c.mu,
+        "n": c.n,
+        "sigma2": c.sigma2,
+        "zeta2_star": c.zeta2_star,
+        "compressor": compressor and dict(compressor),
+        "mixing": mixing,
+        "initial_value": c.D,
+    }
 
     def prove(gamma: float, factor: float, rounds: int) -> Rate:
-        return rate(
-            method,
-            {**hyper, "gamma": gamma},
-            L=c.L,
-            mu=c.mu,
-            n=c.n,
-            sigma2=c.sigma2,
-            zeta2_star=c.zeta2_star,
-            compressor=compressor and dict(compressor),
-            mixing=mixing,
-            initial_value=c.D,
-            factor=factor,
-            rounds=rounds,
-        )
+        return rate_with_factor(method, {**hyper, "gamma": gamma}, problem, factor, rounds)
 
     try:
         return _Search(ahead, prove).run(largest, rival)

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NotRequired, TypedDict
 
 from verify_rates.support import views
+from verify_rates.theory.choose._layout import Table, as_html, as_text
+from verify_rates.theory.choose._utilisation import Utilisation, percent
 from verify_rates.theory.choose.rows import Compression
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.lyapunov.rounds.rounding import printed
@@ -23,7 +25,9 @@ MAX_HEADLINE = 100  # characters
 CONSTANT_DIGITS = 4  # a problem's constants are rounded outwards to so many, and printed with all of them
 TIME_DIGITS = 3
 NOT_TRIED = f"not tried, as another H or outer step of this method is faster; {Hint.ROUND_LENGTH}"
-COLUMNS = ("method", "H", "outer step", "compression", "delay", "a step", "guarantee", "step size", "run")
+COLUMNS = ("method", "inner", "H", "outer step", "compression", "delay", "a step", "guarantee", "step size", "run")
+SETTING = COLUMNS[:6]
+CASES = ("easier", "as given", "harder")
 # In these methods alpha and beta, with 1 and 0 if they are missing, are the outer rate and momentum.
 KNOWN_OUTER_STEPS = frozenset(
     {"gd", "local_sgd", "scaffold", "fedavg", "slowmo", "co2", "outer_nesterov", "muloco"}
@@ -95,6 +99,16 @@ class Option:
         return (self.step or self.method) in KNOWN_OUTER_STEPS
 
     @property
+    def inner(self) -> str:
+        """The optimiser of the local steps; "own" for a method that has no such part, or whose part is not known."""
+        if (self.step or self.method) == "muloco":
+            return "Muon"
+        if not self._has_known_outer_step:
+            return "own"
+        has_adam = (self.step or self.method).endswith("diloco") and self.hyper.get("adam", 1)
+        return "AdamW" if has_adam else "SGD"
+
+    @property
     def kind(self) -> str:
         """The method with its compression and its delay of rounds."""
         parts = [self.method]
@@ -114,13 +128,14 @@ class Option:
         outer = f"{self.alpha:g}/{self.beta:g}" if self._has_known_outer_step else "-"
         delay = f"{self.tau} step{'s' * (self.tau != 1)}" if self._is_streamed else str(self.tau)
         gamma = "-" if self.gamma is None else f"{self.gamma:g}"
-        settings = [self.method, str(self.H), outer, self.compression, delay]
+        settings = [self.method, self.inner, str(self.H), outer, self.compression, delay]
         guarantee = duration(self.guarantee, ROUND_CEILING)
         return [*settings, duration(self.seconds_per_step), guarantee, gamma, duration(self.run)]
 
     def __str__(self) -> str:
         outer = f", outer rate {self.alpha:g}, momentum {self.beta:g}" if self._has_known_outer_step else ""
-        return f"{self.kind}, H = {self.H}{outer}; a step takes {duration(self.seconds_per_step)}"
+        inner = f", {self.inner} inside" * self._has_known_outer_step
+        return f"{self.kind}, H = {self.H}{inner}{outer}; a step takes {duration(self.seconds_per_step)}"
 
 
 def duration(seconds: float | None, way: str = ROUND_HALF_EVEN) -> str:
@@ -144,20 +159,56 @@ def _rounded(value: float, way: str, digits: int) -> str:
     return f"{float(printed(Fraction(f'{value:.12g}'), way, digits)):g}"
 
 
-def _headline(title: str, best: Option, speedup: float | None) -> str:
+def _headline(best: Option, speedup: float | None) -> str:
     ratio = f"; {float(f'{speedup:.3g}'):g} times as fast as gd" if speedup and best.method != "gd" else ""
-    room = MAX_HEADLINE - len(f"{title}: {ratio}.")
+    room = MAX_HEADLINE - len(f"Best guarantee: {ratio}.")
     label = best.label if len(best.label) <= room else best.label[: room - 3] + "..."
-    return f"{title}: {label}{ratio}."
+    return f"Best guarantee: {label}{ratio}."
+
+
+class _Case(TypedDict):
+    """The constants that nobody knows well."""
+
+    mu: float
+    sigma2: float
+
+
+@dataclass(frozen=True)
+class _Setting:
+    """An option that was proved in all cases of a plan.
+
+    ``nearness`` is its guarantee over the best one of each case; None where it has no guarantee.
+    """
+
+    option: Option
+    nearness: tuple[float | None, ...]
+
+    def cells(self, compute: float) -> list[str]:
+        share = percent(min(1.0, compute / self.option.seconds_per_step))
+        ratios = ["none" if ratio is None else f"{_rounded(ratio, ROUND_CEILING, 2)}x" for ratio in self.nearness]
+        return [*self.option.cells()[: len(SETTING)], share, *ratios]
 
 
 @dataclass(frozen=True)
 class Decision(Told):
-    """The options, with the fastest run first.  ``notes`` say how the network and the model were read."""
+    """The options, with the fastest run first.
+
+    Attributes
+    ----------
+    notes : how the network and the model were read.
+    utilisation : the share of the time spent computing, by H and by the bits that are sent.
+    to_try : at most three settings, each with its ``option`` and its ``nearness`` to the best guarantee.
+    cases : mu and sigma2 of an easier problem, the given one and a harder one.
+    compared : the number of options that were proved in all these cases.
+    """
 
     options: tuple[Option, ...]
     inputs: Inputs
     notes: tuple[str, ...] = ()
+    utilisation: Utilisation | None = None
+    to_try: tuple[_Setting, ...] = ()
+    cases: tuple[_Case, ...] = ()
+    compared: int = 0
 
     @property
     def fastest(self) -> Option:
@@ -183,31 +234,57 @@ class Decision(Told):
         return asdict(self) | {"fastest": asdict(self.fastest), "safest": self.safest and asdict(self.safest)}
 
     def plot(self, path: str | Path | None = None) -> Figure:
-        """Guarantees and runs against H, with the winners marked; also written to ``path`` if given."""
+        """The share of computing, guarantees and runs against H; also written to ``path`` if given."""
         return views.figure(self, path)
 
     def __str__(self) -> str:
-        rows = [COLUMNS, *(o.cells() for o in self.recommended)]
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        table = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
-        return "\n".join([*self._headlines(), *self._assumptions(), "", *table, "", *self._reasons(), *self._legend()])
+        return as_text(self._blocks())
 
-    def _headlines(self) -> Iterator[str]:
+    def _repr_html_(self) -> str:
+        return as_html(self._blocks())
+
+    def _blocks(self) -> Iterator[str | Table]:
+        if self.utilisation:
+            yield from self.utilisation.blocks()
+        yield from self._comparison()
+
+    def _comparison(self) -> Iterator[str | Table]:
+        """What follows the share of computing."""
+        yield ""
+        yield from self._settings()
+        yield "  A neural network needs other steps than these convex problems: let a short run on your model decide."
+        yield ""
+        yield self._best()
+        yield Table(COLUMNS, [option.cells() for option in self.recommended])
+        yield from self._reasons()
+        yield ""
+        yield from self._assumptions()
+        yield from self._legend()
+
+    def _settings(self) -> Iterator[str | Table]:
+        if not self.to_try:
+            yield f"Try the fastest run: {self.fastest}."
+            return
+        yield "Settings to try, the most robust first, with their guaranteed times over the best one:"
+        yield Table([*SETTING, "computing", *CASES], [setting.cells(self.inputs["compute"]) for setting in self.to_try])
+        easier, _, harder = (f"mu = {case['mu']:g}, sigma2 = {case['sigma2']:g}" for case in self.cases)
+        yield f"  Easier: {easier}. Harder: {harder}. There, {self.compared} promising rows were proved."
+        if any(setting.option.inner == "SGD" for setting in self.to_try):
+            yield "  The guarantees are for SGD inside. DiLoCo as published has AdamW inside; its steps take as long."
+
+    def _best(self) -> str:
         gd = next((o for o in self.options if o.method == "gd"), self.fastest)
-        safest, fastest = self.safest, self.fastest
-        if safest and safest.guarantee:
-            yield _headline("Best guarantee", safest, gd.guarantee and gd.guarantee / safest.guarantee)
-        if fastest.run:
-            yield _headline("Fastest run", fastest, gd.run and gd.run / fastest.run)
-        if safest is None:
-            yield "No option has a guarantee for this problem and target."
+        safest = self.safest
+        if safest is None or safest.guarantee is None:
+            return "No option has a guarantee for this problem and target."
+        return _headline(safest, gd.guarantee and gd.guarantee / safest.guarantee)
 
     def _assumptions(self) -> Iterator[str]:
         inputs = self.inputs
-        if max(inputs["H"]) in (self.fastest.H, self.safest and self.safest.H):
+        leading = [self.safest or self.fastest, *(setting.option for setting in self.to_try)]
+        if any(max(inputs["H"]) == option.H for option in leading):
             yield f"  H = {max(inputs['H'])} is the largest that was tried; a larger one may be faster."
         yield "  Times are the steps that a small convex problem needs, each as long as a step of your model."
-        yield "  A neural network needs other steps: try the best rows on your model."
         places = f" in {', '.join(inputs['places'])}, each with its own links" if "places" in inputs else ""
         yield f"  Network: {inputs['n']} workers{places}; averages by {inputs['collective']}."
         yield f"  Target: the squared distance of the mean model to x* falls to {inputs['target']:g} of its start."
@@ -232,7 +309,7 @@ class Decision(Told):
             yield f"  {why}."
 
     def _legend(self) -> Iterator[str]:
-        yield "H: local steps of a round. Outer step: rate/momentum. Delay: rounds until an average is applied."
+        yield "Inner: the local optimiser. Outer step: rate/momentum. Delay: rounds until an average is applied."
         yield "Step size: that of the guarantee, from a local search. D: the squared distance at the start."
-        yield "Natural compression rounds to powers of two, with 9 bits a number. Compressing takes no time."
+        yield "Natural compression rounds to powers of two, with 9 bits a number."
         yield "A run with '-' did not reach the target, or was stopped as too slow."

@@ -6,6 +6,7 @@ import enum
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method, get_method
@@ -78,7 +79,7 @@ class Row:
         delay = 0 if self.is_streamed else self.hyper.get("tau", 0)
         return self.name, self.compression, delay, self.is_walked
 
-    @property
+    @cached_property
     def words(self) -> tuple[str, ...]:
         """The operations of a round."""
         return words_used(self.method, constants(self.method, self.hyper))

@@ -24,6 +24,7 @@ from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 with later():
     from verify_rates.theory.choose import planner
+    from verify_rates.theory.choose._layout import as_text
     from verify_rates.theory.choose.decision import decide
     from verify_rates.theory.letters.units import model_bytes, number_bytes
 
@@ -77,8 +78,8 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensitivity, files, as_json, **options):
     """Choose the method, local steps, compression and delay for a network.
 
-    Without METHOD it compares local SGD, SCAFFOLD, DiLoCo and Streaming DiLoCo, by a proved rate and by a run.
-    The methods of a --from file join them.
+    Without METHOD it prints the share of the time spent computing, and up to three settings to try. They come from
+    proved rates of local SGD, SCAFFOLD and DiLoCo. The methods of a --from file join them.
     With METHOD it finds the settings for which a claim about that method guarantees the shortest time.
 
     For example: plan --latency 80ms --bandwidth 1Gbit/s --size 1B:bf16 --compute 500ms --sigma2 1 --workers 8
@@ -95,7 +96,12 @@ def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensit
                 "--letter, --claim, --compressor and --sensitivity are about one method; name it, as in plan dd_ef_sgd."
             )
         options |= network_with_places(measured, latency=latency, bandwidth=bandwidth)
-        answer = decide(size=size, methods=_joining(joining, modules), **options)
+        leads_early = not (as_json or plot)  # a file is written before any of the answer is printed
+        early = (lambda shares: click.echo(as_text(shares.blocks()))) if leads_early else None
+        answer = decide(size=size, methods=_joining(joining, modules), early=early, **options)
+        if leads_early:
+            click.echo(in_shell(as_text(answer._comparison())))
+            return
     else:
         options |= network(measured, None, latency=latency, bandwidth=bandwidth)
         if joining or options.keys() & OF_THE_COMPARISON:

@@ -12,58 +12,91 @@ from matplotlib.lines import Line2D
 
 from verify_rates.plots.canvas import new_figure, save
 from verify_rates.support.plain import no_formula
+from verify_rates.theory.choose._utilisation import Utilisation
 from verify_rates.theory.choose.options import Decision, Option
 
 MAX_NAMED = 5  # kinds in the legend; the others are grey
 MARKERS = "os^vD"
-GREY = "0.8"
+GREY = "0.75"
+SHOWN_RANGE = 8  # times the winner's time; slower rows would squeeze the good ones
+MARGIN = 1.15  # above and below the times
+MULTIPLES = (1, 1.2, 1.5, 2, 3, 4, 6, 8)  # the ticks
+MESSAGE_COLOURS = ("0.1", "#8c510a", "#01665e", "#762a83", "#c51b7d")
 
 Seconds = Callable[[Option], float | None]
 
 
 def decision_figure(decision: Decision, path: str | Path | None = None) -> Figure:
-    """Guarantees and runs against H.  A star marks the winner of each."""
+    """The share of computing, guarantees and runs against H.  A star marks the winners."""
     named = _leading_kinds(decision)
-    figure = new_figure(8.5, 4.6)
-    left, right = figure.subplots(1, 2, sharex=True)
-    _panel(left, decision, named, lambda option: option.guarantee, "Best guarantee")
-    _panel(right, decision, named, lambda option: option.run, "Fastest run")
-    left.set_ylabel("seconds to the target of the small problem")
+    figure = new_figure(11, 4.6)
+    panels = figure.subplots(1, 3 if decision.utilisation else 2)
+    if decision.utilisation:
+        _shares(panels[0], decision.utilisation)
+    _panel(panels[-2], decision, named, lambda option: option.guarantee, "Best guarantee")
+    _panel(panels[-1], decision, named, lambda option: option.run, "Fastest run on the small problem")
     handles = [Line2D([], [], color=f"C{k}", marker=MARKERS[k], label=no_formula(kind)) for k, kind in enumerate(named)]
     handles.append(Line2D([], [], color=GREY, marker=".", label="other methods"))
-    figure.legend(handles=handles, loc="outside lower center", ncols=3, fontsize=9, frameon=False)
+    figure.legend(handles=handles, loc="outside lower right", ncols=3, fontsize=9, frameon=False)
     save(figure, path, decision.inputs)
     return figure
 
 
 def _leading_kinds(decision: Decision) -> list[str]:
-    """The best kinds, by guarantee and by run in turn."""
+    """The kinds to try, and then the best ones, by guarantee and by run in turn."""
     by_guarantee = sorted(decision.options, key=lambda option: option.guarantee or math.inf)
     pairs = zip(*(dict.fromkeys(o.kind for o in ranked) for ranked in (by_guarantee, decision.options)), strict=True)
-    return list(dict.fromkeys(kind for pair in pairs for kind in pair))[:MAX_NAMED]
+    to_try = [setting.option.kind for setting in decision.to_try]
+    return list(dict.fromkeys([*to_try, *(kind for pair in pairs for kind in pair)]))[:MAX_NAMED]
+
+
+def _shares(axes: Axes, utilisation: Utilisation) -> None:
+    colours = dict(zip(dict.fromkeys(e.message for e in utilisation.exchanges), MESSAGE_COLOURS, strict=False))
+    for exchange in utilisation.exchanges:
+        axes.plot(
+            utilisation.lengths,
+            [100 * share for share in exchange.shares],
+            ".-" if exchange.overlaps else ".--",
+            color=colours[exchange.message],
+            label=exchange.message if exchange.overlaps else None,
+        )
+    axes.set(ylim=(0, 104), ylabel="% of the time")
+    axes.set_title("Time spent computing:\nsolid with overlap, dashed without", fontsize=10)
+    axes.legend(fontsize=9, frameon=False)
+    _over_lengths(axes, utilisation.lengths)
+
+
+def _over_lengths(axes: Axes, lengths: Sequence[int]) -> None:
+    axes.set(xscale="log", xlabel="local steps H")
+    axes.set_xticks(lengths, [str(H) for H in lengths])
+    axes.set_xticks([], minor=True)
 
 
 def _panel(axes: Axes, decision: Decision, named: Sequence[str], seconds: Seconds, title: str) -> None:
+    """Times as multiples of the least one."""
     ranked = sorted(filter(seconds, decision.options), key=lambda option: seconds(option) or 0)
-    for kind in dict.fromkeys(option.kind for option in ranked):
-        least = {option.H: seconds(option) or 0 for option in reversed(ranked) if option.kind == kind}
-        lengths = sorted(least)
-        times = [least[H] for H in lengths]
+    if not ranked:
+        axes.set_title(f"{title}: none", fontsize=10)
+        axes.set_axis_off()
+        return
+    winner = ranked[0]
+    least = seconds(winner) or 0
+    shown = [option for option in ranked if (seconds(option) or 0) <= SHOWN_RANGE * least]
+    for kind in dict.fromkeys(option.kind for option in shown):
+        by_length = {option.H: seconds(option) or 0 for option in reversed(shown) if option.kind == kind}
+        lengths = sorted(by_length)
+        times = [by_length[H] for H in lengths]
         if kind in named:
             axes.plot(lengths, times, color=f"C{named.index(kind)}", marker=MARKERS[named.index(kind)])
         else:
             axes.plot(lengths, times, color=GREY, marker=".", zorder=1)
-    for option in ranked:
+    for option in shown:
         if option.method == "gd":
             axes.annotate("gd", (1, seconds(option) or 0), xytext=(5, 3), textcoords="offset points", fontsize=9)
-    axes.set(xscale="log", xlabel="local steps H")
-    lengths = sorted({1, *decision.inputs["H"]})
-    axes.set_xticks(lengths, [str(H) for H in lengths])
-    axes.set_xticks([], minor=True)
-    if not ranked:
-        axes.set_title(f"{title}: none", fontsize=10)
-        return
-    winner = ranked[0]
-    axes.set_yscale("log")
-    axes.plot(winner.H, seconds(winner) or 0, "*", markersize=20, color="gold", markeredgecolor="black", gid="winner")
+    axes.plot(winner.H, least, "*", markersize=20, color="gold", markeredgecolor="black", gid="winner", zorder=1.5)
+    _over_lengths(axes, sorted({option.H for option in shown}))
+    axes.set(yscale="log", ylim=(least / MARGIN, MARGIN * (seconds(shown[-1]) or 0)), ylabel="time over the least one")
+    axes.set_yticks([multiple * least for multiple in MULTIPLES if multiple * least < axes.get_ylim()[1]])
+    axes.yaxis.set_major_formatter(lambda time, _: f"{time / least:.3g}x")
+    axes.set_yticks([], minor=True)
     axes.set_title(f"\N{BLACK STAR} {title}:\n{no_formula(winner.label)}", fontsize=10)

@@ -143,7 +143,7 @@ class ScriptedRound:
 
         return with_moments(written, at_exact(self.question.hyper, 0), self.period, scratch)
 
-    @property
+    @cached_property
     def period(self) -> int:
         """The steps of a round."""
         return period(self.question.method, self.question.hyper) * self.setting.window
