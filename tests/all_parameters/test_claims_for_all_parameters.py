@@ -12,6 +12,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.checks._all_parameters.budget import VARIABLE
+from verify_rates.checks._all_parameters.reading import read
 from verify_rates.checks._all_parameters.scope import KEPT, Source, kept_of, scope_of
 from verify_rates.checks._all_parameters.signs import GAMMA, Condition, keep_below, polynomial_conditions
 from verify_rates.checks.pipeline import mutated
@@ -19,9 +20,9 @@ from verify_rates.checks.reports.store import Store
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import method
-from verify_rates.solvers.words import Shared, grad, mean
+from verify_rates.solvers.words import PerWorker, Shared, gossip, grad, mean
 from verify_rates.theory.claims import Claim, Setting, claims
-from verify_rates.theory.lyapunov._letters.statement import Parameter, symbol
+from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, symbol
 
 AT_H = "at H = 2, 4 and 8"
 ROUNDS = ", after whole rounds"
@@ -96,6 +97,9 @@ NOT_IMPLIED = {
     "a denominator of any sign": changed("lian_2017.thm1", when=("b > 0", "rho < 1")),
     "shorter runs": changed("khaled_2019.cor1", when=("H <= 2*sqrt(N/n)",)),
     "G2 that pays for too little": changed("yu_2019a.thm1", "4*gamma**2", "3.9*gamma**2"),
+    "a definition that is negative": changed(
+        DECO, "4*F0", "(4 + u - Max(u, 0))*F0", lets={**claims()[DECO].lets, "u": "-1"}
+    ),
     "an order without heterogeneity": changed("mergecomp.2", " + zeta2_sup", ""),
 }
 IMPLIED = {
@@ -170,6 +174,25 @@ def waits_at_long_steps(s, w, h, t):
     return State(x=s.x if h.gamma > 5 else s.x - h.gamma * mean(w, grad(w, s.x)))
 
 
+class Lazy(NamedTuple):
+    gamma: float
+    s: float = 0.5
+
+
+class Models(NamedTuple):
+    x: PerWorker
+
+
+@method(state=Models, hyper=Lazy)
+def lazy_gossip(s, w, h, t):
+    return Models(x=s.x + h.s * (gossip(w, s.x) - s.x) - h.gamma * grad(w, s.x))
+
+
+@method(state=State, hyper=Hyper)
+def rests_at_first(s, w, h, t):
+    return State(x=s.x if t == 0 else s.x - h.gamma * mean(w, grad(w, s.x)))
+
+
 def sgd(bound="2*F0/(gamma*N) + L*gamma*sigma2/n", name="gd", **fields):
     record = {"when": ("gamma <= 1/L",), "grid": ({"L": 1, "gamma": 0.5, "n": 2, "sigma2": 1, "N": 1},)} | fields
     setting = Setting(functions="smooth", noise=True, per_worker=True)
@@ -189,6 +212,11 @@ def test_a_fixed_step_size_and_an_order():
     order = searched(sgd("C1*F0/(gamma*N) + C2*L*gamma*sigma2/n"))
     C1, C2 = (Fraction(word) for word in order.split() if word[0].isdigit())
     assert 4 / 3 <= C1 <= 3 and 1 <= C2 <= 2
+
+
+def test_an_order_in_a_condition_gets_its_constant():
+    order = searched(sgd("O(F0/(gamma*N) + L*gamma*sigma2/n)", when=("gamma <= O(1/L)",)))
+    assert order.startswith("for all parameters, where gamma <= 0.25 * (1 / L) and C = ")
 
 
 @pytest.mark.parametrize(
@@ -212,6 +240,18 @@ def test_a_parameter_that_the_claim_never_mentions_is_named_in_the_scope():
 
 def test_a_step_that_is_another_for_a_small_L_has_no_scope():
     assert searched(sgd(name=waits_at_long_steps)) is None
+
+
+def test_a_first_step_that_differs_is_not_forgotten():
+    fields = {"measure": "distance", "take": "last", "setting": Setting(per_worker=True), "when": ("gamma <= 1/L",)}
+    claim = replace(sgd("(1 - gamma*mu)**N*V0"), **fields)
+    assert searched(claim) == "for all parameters with mu > 0"
+    assert scope_of(replace(claim, method=rests_at_first), Source({}, 3)) is None
+
+
+def test_a_parameter_of_the_method_is_not_taken_for_one_of_the_proof():
+    with pytest.raises(NoProof, match="name"):
+        read(sgd(name=lazy_gossip, domain={"s": (0.1, 1.0)}), {}, "all")
 
 
 def test_check_tells_the_scope_and_stores_it(monkeypatch, tmp_path):

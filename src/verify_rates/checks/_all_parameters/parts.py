@@ -20,7 +20,14 @@ from verify_rates.checks._all_parameters.signs import (
 )
 from verify_rates.proofs_check._parameters.stating import statement_with
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, Range, RateStatement, substituted
+from verify_rates.theory.lyapunov._letters.statement import (
+    STEP_SIZE,
+    NoProof,
+    Parameter,
+    Range,
+    RateStatement,
+    substituted,
+)
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.random_round import Letter
 
@@ -142,6 +149,8 @@ class Part:
         """The part in which a parameter has this value.  It may be a function of a new one, which takes its place."""
         kept = (new if one.name == name else one for one in self.parameters)
         parameters = tuple(one for one in kept if one)
+        if len({one.name for one in parameters}) < len(parameters):
+            raise NoProof("a parameter of the method has a name that the proof needs")
         signs = Signs(parameters)
 
         def written(expression: sp.Expr) -> sp.Expr:

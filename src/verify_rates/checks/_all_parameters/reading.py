@@ -64,11 +64,6 @@ def _names(*expressions: sp.Expr) -> set[str]:
     return {one.name for one in sp.Tuple(*expressions).free_symbols}
 
 
-def _plain(expression: sp.Expr) -> sp.Expr:
-    """With the symbols of a statement."""
-    return expression.xreplace({one: symbol(one.name) for one in expression.free_symbols})
-
-
 def unit_of(expression: sp.Expr) -> sp.Expr | None:
     """The power of L with which it grows; None if its terms grow differently."""
     if not expression.args:
@@ -113,7 +108,11 @@ def _relations(claim: Claim) -> list[sp.Rel]:
 def _fixed_by_conditions(claim: Claim) -> dict[str, sp.Expr]:
     """As by ``delta == 1`` or ``mu == L/4``."""
     equations = (one.args for one in _relations(claim) if isinstance(one, sp.Eq))
-    fixed = {name.name: _plain(value) for name, value in equations if name.is_Symbol and _names(value) <= {"L"}}
+    fixed = {
+        name.name: substituted(value, {"L": L})
+        for name, value in equations
+        if name.is_Symbol and _names(value) <= {"L"}
+    }
     return {name: value for name, value in fixed.items() if name not in (*claim.lets, "N")}
 
 
@@ -145,6 +144,7 @@ class _Texts:
     def __init__(self, claim: Claim, numbers: Numbers) -> None:
         self.claim = claim
         self.hyper = get_method(claim.method).hyper._fields
+        self.taken = {*self.hyper, *OF_THE_PROBLEM, *SQUARES, "L", "rho", "N"}
         self.known = {**_fixed_by_conditions(claim), **numbers}
         if claim.setting.n != "any":
             self.known["n"] = sp.Integer(claim.setting.n)
@@ -166,21 +166,23 @@ class _Texts:
         return STARTS_AT_ONE[STARTS[_class_of(self.claim)]]
 
     def read(self, expression: sp.Expr) -> sp.Expr:
-        value = substituted(_plain(expression), self.known)
+        """Parameters and sizes get the symbols of a statement, which are positive.  A free letter has any sign."""
+        own = {name: symbol(name) for name in (*self.taken, *self.claim.unknown_constants)}
+        value = substituted(expression, own | self.known)
         _refuse_unless(is_small(value), "a formula is too long")
         return value
 
     def _free_step_size(self) -> None:
         """Solve ``gamma = c*G`` for the free constant c, or ``gamma = G*N^a`` for N."""
         step_size = self.known.get(STEP_SIZE, GAMMA)
-        taken = {*self.hyper, *OF_THE_PROBLEM, *SQUARES, "L", "rho", "N"}
-        for name in ["N"] if step_size.has(N) else sorted(_names(step_size) - taken):
-            rest, own = sp.factor_terms(step_size).as_independent(symbol(name), as_Add=False)
+        free = sorted((one for one in step_size.free_symbols if one.name not in self.taken), key=str)
+        for letter in [N] if step_size.has(N) else free:
+            rest, own = sp.factor_terms(step_size).as_independent(letter, as_Add=False)
             base, power = own.as_base_exp()
-            if base == symbol(name) and power.is_Rational and (power == 1 or name == "N"):
-                value = (GAMMA / rest) ** (1 / power)
-                self.known = {other: substituted(one, {name: value}) for other, one in self.known.items()}
-                self.known |= {name: value, STEP_SIZE: GAMMA}
+            if base == letter and power.is_Rational and (power == 1 or letter == N):
+                solved = {letter.name: (GAMMA / rest) ** (1 / power)}
+                self.known = {name: substituted(value, solved) for name, value in self.known.items()}
+                self.known |= solved | {STEP_SIZE: GAMMA}
                 return
 
     def conditions(self) -> Iterator[Condition]:
@@ -288,6 +290,8 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
 
 def _assumed_ranges(whole: Part, hyper: tuple[str, ...]) -> Iterator[str]:
     """The ranges of the method's parameters, and the faces of the problem's that the claim may include."""
+    if whole.bounds_noise_by_G2(whole.bound):
+        yield "G2 as a bound on the noisy gradients"
     for one in whole.parameters:
         if one.name in hyper:
             yield IN_WORDS[one.range].format(one.name)

@@ -21,6 +21,8 @@ from verify_rates.checks._all_parameters.parts import Bound, Part
 from verify_rates.checks._all_parameters.proposals import proposals, rounded_up
 from verify_rates.checks._all_parameters.reading import UNITS, Reading, has_form_of_a_rate, numbers_of, read, unit_of
 from verify_rates.checks._all_parameters.signs import GAMMA
+from verify_rates.checks.attacks.summands import with_strict_conditions
+from verify_rates.checks.base.arithmetic import hides_a_constant
 from verify_rates.checks.base.records import Json
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._parameters.certificates import certificate_of, require_subject
@@ -38,6 +40,8 @@ from verify_rates.theory.lyapunov.rounds.random_round import Letter
 KEPT = Path(__file__).with_name("kept")
 MAX_HALVINGS = 5  # of a part
 SHARE_OF_A_TRY = 1 / 3  # of the time that is left
+LEAST_SECONDS = 1.0  # with less, no search begins
+SHARES = (0.25, 0.03125)  # that are tried for the constant which O(...) hides in an upper limit
 GUESS = 4.0  # at an unknown constant
 # A user's formula or step may fail in any of these ways when it meets functions in place of numbers.
 FAILURES = (NoProof, Unsupported, UsageError, ValueError, TypeError, ArithmeticError, BasePolynomialError)
@@ -82,7 +86,7 @@ class Source:
         """Certificates that may serve."""
         if part.name in self.kept:
             yield read_certificate(self.kept[part.name].read_bytes())
-        if self.left <= 0 or self.has_smaller(part):
+        if self.left < LEAST_SECONDS or self.has_smaller(part):
             return
         guesses = dict.fromkeys(part.claim.unknown_constants, GUESS)
         for bound in proposals(part):
@@ -104,6 +108,18 @@ def scope_of(claim: Claim, source: Source) -> Scope | None:
     """None if the claim has no proof for all parameters.  That refutes nothing."""
     if not (source.kept or source.seconds) or not has_form_of_a_rate(claim):
         return None
+    if not any(map(hides_a_constant, claim.when)):
+        return _scope(claim, source, [])
+    for share in SHARES:
+        with suppress(UsageError):
+            strict = with_strict_conditions(claim, share)
+            if scope := _scope(strict, source, [text for text in strict.when if text not in claim.when]):
+                return scope
+    return None
+
+
+def _scope(claim: Claim, source: Source, conditions: Sequence[str]) -> Scope | None:
+    """The conditions stand for those that hide a constant."""
     proved: list[Proved] = []
     readings: dict[int, Reading] = {}
     with suppress(*FAILURES):
@@ -124,8 +140,8 @@ def scope_of(claim: Claim, source: Source) -> Scope | None:
     ranges = list(dict.fromkeys(text for reading in readings.values() for text in reading.ranges))
     has_rounds = any(reading.steps_per_round > 1 for reading in readings.values())
     text = "for all parameters" + f" with {_listed(ranges)}" * bool(ranges) + f" at {', '.join(places)}" * bool(places)
-    if constants:
-        text += f", where {_listed([f'{name} = {float(value):g}' for name, value in constants.items()])} will do"
+    if choices := [*conditions, *(f"{name} = {float(value):g}" for name, value in constants.items())]:
+        text += f", where {_listed(choices)} will do"
     text += ", after whole rounds" * has_rounds
     certificates = {one.part.name: one.certificate for one in proved}
     return Scope(text, not (places or has_rounds), certificates)
@@ -146,7 +162,7 @@ def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> li
             proved = _accepted(part, reading, certificate)
             faces = _faces_left_out(part, certificate)
             return [proved, *(one for face in faces for one in _covered(face, reading, source, depth))]
-    may_gain = source.has_smaller(part) or (source.left > 0 and not is_tried and any(proposals(part)))
+    may_gain = source.has_smaller(part) or (source.left >= LEAST_SECONDS and not is_tried and any(proposals(part)))
     halves = list(part.halves(depth)) if may_gain and depth < MAX_HALVINGS else []
     if not halves:
         raise NoProof(f"no certificate was found for the part {part.name}")
@@ -156,6 +172,9 @@ def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> li
 def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
     """Refused unless the certificate proves a theorem that implies the claim on this part, for every L."""
     check_theorem(certificate)
+    steps_per_round = 1 if "coins" in certificate else len(certificate["steps"])
+    if "first" in certificate or steps_per_round != reading.steps_per_round:
+        raise Refused("it counts its rounds in another way")
     parameters = parameters_of(certificate["parameters"])
     if STEP_SIZE not in parameters or any(one.unit != UNITS.get(one.name, 0) for one in parameters.values()):
         raise Refused("its parameters scale differently with L")
