@@ -60,10 +60,9 @@ def test_the_size_follows_the_heterogeneity_and_the_units():
 
 def test_a_method_that_converges_has_no_neighbourhood_and_one_that_diverges_no_rate():
     found = vr.neighbourhood("scaffold", {"gamma": 0.1, "H": 2}, mu=MU, zeta2_star=5)
-    assert (
-        found.distance == 0
-        and found.factor == vr.contraction("scaffold", {"gamma": 0.1, "H": 2}, mu=MU, zeta2_star="any").upper
-    )
+    linear = vr.contraction("scaffold", {"gamma": 0.1, "H": 2}, mu=MU, zeta2_star="any")
+    assert found.distance == 0
+    assert linear.lower <= found.factor <= linear.upper * (1 + 1e-6)
     reached = vr.worst_case(
         "scaffold", {"gamma": 0.1, "H": 2}, steps=2, mu=MU, zeta2_star=1e6, measure="distance"
     ).lower
@@ -75,6 +74,7 @@ def test_a_method_that_converges_has_no_neighbourhood_and_one_that_diverges_no_r
 
 
 def test_a_wrong_search_proves_nothing(monkeypatch):
+    monkeypatch.setattr(module, "named_bounds", lambda *_: None)
     real = module.contraction_of
     monkeypatch.setattr(module, "contraction_of", lambda *args, **given: replace(real(*args, **given), upper=0.5))
     monkeypatch.setattr(module, "PROGRESS_SHARES", (0.9,))
@@ -95,13 +95,37 @@ def test_bad_sizes(size):
         vr.neighbourhood("local_sgd", {"gamma": 0.2, "H": 2}, mu=MU, zeta2_star=size)
 
 
-def test_the_command_gives_the_numbers_of_the_manual():
+def test_the_command_gives_the_numbers_of_the_manual_and_a_certificate(tmp_path):
     asked = ["contraction", "local_sgd", "gamma=0.2/L", "H=4", "--mu", "0.1", "--zeta2-star", "1"]
     done = CliRunner().invoke(main, [*asked, "--json"])
     found = json.loads(done.stdout)
     assert done.exit_code == 0 and (round(found["factor"], 3), round(found["distance"], 3)) == (0.866, 0.229)
     assert "x is the mean model" in CliRunner().invoke(main, asked).stdout
-    assert CliRunner().invoke(main, [*asked, "--certificate", "never.json"]).exit_code == 2
+    path = str(tmp_path / "near.json")
+    assert CliRunner().invoke(main, [*asked, "--certificate", path]).exit_code == 0
+    assert CliRunner().invoke(main, ["check-certificate", path]).stdout.startswith("accepted: E distance <= ")
+
+
+@pytest.mark.parametrize(
+    ("method", "hyper", "problem"),
+    [
+        ("ef21", {"gamma": 0.1}, {"mu": MU, "delta": 0.75}),
+        ("nids", {"gamma": 0.5}, {"mu": MU, "mixing": 0.5}),
+        ("fista", {"gamma": 1, "beta": 0.2}, {"functions": "f: smooth_strongly_convex(mu=0.1) + h: convex"}),
+    ],
+)
+def test_the_function_of_the_view_falls_in_a_worst_case(method, hyper, problem):
+    view = vr.neighbourhood(method, hyper, zeta2_star=1, **problem)
+    V = view.lyapunov
+    assert (view.factor, view.distance) == (view.rate.factor, view.rate.floor)
+    worst = vr.worst_case(method, hyper, steps=1, start="reachable", initial=V, measure=V, zeta2_star=0, **problem)
+    assert worst.upper == pytest.approx(view.factor, rel=1e-5)
+
+
+def test_groups_have_a_neighbourhood_without_a_rate():
+    groups = [{"n": 1, "L": L, "mu": MU} for L in (1, 2)]
+    grouped = vr.neighbourhood("local_sgd", {"gamma": 0.1, "H": 2}, groups=groups, zeta2_star=1)
+    assert grouped.ok and grouped.rate is None
 
 
 def test_gossip_names_its_assumption():

@@ -1,7 +1,8 @@
 """The linear rate to a neighbourhood of x*, for workers whose minimisers differ: :func:`neighbourhood`.
 
 A search finds a V with ``V >= ||x - x*||^2`` and ``V(after) <= q V(before) + C zeta2_star``, for the q with the
-least ``C/(1 - q)``.  Worst cases then verify both inequalities, and bound V at the start.
+least ``C/(1 - q)``.  That is the prover of rates, and the answer is a view of its :class:`Rate`.  Where it gives none,
+as for groups, a search in doubles proposes V, and worst cases verify both inequalities and bound V at the start.
 """
 
 from __future__ import annotations
@@ -19,10 +20,16 @@ from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import grad, mean, optimum, spread, sqnorm
+from verify_rates.theory.lyapunov._named import NamedBounds, named_bounds
 from verify_rates.theory.lyapunov.answers import LyapunovAnswer, Status
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction_of
 from verify_rates.theory.lyapunov.numerical.programs import Posed, Round, features_of, pose, question_without_noise
-from verify_rates.theory.lyapunov.rounds.rounding import printed, printed_factor
+from verify_rates.theory.lyapunov.proof.rate_choice import FACTOR_DIGITS, LEAST_START_WEIGHT
+from verify_rates.theory.lyapunov.proof.rate_program import Proof
+from verify_rates.theory.lyapunov.rate_answer import rate_of
+from verify_rates.theory.lyapunov.rate_result import Rate
+from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.lyapunov.rounds.rounding import at_least, printed, printed_factor
 from verify_rates.theory.sdp.search import Inequality
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
@@ -34,6 +41,11 @@ from verify_rates.theory.worst_case.question import Question
 
 PROGRESS_SHARES = (0.9, 0.7, 0.5, 0.3, 0.1)  # 1 - q is tried at these shares of its value for a shared minimiser
 PROGRESS_LOSS = 1e-3  # the verified 1 - q is smaller by this share, which covers the error of the search
+FLOOR_LOSS = 5e-6  # the share of the least floor that may be spent on a small start
+START_ACCURACY = 1e-8  # of that solve
+ITSELF = "the method converges to x* itself"
+NEARER = "the method may come nearer; with a shared minimiser its factor is {:.7g}"
+ONE_MATRIX = "one mixing matrix for all rounds; "
 
 
 @dataclass(frozen=True)
@@ -44,6 +56,7 @@ class Neighbourhood(LyapunovAnswer):
     ----------
     status : "solved", "not verified", or "no contraction" (none is proved even with a shared minimiser).
     start : ``V_0 <= start * (||x_0 - x*||^2 + zeta2_star / L^2)``; inf if no such constant was verified.
+    rate : the same bound in terms of D, with its proof in fractions; None if it was verified numerically.
     statement : the question.  The count k begins after ``statement["reached after rounds"]`` rounds.
     """
 
@@ -55,6 +68,13 @@ class Neighbourhood(LyapunovAnswer):
     start: float = math.inf
     seconds: float = 0.0
     statement: PlainData = field(default_factory=dict)
+    rate: Rate | None = field(default=None, repr=False, compare=False)
+
+    def to_dict(self) -> PlainData:
+        """Plain data, without the rate; infinities are None."""
+        return {
+            name: value for name, value in LyapunovAnswer.to_dict(replace(self, rate=None)).items() if name != "rate"
+        }
 
     @property
     def _bound_line(self) -> str:
@@ -108,12 +128,59 @@ def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: An
             "a contraction takes 0 or 'any'."
         )
     ahead = problem.pop("ahead", None)
-    answer = neighbourhood_of(question_without_noise(method, hyper, problem | {"zeta2_star": size}), ahead)
+    question = question_without_noise(method, hyper, problem | {"zeta2_star": size})
+    answer = _in_fractions(question, ahead) or neighbourhood_of(question, ahead)
     return replace(answer, seconds=time.perf_counter() - began)
 
 
+def _in_fractions(question: Question, ahead: int | None) -> Neighbourhood | None:
+    """The view of a rate, if the prover finds one."""
+    one_round = Round.of(_with_heterogeneity(question, None), ahead)
+    _refuse(one_round)
+    question = replace(question, measure="distance", initial_value=1.0)
+    bounds = named_bounds(one_round, question)
+    if bounds is None:
+        return None
+    if one_round.reached.rests:
+        proofs, why = bounds.fastest(), ITSELF
+    else:
+        shared = _with_heterogeneity(question, ZERO)
+        at_one_minimiser = named_bounds(Round.of(shared, ahead), shared)
+        fastest = at_one_minimiser.fastest() if at_one_minimiser else []
+        if not fastest:
+            return None
+        proofs, why = _by_their_floors(bounds, fastest[0].factor), NEARER.format(float(fastest[0].factor))
+    rate = rate_of(bounds, question.hyper._asdict(), proofs, merge_offset=False)
+    if rate.proof is None:
+        return None
+    size = float(question.setting.zeta2_star or 0)
+    return Neighbourhood(
+        Status.SOLVED,
+        ONE_MATRIX * bounds.round.one_matrix + f"{why}; V's inequalities were checked in fractions",
+        rate.factor,
+        rate.floor,
+        bounds.round.lyapunov(rate.proof),
+        start=max(rate.constant, at_least(rate.proof.of_start.get(Letter.ZETA2_STAR, ZERO) * question.setting.L**2)),
+        statement=one_round.statement | {"zeta2_star": size},
+        rate=rate,
+    )
+
+
+def _by_their_floors(bounds: NamedBounds, shared_factor: Fraction) -> list[Proof | None]:
+    """The bounds at several shares of the progress for a shared minimiser, the least floor first."""
+    progresses = (share * (1 - PROGRESS_LOSS) * float(1 - shared_factor) for share in PROGRESS_SHARES)
+    factors = (1 - Fraction(f"{progress:.{FACTOR_DIGITS}g}") for progress in progresses)
+    start_weight = LEAST_START_WEIGHT * float(bounds.round.setting.zeta2_star or 0) / float(bounds.round.setting.L) ** 2
+    proofs = (bounds.program(bounds.shape(factor)).least(start_weight) for factor in factors)
+    by_floor = sorted(filter(None, proofs), key=lambda proof: proof.floor)
+    if not by_floor:
+        return []
+    best = by_floor[0]
+    return [best.program.least(FLOOR_LOSS * float(best.floor / best.start), START_ACCURACY), *by_floor]
+
+
 def neighbourhood_of(question: Question, ahead: int | None) -> Neighbourhood:
-    """The neighbourhood of a checked question.
+    """The neighbourhood of a checked question, verified numerically.
 
     Its ``zeta2_star`` may be 0 or None too.  Then ``V_0 <= start * ||x_0 - x*||^2``.
     """
@@ -128,12 +195,12 @@ def neighbourhood_of(question: Question, ahead: int | None) -> Neighbourhood:
     elif stops_beside:
         answer = _proved(one_round, linear.upper)
     else:
-        answer = _above_distance(one_round, linear.lyapunov, linear.upper, 0.0, "the method converges to x* itself")
+        answer = _above_distance(one_round, linear.lyapunov, linear.upper, 0.0, ITSELF)
     if answer.ok and answer.lyapunov:
         at_start = one_round.setting.L**2 if zeta2_star else zeta2_star
         answer = replace(answer, start=_at_start(one_round, answer.lyapunov, at_start))
     if answer.ok and features_of(one_round).mixing:
-        answer = replace(answer, why=f"one mixing matrix for all rounds; {answer.why}")
+        answer = replace(answer, why=ONE_MATRIX + answer.why)
     size = float(zeta2_star or 0)
     return replace(answer, distance=size * answer.distance, statement=one_round.statement | {"zeta2_star": size})
 
@@ -205,7 +272,7 @@ def _distance_inequality(one_round: Round, posed: Posed) -> Inequality:
 def _proved(one_round: Round, shared_factor: float) -> Neighbourhood:
     """The bound for zeta2_star = 1.  ``shared_factor`` is the factor for a shared minimiser."""
     setting = replace(one_round.setting, zeta2_star=ONE)
-    why = f"the method may come nearer; with a shared minimiser its factor is {shared_factor:.7g}"
+    why = NEARER.format(shared_factor)
     for proposal in sorted(_proposals(one_round, shared_factor), key=lambda proposal: proposal.limit):
         increase = one_round.worst_case(setting=setting, initial="none", measure=proposal.increase, take="run")
         if not (increase.ok and increase.rigorous):

@@ -311,6 +311,15 @@ def features_of(asked: Round) -> Features:
     )
 
 
+def named_features(asked: Round, world: PepWorld, state: State) -> Features:
+    """The independent features of an arbitrary reached state, with those of the steps ahead."""
+    hyper = at_exact(asked.question.hyper, 0)
+    features = features_of(asked)
+    if asked.ahead:
+        features = features.looking_ahead(asked.question.method.step, asked.ahead, state, world, hyper)
+    return features.independent(state, world, hyper)
+
+
 def pose(asked: Round, gain: Gain = lambda *_: Form()) -> Posed:
     """Run a round on symbols, and read the features before and after it.
 
@@ -320,10 +329,7 @@ def pose(asked: Round, gain: Gain = lambda *_: Form()) -> Posed:
     hyper = at_exact(question.hyper, 0)
 
     alone, state = asked.begin()
-    features = features_of(asked)
-    if asked.ahead:
-        features = features.looking_ahead(question.method.step, asked.ahead, state, alone, hyper)
-    features = features.independent(state, alone, hyper)
+    features = named_features(asked, alone, state)
     of_state = collect(features, state, alone, hyper)
     controlled = features.least(state, alone, hyper)
     gap_names = tuple(features.gaps(state, alone, hyper))
