@@ -65,6 +65,7 @@ nav:
       - attacks.md
       - rates.md
       - federated.md
+      - nonlinear.md
       - latex.md
       - worst_cases.md
       - runs.md

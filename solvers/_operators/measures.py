@@ -20,6 +20,7 @@ PARAMETERS = {
     "grad_clipped": ("c", "low"),
     "grad_clipped_entries": ("c",),
 }
+EXAMPLES = ("grad_l1", "grad_l2", "grad_nuclear(rows=8)", "grad_clipped(c=1)", "grad_clipped_entries(c=1)")
 GRADIENT = r"\nabla f(@)"
 
 

@@ -13,11 +13,11 @@ KINDS = {"noise", "compressor", "norm", "window", "sector", "symmetry", "smooth 
 KINDS |= {"sample square", "sample symmetry", "sample mean"}
 
 
-def kinds_in(seeds):
+def kinds_in(seeds, nonlinear=False):
     kinds = set()
     for seed in seeds:
         with contextlib.suppress(Unsupported):
-            kinds |= trial(seed)
+            kinds |= trial(seed, nonlinear)
     return kinds
 
 
@@ -43,3 +43,8 @@ def test_it_sees_a_wrong_claim_of_independence(monkeypatch):
     monkeypatch.setattr(past.Seen, "communicated", property(lambda seen: seen))
     with pytest.raises(AssertionError, match="is not local"):
         kinds_in(range(60))
+
+
+@pytest.mark.parametrize("count", [60, pytest.param(1500, marks=pytest.mark.exhaustive)])
+def test_clipping_and_robust_means_keep_all_conditions_and_independence(count):
+    assert {"one call", "two calls", "noisy call"} <= kinds_in(range(count), nonlinear=True)

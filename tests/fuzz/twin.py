@@ -13,8 +13,10 @@ from fractions import Fraction
 import numpy as np
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.lyapunov.rounds.random_round import RandomRound
-from verify_rates.theory.lyapunov.rounds.script import Word, Writer
+from verify_rates.solvers._operators.built_in import robust_mean
+from verify_rates.theory.lyapunov.rounds._nonlinear_writer import NonlinearWriter
+from verify_rates.theory.lyapunov.rounds.random_round import RandomRound, _as_condition
+from verify_rates.theory.lyapunov.rounds.script import Word
 from verify_rates.theory.symbolic.assumptions.inputs import setting_of
 
 DRAWS, DIMENSION = 4, 4
@@ -25,6 +27,14 @@ RARE = 0.2  # the probability of the larger side of the noise
 
 def mean(v):
     return v.mean(axis=-2, keepdims=True) + 0 * v
+
+
+def operated(name, v):
+    """The unit ball, the unit box, and an attack on a mean with kappa = 1/4."""
+    if name == "robust_mean":
+        reach = np.sqrt(mean(((v - mean(v)) ** 2).sum(axis=-1, keepdims=True)) / 4 / DIMENSION)
+        return mean(v) + reach * np.cos(v[..., :1, :])
+    return np.clip(v, -1, 1) if name == "on_box" else v / np.maximum(1, np.linalg.norm(v, axis=-1, keepdims=True))
 
 
 class Real:
@@ -115,6 +125,8 @@ class Twin(RandomRound):
         result = super().answer(call, v)
         if call.word in (Word.GRAD, Word.SAME_GRAD):
             self.bind(result, real.full_grad(self.of(v)) + real.noise(self.of(v), is_new=call.word is Word.GRAD))
+        for applied in self.operator_calls._applied.values() if call.operator else ():
+            self.bind(applied.result, operated(applied.operator.name, self.of(applied.slots[0])))
         if is_compressed:
             self.bind(result, real.compress(self.of(v), call.word is Word.COMPRESS_SHARED))
         return result
@@ -127,6 +139,7 @@ class Direct:
         self.real, self.mask, self.mixed = real, None, False
         self.full_grad = real.full_grad
         self.mean = self.spread = mean
+        self.gathered = lambda v: v
 
     def grad(self, x):
         return self.full_grad(x) + self.real.noise(x)
@@ -136,6 +149,15 @@ class Direct:
 
     def compress(self, v):
         return self.real.compress(v, False)
+
+    def clip(self, v, c):
+        return c * operated("on_box", v / c)
+
+    def rescale(self, v, low, high):
+        return high * operated("on_ball", v / high)
+
+    def operate(self, v, name, more, numbers):
+        return operated(name, v)
 
     def gossip(self, v):
         self.real.step += not self.mixed
@@ -173,6 +195,10 @@ def step(w, places, seed, p, setting, draws):
         "sample": lambda v: w.sample(v, p),
         "each": lambda v: w.each(p, v, pick.choice(pool)),
     }
+    if setting.d:
+        words["clip"] = lambda v: w.clip(v, 3)
+        words["rescale"] = lambda v: w.rescale(v, 0, 4)
+        words["robust"] = lambda v: w.spread(robust_mean(w, v, 0.25))
     for name in pick.choices([*words, "sample", "gossip"], k=pick.randint(3, 7)):
         is_sample = name == "sample" or (name == "each" and bool(setting.sampled))
         cost = (
@@ -184,7 +210,7 @@ def step(w, places, seed, p, setting, draws):
     return [some() for _ in places], draws
 
 
-def trial(seed):
+def trial(seed, nonlinear=False):
     """The kinds of the conditions that were tested.  AssertionError for one that is false."""
     pick, gen = random.Random(seed), np.random.default_rng(seed)
     n, steps, symmetric = pick.choice([1, 2, 2, 3, 3]), pick.choice([1, 2, 2]), pick.random() < 0.4
@@ -193,7 +219,7 @@ def trial(seed):
     setting = setting_of("smooth", 1, 0, n, pick.choice([{"delta": 0.5}, {"omega": 1}]), None, None, None, random=True)
     sigma = Fraction(pick.choice([1, 2, 6]), 2)
     setting = replace(setting, sigma2=sigma**2, sampled=size, sampled_means=False, consensus=Fraction(1))
-    setting = replace(setting, L_sample=1 + sigma * 2 / 5)
+    setting = replace(setting, L_sample=1 + sigma * 2 / 5, d=DIMENSION if nonlinear else None)
     swaps = np.array([np.eye(n)[list(order)] for order in itertools.permutations(range(n))])
     matrices = np.tensordot(gen.dirichlet(np.full(len(swaps), 0.4), (steps, 2)), swaps, 1)
     if symmetric:
@@ -202,7 +228,7 @@ def trial(seed):
     seeds = [2 * seed + t + 10**9 for t in range(steps)]
     scripts, draws = [], DRAWS
     for of_step in seeds:
-        writer = Writer(setting, [False, False], noisy=True)
+        writer = NonlinearWriter(setting, [False, False], noisy=True)
         places, draws = step(writer, writer.places, of_step, p, setting, draws)
         scripts.append(writer.script(places))
     product = np.eye(n) - 1 / n + np.zeros((2, 1, 1))
@@ -227,14 +253,18 @@ def trial(seed):
 
 def check_conditions(world, real, setting):
     tables = collections.defaultdict(dict)
-    conditions = [*world.conditions, *world.matrix_conditions]
+    conditions = [
+        *world.conditions,
+        *world.matrix_conditions,
+        *map(_as_condition, world.operator_calls.inequalities(9)),
+    ]
     for one in conditions:
 
         def side(v, block=one.block):
             return world.of(v) if block is None else real.part(world.of(v), block)
 
         value = sum(float(c) * real.product(side(u), side(v)) for c, u, v in one.form.terms)
-        value -= float(one.size * getattr(setting, one.letter)) if one.letter else 0
+        value -= float(one.size * getattr(setting, one.letter, 1)) if one.letter else 0
         if one.entry:
             tables[one.matrix, one.block][one.entry] = value
         else:

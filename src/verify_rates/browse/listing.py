@@ -20,6 +20,8 @@ from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
 from verify_rates.solvers import words
+from verify_rates.solvers._operators import built_in
+from verify_rates.solvers._operators.measures import EXAMPLES, measure_of
 from verify_rates.solvers.inferred import possible_words
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, methods
@@ -201,16 +203,19 @@ def _measure_rows(extra: Iterable[ModuleType]) -> list[Row]:
 def _measures(extra: Iterable[ModuleType]) -> dict[str, Any]:
     """The package's measures, and those of the user's claims."""
     used = (f for module in extra for c in collect(module) for f in (c.measure, c.initial) if callable(f))
-    return {**MEASURES, **{f.__name__: f for f in used}}
+    sizes = {spec: measure_of(spec) for spec in EXAMPLES}
+    return {**MEASURES, **sizes, **{f.__name__: f for f in used}}
 
 
 def _words_of_a_step() -> dict[str, Callable[..., Any]]:
     """Functions whose first argument is the world, as a step function calls them."""
-    found = inspect.getmembers(words, inspect.isfunction)
+    modules = (words, built_in)
+    functions = [pair for module in modules for pair in inspect.getmembers(module, inspect.isfunction)]
+    homes = [module.__name__ for module in modules]
     return {
         name: f
-        for name, f in found
-        if f.__module__ == words.__name__ and next(iter(inspect.signature(f).parameters), "") == "w"
+        for name, f in sorted(functions, key=lambda pair: pair[0])
+        if f.__module__ in homes and next(iter(inspect.signature(f).parameters), "") == "w"
     }
 
 

@@ -22,11 +22,13 @@ def told_of(operators: Sequence[tuple[Operator, int]], d: int | None) -> dict[st
     for operator, arguments in operators:
         sentences += [operator.assumed] if isinstance(operator, BuiltIn) else _declared(operator, arguments)
     entries = {
-        "operators": list(dict.fromkeys(filter(None, sentences))),
+        "d": d,
         "drawing": [str(operator) for operator, _ in operators if operator.draws],
         CONDITIONAL: [str(operator) for operator, _ in operators if not isinstance(operator, BuiltIn)],
     }
-    return {**entries, "d": d}
+    return {"operators": list(dict.fromkeys(filter(None, sentences)))} | {
+        key: one for key, one in entries.items() if one
+    }
 
 
 def rows_of_norm(operators: Sequence[tuple[Operator, int]], norm: str) -> int:

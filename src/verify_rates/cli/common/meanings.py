@@ -50,6 +50,7 @@ def of_measure(name: str) -> str:
 def explained(found: Any, with_V: bool = True) -> dict[str, str]:
     """The facts of a result, each with its meaning."""
     facts, meanings = dict(found.facts()), _meanings(found)
+    facts.pop("operators", None)  # the assumptions have said it
     of_V = {k: facts.pop(k) for k in list(facts) if k.startswith("V: ")}
     rows = {k: f"{v}  ({meanings[k]})" if meanings.get(k) else v for k, v in facts.items() if with_V or k != "control"}
     if not found.ok:
