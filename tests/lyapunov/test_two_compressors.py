@@ -10,6 +10,7 @@ import verify_rates as vr
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.proofs_check.rates import certificate_of, confirm_rate
+from verify_rates.solvers.method import Method
 from verify_rates.theory.worst_case.instances.instance import Instance
 
 
@@ -23,7 +24,8 @@ class Hyper(NamedTuple):
 
 @vr.method(state=State, hyper=Hyper)
 def both_ways(s, w, h, t):
-    return State(s.x - h.gamma * vr.compress(w, vr.mean(w, vr.compress(w, vr.grad(w, s.x)))))
+    sent = vr.compress(w, vr.grad(w, s.x), "uplink")
+    return State(s.x - h.gamma * vr.compress(w, vr.mean(w, sent), "downlink"))
 
 
 HYPER = {"gamma": 0.1}
@@ -108,6 +110,26 @@ def test_a_text_names_the_links_and_their_letters(answer):
         both_ways, {"gamma": "0.4*delta/(1 + omega)"}, compressor="uplink: omega=2 + downlink: delta=3/4", **CLASS
     )
     assert typed.factor == pytest.approx(answer.factor)
+
+
+@pytest.mark.parametrize(("link", "words"), [("downlink", "compresses a shared vector"), ("down", "takes the link")])
+def test_a_step_cannot_give_the_workers_vectors_another_link(link, words):
+    def step(s, w, h, t):
+        return State(s.x - vr.mean(w, vr.compress(w, vr.grad(w, s.x), link)))
+
+    with pytest.raises(vr.UsageError, match=words):
+        vr.rate(Method("mine", step, State, Hyper), HYPER, delta=0.5, **CLASS)
+    with pytest.raises(vr.UsageError, match=words):
+        vr.simulate(Method("mine", step, State, Hyper), "quadratic", HYPER, steps=1, compressor="topk:1")
+
+
+@pytest.mark.slow
+def test_one_compressor_serves_both_named_links_on_every_engine():
+    runs = [
+        vr.simulate(both_ways, "quadratic", HYPER, steps=5, compressor="topk:2", engine=engine).values["function_gap"]
+        for engine in ("numpy", "numba")
+    ]
+    assert runs[0] == pytest.approx(runs[1])
 
 
 def test_a_run_uses_each_compressor():
