@@ -205,7 +205,10 @@ class Bounds:
     def _hastily(self, share: float, near: Proof | None) -> Proof | None:
         if self.quadratics.likely_factor >= 1:
             return None
-        return self._best_of(map(self._hasty, self.shapes(self._factor_at(share))), near, ACCURACY)
+        factor = self._factor_at(share)
+        has_won = near is not None and near.factor > factor and near.program.shape == self.shape(near.factor)
+        shapes = [self.shape(factor)] if has_won else self.shapes(factor)  # the other one suits slower factors
+        return self._best_of(map(self._hasty, shapes), near, ACCURACY)
 
     def _best_of(self, programs: Iterable[RateProgram], near: Proof | None, accuracy: float) -> Proof | None:
         guess = START_EXPONENT * (self.floor_lower or 0) / float(self.round.question.initial_value)
