@@ -17,7 +17,9 @@ from verify_rates.theory.lyapunov._theorems.bound import LetterBound, bound_of
 from verify_rates.theory.lyapunov._theorems.integers import at_several, integer_of, law_of, within_reach
 from verify_rates.theory.lyapunov._theorems.page import page
 from verify_rates.theory.lyapunov._theorems.search import Clock, Data, Finding, best_finding
+from verify_rates.theory.lyapunov._theorems.sharper import sharper
 from verify_rates.theory.lyapunov._theorems.sketch import Sketch
+from verify_rates.theory.lyapunov._theorems.tightness import remarks
 from verify_rates.theory.lyapunov._theorems.wording import Wording
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rounds.script import Word
@@ -103,6 +105,8 @@ class RateFormula:
     def _notes(self) -> Iterator[str]:
         wording = self._wording
         name = integer_of(wording.finding.sketch.question)
+        if self.certificate:
+            yield from remarks(wording.finding.statement, wording.bound)
         if len(self.several) > 1:
             yield f"proved at {name} = {listed(list(map(str, self.several)))}, each with its own constants"
         if self._law:
@@ -192,4 +196,6 @@ def rate_formula(statement: Statement, proof: Proof, seconds: float | None = Non
         return RateFormula(Standing.NONE, str(why), statement)
     name = integer_of(question)
     several = dict(at_several(finding, name, clock)) if name and finding.certificate else {}
+    if finding.certificate:
+        finding = sharper(finding, clock)
     return replace(_formula(statement, finding), several={k: _formula(statement, several[k]) for k in sorted(several)})

@@ -64,11 +64,15 @@ class Part(NamedTuple):
 
 
 class Term(NamedTuple):
-    """A monomial in the step size and the shares of the scaled parameters, with a guess at its constant."""
+    """A monomial in the step size and the shares of the scaled parameters, with guesses at its constant.
+
+    The second is for short steps, where it does not depend on how near the limit is to the longest step.
+    """
 
     part: Part
     exponents: Exponents
     guess: float
+    for_short_steps: float
 
 
 def _parts(sketch: Sketch) -> list[Part]:
@@ -178,7 +182,7 @@ def floor_terms(sketch: Sketch, law: StepLaw) -> list[Term]:
     powers = np.array([1 + one.root for one in sketch.scaled])
     of_limit = np.array([float(law.exponents[one.name]) for one in sketch.scaled])
     near = family.walk([1] * family.count)
-    logs, values = [], []
+    logs, values, are_short = [], [], []
     least = np.ones(len(parts))
     misses = 0
     for depths in _tour(family.count):
@@ -191,13 +195,17 @@ def floor_terms(sketch: Sketch, law: StepLaw) -> list[Term]:
             if misses > MAX_MISSES:
                 raise
             continue
+        are_short.append(bool(depths[0] == DEEPEST))
         of_shares = near.logs[1:] * powers
         logs.append([math.log2(law.constant) + near.logs[0] + of_limit @ of_shares, *of_shares])
         values.append(least / 2 ** (HARDNESS * of_shares[: len(sketch.own)].sum()))
     ranges = [POWERS_OF_STEP, *[POWERS_OF_OTHERS] * len(powers)]
     terms = []
     for part, column in zip(parts, np.transpose(values), strict=True):
-        terms += [Term(part, *term) for term in fitted(np.array(logs), column, ranges).items()]
+        fit = fitted(np.array(logs), column, ranges)
+        model = 2.0 ** (np.array(logs) @ np.transpose(list(fit))) @ list(fit.values())
+        share = float((column / model)[are_short].max(initial=0.0)) or 1.0
+        terms += [Term(part, exponents, guess, share * guess) for exponents, guess in fit.items()]
     return _merged(terms, law, of_limit)
 
 
@@ -226,7 +234,7 @@ def conjecture(sketch: Sketch, limits: tuple[sp.Expr, ...], terms: Sequence[Term
     start = {Letter.D: symbol("C0") * first_term(sketch)}
     floor: dict[Letter, sp.Expr] = {}
     bases = [GAMMA, *(one.share for one in sketch.scaled)]
-    for number, (part, exponents, guess) in enumerate(terms, 1):
+    for number, (part, exponents, guess, _) in enumerate(terms, 1):
         constants[f"C{number}"] = guess
         term = symbol(f"C{number}") * _unit(sketch, part) * sp.Mul(*map(pow, bases, exponents)) / N ** int(part.over_n)
         own = floor if part.in_floor else start

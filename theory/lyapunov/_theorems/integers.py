@@ -11,6 +11,7 @@ from fractions import Fraction
 from verify_rates.theory.formulas.field import OutOfTime
 from verify_rates.theory.lyapunov._letters.statement import NoProof
 from verify_rates.theory.lyapunov._theorems.bound import LetterBound, bound_of
+from verify_rates.theory.lyapunov._theorems.floor_law import conjecture
 from verify_rates.theory.lyapunov._theorems.monomials import Monomial, factor
 from verify_rates.theory.lyapunov._theorems.search import Clock, Finding, finding_for
 from verify_rates.theory.symbolic.reachable.reach import period
@@ -56,6 +57,14 @@ def _slope(values: Sequence[int], sizes: Sequence[Fraction]) -> float:
     return math.log(sizes[-1] / sizes[-2]) / math.log(values[-1] / values[-2])
 
 
+def _for_short_steps(finding: Finding) -> LetterBound:
+    """The constants of a proof depend too much on how near its limit is to the longest step."""
+    terms = [term._replace(guess=term.for_short_steps) for term in finding.terms]
+    statement = conjecture(finding.sketch, finding.statement.limits, terms)
+    numbers = {name: Fraction(guess) for name, guess in statement.constants.items()}
+    return bound_of(finding._replace(statement=statement.with_constants(numbers)))
+
+
 def law_of(name: str, findings: Mapping[int, Finding]) -> LetterBound | None:
     """From the slopes between the two largest values.  None unless the theorems have the same terms.
 
@@ -64,7 +73,7 @@ def law_of(name: str, findings: Mapping[int, Finding]) -> LetterBound | None:
     values = sorted(findings)[-2:]
     if len(findings) < len(SEVERAL[name]):
         return None
-    small, large = (bound_of(findings[value]) for value in values)
+    small, large = (_for_short_steps(findings[value]) for value in values)
     shapes = [[term**1 for term in (*one.limits, *one.start, *one.floor)] for one in (small, large)]
     if shapes[0] != shapes[1]:
         return None

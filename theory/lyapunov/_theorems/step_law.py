@@ -15,7 +15,7 @@ from flint import fmpq
 from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.family import Centre, Family
 from verify_rates.theory.lyapunov._letters.scalars import rational
-from verify_rates.theory.lyapunov._letters.statement import NoProof, substituted
+from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, substituted
 from verify_rates.theory.lyapunov._letters.system import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form, System
 from verify_rates.theory.lyapunov._theorems.sketch import GAMMA, MU, Sketch
 from verify_rates.theory.lyapunov.proof.rate_program import Take
@@ -65,9 +65,11 @@ def floor_unit(sketch: Sketch) -> sp.Expr:
 class Steps:
     """Which step sizes have a proof with a bounded first term.  Step sizes are given by their logarithms."""
 
-    def __init__(self, sketch: Sketch, scales_all: bool = False) -> None:
+    def __init__(self, sketch: Sketch, helpers: Sequence[Parameter] = ()) -> None:
+        """The ``helpers`` are further parameters that are scaled."""
         self.sketch = sketch
-        self.form = Form(depends_on_n=True, scales_mu=sketch.scales_mu or scales_all)
+        self.helpers = helpers
+        self.form = Form(depends_on_n=True, scales_mu=sketch.scales_mu)
         self.family, self.unit = self._family()
         self.names = [one.name for one in self.family.system.chart.parameters][: self.family.count - 1]
         self._near: Centre | None = None
@@ -87,7 +89,8 @@ class Steps:
         speed = substituted(sketch.pace, {"gamma": 1} | {one.name: one.value(sp.S.One) for one in sketch.own})
         levels = [FIELDS, *[GRADIENTS_AT_MINIMISER] * (Letter.ZETA2_STAR in varied), ALL_FEATURES]
         for pace, own in itertools.product(FIRST_PACES, [exact] * bool(varied) + [modest]):
-            chart = Chart(sketch.statement((pace / speed,), start, own))
+            limits = (pace / speed, *(pace / speed / one.share for one in self.helpers))  # the first is the least
+            chart = Chart(sketch.statement(limits, start, own))
             for reads in levels:
                 with suppress(NoProof):
                     return Family(System(chart, self.form._replace(reads=reads))), math.log2(pace / speed)
