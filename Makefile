@@ -1,5 +1,5 @@
 # make install: on a fresh machine with Python 3.11 or newer, into .venv
-# make demo:    the same, and prove a rate with noise
+# make demo:    the same, and prove a theorem with noise, for all parameters
 # make verify:  the same as install, and check the claims on embedded real data
 # make test:    the same as install with the development tools, and the tests; all are quick the second time
 
@@ -12,13 +12,13 @@ PROCESSES ?= 2
 # Puts src/ on the path, where editors see it.  A checkout without symlinks needs the package mapping of pyproject.toml instead.
 EDITABLE := $(if $(wildcard src/verify_rates/solvers/__init__.py),--config-settings editable_mode=compat) --editable
 
-.PHONY: install demo lean verify test test-slow test-all lint types imports stub notebooks notebooks-check figures figures-check docs docs-check gallery gallery-check site clean
+.PHONY: install demo lean verify test test-slow test-all lint types imports stub notebooks notebooks-check figures figures-check docs docs-check gallery gallery-check complexities site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
 
 demo: $(VENV)/.installed
-	$(BIN)/verify-rates rate ef_sgd gamma=0.1/L --mu 0.1 --delta 0.5 --sigma2 0.01 --workers 4
+	$(BIN)/verify-rates rate ef_sgd gamma=0.1/L --functions smooth --delta 0.5 --sigma2 1 --zeta2-sup 1 --workers 4 --formula
 
 verify: $(VENV)/.installed
 	@$(BIN)/verify-rates check --suite quick; code=$$?; case $$code in \
@@ -80,6 +80,10 @@ gallery: $(VENV)/.installed
 
 gallery-check: $(VENV)/.installed
 	$(BIN)/python website/gallery.py --check
+
+# The table of complexities; a test checks its stored certificates.
+complexities: $(VENV)/.installed
+	$(BIN)/python website/complexities.py
 
 # The manual as a site.  It takes the stored pages and notebooks as they are, and any warning is an error.
 site: $(VENV)/.installed-docs

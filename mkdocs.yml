@@ -66,6 +66,7 @@ nav:
       - rates.md
       - federated.md
       - nonlinear.md
+      - letters.md
       - latex.md
       - worst_cases.md
       - runs.md
@@ -103,6 +104,7 @@ nav:
       - accuracy.md
       - contributing.md
   - Findings:
+      - complexities.md
       - theorems.md
       - results.md
       - papers.md

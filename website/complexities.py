@@ -55,22 +55,26 @@ CLASSES = {
 }
 INTRODUCTION = r"""# Iteration complexities
 
-Each entry is a theorem for all values of its parameters, which [`rate --formula`](letters.md) found from the step function.
-It counts the rounds to the accuracy $\epsilon$ with the best step size. It is an upper bound, and a paper may have a better one.
-`verify-rates check-certificate FILE` checks an entry's certificate, and prints the bound with its constants. `make complexities` writes this page.
+Each entry is a theorem for all values of its parameters, which [`rate --formula`](letters.md) found from the step.
+It counts the rounds to the accuracy $\epsilon$ with the best step size. A paper may have a better upper bound.
+`verify-rates check-certificate FILE` checks an entry's certificate, and prints the bound with its constants.
+`make complexities` writes this page.
 
-There are $n$ workers with $L$-smooth functions, and gradients have the variance $\sigma^2$. A compressor is contractive ($\delta$) or unbiased ($\omega$).
-The mixing matrix has its other eigenvalues in $[-s, s]$. $\beta$ is a momentum, and $p$ the method's probability of a sample or a coin.
-A proof holds for one number of local steps $H$ or one delay $\tau$, which its constants hide. The laws in these two are conjectures.
+There are $n$ workers with $L$-smooth functions, and gradients have the variance $\sigma^2$. A compressor is contractive
+($\delta$) or unbiased ($\omega$). The mixing matrix has its other eigenvalues in $[-s, s]$. $\beta$ is a momentum, and
+$p$ the method's probability of a sample or a coin. A proof holds for one number $H$ of local steps or one delay $\tau$,
+which its constants hide. The laws in these two are conjectures.
 """
 HEADINGS = {
     "nonconvex": r"""## Nonconvex functions
 
-The mean of $\mathbb E\|\nabla f\|^2$ over the rounds is at most $\epsilon$. $F_0$ is the first gap, and $\zeta^2$ bounds the heterogeneity everywhere.
+The mean of $\mathbb E\|\nabla f\|^2$ over the rounds is at most $\epsilon$.
+$F_0$ is the first gap, and $\zeta^2$ bounds the heterogeneity everywhere.
 """,
     "strong": r"""## Strongly convex functions
 
-$\mathbb E\|x - x^\star\|^2$ is at most $\epsilon$. $D$ is its first value, and $\zeta_\star^2$ bounds the heterogeneity at $x^\star$.
+$\mathbb E\|x - x^\star\|^2$ is at most $\epsilon$.
+$D$ is its first value, and $\zeta_\star^2$ bounds the heterogeneity at $x^\star$.
 """,
 }
 NAMES = [f"{method}.{kind}" for kind in CLASSES for method in ROWS]

@@ -105,21 +105,23 @@ def test_the_make_targets_of_the_readme_exist():
     assert {"demo", "test"} <= set(re.findall(r"(?:`|    )make (\w+)", README)) <= set(targets)
 
 
-def test_make_demo_proves_a_rate_with_noise():
+@pytest.mark.slow
+def test_make_demo_proves_a_theorem_with_noise():
     line = re.search(r"^demo:.*\n\t\S+ (.+)", (ROOT / "Makefile").read_text(), re.MULTILINE)[1]
     result = CliRunner().invoke(main, shlex.split(line))
     assert result.exit_code == 0, result.output
-    assert result.stdout.startswith("E||x_k - x*||^2 <= ")
+    assert result.stdout.startswith("proved for all 0 < delta <= 1, 0 < gamma <= delta/(4 L):")
 
 
+@pytest.mark.slow
 def test_the_program_of_the_readme_prints_what_it_shows(tmp_path):
     (tmp_path / "mine.py").write_text(block("python", README))
     program = subprocess.run([sys.executable, "mine.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
-    number = re.compile(r"\d+\.\d+")
+    number = re.compile(r"(?<= )[\d.]+(?= )")
     printed, shown = program.stdout, block("text", README)
     assert number.sub("", printed) == number.sub("", shown)
-    # The last digits follow the solver's path, which differs between processors.
-    expected = pytest.approx([float(digits) for digits in number.findall(shown)], rel=1e-3)
+    # The constants have two digits, and the second follows the solver's path, which differs between processors.
+    expected = pytest.approx([float(digits) for digits in number.findall(shown)], rel=0.1)
     assert [float(digits) for digits in number.findall(printed)] == expected
     assert r"\begin{theorem}" in (tmp_path / "theorem.tex").read_text()
 

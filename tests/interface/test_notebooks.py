@@ -22,7 +22,12 @@ MAX_BYTES = 250_000
 ABSOLUTE_PATH = re.compile(r"/(?:tmp|home|root|Users|usr|var|opt)/|site-packages")
 # What the text of each notebook relies on, as patterns of its outputs.
 FINDINGS = {
-    "design_a_method": (r"E\|\|x_k - x\*\|\|\^2 <= 1\.4", r"gamma = 1\.0 +(diverges|no bound)", "exact worst case in"),
+    "design_a_method": (
+        r"E\|\|x_k - x\*\|\|\^2 <= 1\.4",
+        r"gamma = 1\.0 +(diverges|no bound)",
+        "exact worst case in",
+        "proved for all 0 < delta <= 1",
+    ),
     "check_a_theorem": (
         r"certified +draft\.1 ",
         "false at H = 3, L = 1, N = 3, mu = 0; with H <= 2",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -113,17 +114,16 @@ def _variants(sketch: Sketch) -> Iterator[Sketch]:
 def _findings(first: Sketch, clock: Clock) -> Iterator[Finding | NoProof]:
     """If the hyper-parameters stand in the way, they keep their numbers."""
     tried = []
-    for frees_hypers in (True, False):
-        for variant in _variants(first):
-            try:
-                with time_limit(clock.left):
-                    clock.report("choosing the parameters")
-                    sketch = with_parameters(variant, frees_hypers)
-                if sketch not in tried:
-                    tried.append(sketch)
-                    yield finding_for(sketch, clock)
-            except NoProof as why:
-                yield why
+    for variant, frees_hypers in itertools.product(_variants(first), (True, False)):
+        try:
+            with time_limit(clock.left):
+                clock.report("choosing the parameters")
+                sketch = with_parameters(variant, frees_hypers)
+            if sketch not in tried:
+                tried.append(sketch)
+                yield finding_for(sketch, clock)
+        except NoProof as why:
+            yield why
 
 
 def best_finding(first: Sketch, clock: Clock) -> Finding:

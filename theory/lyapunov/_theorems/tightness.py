@@ -91,7 +91,7 @@ def _reached(statement: RateStatement, term: Monomial, floor: Callable[[Scripted
 
     def matches(shares: Shares, step: Fraction, power: Fraction | int) -> bool:
         moved = floor(_round_at(statement, shares, step))
-        return SMALLEST < min(base, moved) and abs(math.log(moved / base, FAR / NEAR) - power) < TOLERANCE
+        return min(base, moved) > SMALLEST and abs(math.log(moved / base, FAR / NEAR) - power) < TOLERANCE
 
     if not matches(near, gamma * FAR / NEAR, term.power(STEP_SIZE)):
         return []
