@@ -91,7 +91,7 @@ def test_every_assumption_is_listed():
     assert [assumption.text for assumption in stated.assumptions] == [
         "4 workers, each with its own function",
         "every f_i: curvature between mu and L (L = 1, mu = 0.1); f is their mean",
-        "||C(v) - v||^2 <= (1 - 0.5) ||v||^2",
+        "||C(y) - y||^2 <= (1 - 0.5) ||y||^2",  # the method has a field v
         "mean ||grad f_i||^2 <= 3 wherever a run or a measure evaluates them, and at x*",
         "mean ||grad f_i(x*)||^2 <= 2",
         "one symmetric mixing matrix for all steps, with eigenvalues in [0, 0.75] on deviations",

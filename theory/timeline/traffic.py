@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 import numpy as np
 
@@ -31,6 +31,7 @@ with later():
     from verify_rates.theory.timeline.coins import begin, explore
 
 if TYPE_CHECKING:
+    from verify_rates.solvers.compressors._two_way import TwoWay
     from verify_rates.solvers.compressors.base import BaseCompressor
 
 LONGEST_MASK = 10**7  # entries of a mask that is made in order to count them
@@ -137,7 +138,7 @@ def traffic(
         method = with_sampled_means(method, h, sampled, n)
     words = words_used(method, h)
     width = dtype_bits if value_bits is None else whole(value_bits, "value_bits")
-    links = _of_each_link(compressor, d)
+    links = cast("TwoWay[CompressorSpec] | None", _of_each_link(compressor, d))
     message, values, made = message_of(links.uplink if links else compressor, d, words, dtype_bits, width)
     broadcast = message
     if links:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from typing import TypedDict
@@ -66,7 +67,8 @@ def class_of(setup: Setup) -> ClassOfRun:
     problem = setup.problem
     words = check_kinds(setup.method, setup.method.hypers(**setup.hyper))
     try:
-        for compressor in _compressors_of(setup) or [None]:
+        compressors: Sequence[Compressor | None] = _compressors_of(setup)
+        for compressor in compressors or [None]:
             vouch(problem, compressor, kernels=False)
     except Broken as contradiction:
         raise Unmet(f"a declared constant is wrong: {contradiction}") from None

@@ -162,7 +162,8 @@ class Features:
         forms = [self._summands(v)]
         for name, point in list(self.points.items()):
             forms += [[name, *self._summands(v - point)], [*self._summands(v + point), f"-{name}"]]
-        return total(min(forms, key=len))
+        shortest = min(forms, key=len)
+        return total(shortest)
 
     def value(self, register: int) -> str:
         """The gap of the function that a call asks, at its point."""

@@ -27,18 +27,18 @@ def exactly(number: Fraction | int) -> str:
     return rf"{decimal.scaleb(-exponent):f} \cdot 10^{{{exponent}}}"
 
 
-def _meant(number: float) -> Fraction:
+def _meant(number: float | Fraction) -> Fraction:
     """The short decimal or fraction that a double stands for, or else the shortest decimal that gives it back."""
     meant = exact(typed(number))
     return Fraction(repr(float(number))) if isinstance(number, float) and meant == Fraction(number) else meant
 
 
-def as_typed(number: float) -> str:
+def as_typed(number: float | Fraction) -> str:
     """A constant of a question: the short decimal or fraction that it stands for, or else all its digits."""
     return exactly(_meant(number))
 
 
-def as_text(number: float) -> str:
+def as_text(number: float | Fraction) -> str:
     """The same in plain text.
 
     >>> as_text(0.1), as_text(1 / 3), as_text(2**0.5), as_text(4.0)
