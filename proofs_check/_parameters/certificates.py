@@ -104,7 +104,7 @@ def _piece(certificate: Data, own: ChartProof) -> Data:
     proof = own.proof
     count = len(proof.weights)
     above, *others = map(rates._multipliers, proof.multipliers)
-    piece = {
+    piece: Data = {
         "steps": list(_steps(own.chart)),
         "spans": [list(map(rates._combination, span)) for span in own.spans],
         "features": rates._script(proof.program.round.features),

@@ -68,8 +68,8 @@ OF_THE_PROBLEM = {"mu": 1, "n": 0, "delta": 0, "omega": 0, "pl": 1}  # formulas,
 ERRORS = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2")  # the bound is linear in these, and in D
 ANY, NONE = "any", "0"  # what is assumed of such a constant, if anything
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "gossip", *SAMPLES)  # those whose units are known
-CONDITIONS = ("pair", "across", "noise", "compressor", "absolute", "gossip", "sector", "symmetry", "sample square")
-CONDITIONS += ("sample symmetry", "at minimiser", "heterogeneity", "gradient", "infimum", "initial")
+CONDITIONS = {"pair", "across", "noise", "compressor", "absolute", "gossip", "sector", "symmetry", "sample square"}
+CONDITIONS |= {"sample symmetry", "at minimiser", "heterogeneity", "gradient", "infimum", "initial"}
 MAX_PIECES = 64
 
 Charges = dict[str, Scalar]  # multiples of D and of the constants
@@ -190,8 +190,8 @@ class _Run(Run):
 
     def settle(self, multipliers: object, what: str) -> tuple[Number, Number]:
         for row in _list(multipliers, "multipliers"):
-            name, *numbers, formula = _list(row, "a multiplier")
-            self.condition(cast(Fraction, value_of(formula, self.proof.values)), *cast(list, [name, *numbers]))
+            *label, formula = _list(row, "a multiplier")
+            self.condition(cast(Fraction, value_of(formula, self.proof.values)), *cast("tuple[str, int]", label))
         left_over = [c for point, c in self.values.items() if point >= self.problem.convex]
         _need(not any(left_over), f"function values are left over in the inequality {what!r}")
         of_multipliers = {-k: self.sectors[matrix] for k, matrix in enumerate(sorted(self.sectors), 1)}
@@ -255,7 +255,8 @@ class _Proof(Rate):
             pivots: dict[int, Coefficients] = {}
             for direction in span:
                 if row := _reduced(direction, pivots):
-                    pivots[min(row, key=lambda k, row=row: isinstance(row[k], Quotient))] = row  # type: ignore[misc]
+                    numbers = [k for k, c in row.items() if not isinstance(c, Quotient)]
+                    pivots[min(numbers or row)] = row
             for k in {k for v in places for k in v[side]}:
                 move = {j: v[side][k] for j, v in enumerate(places) if k in v[side]}
                 _need(not _reduced(move, pivots), "a round leaves the stated spans")

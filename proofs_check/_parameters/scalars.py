@@ -19,6 +19,7 @@ from verify_rates.proofs_check._parameters.polynomials import MAX_DEGREE, MAX_VA
 from verify_rates.proofs_check.checker import Refused, Symbolic, _need
 
 ELEVATIONS = (0, 1, 2, 4, 8, 16)  # by which the degrees are raised, until a sign shows
+ANYWHERE = -1  # in place of an end of a variable that reaches neither
 MAX_BITS = 20_000  # of a coefficient
 MAX_WORK = 200_000_000  # products of terms on one box
 
@@ -76,9 +77,9 @@ class Box:
 
     def _reach_all_faces(self, indices: list[polynomials.Powers], degrees: polynomials.Powers) -> bool:
         """Whether at every point of the box one of these polynomials of the basis is positive."""
-        at_ends = [[0] * zero + [n] * one or [None] for (zero, one), n in zip(self.ends, degrees, strict=True)]
+        at_ends = [[0] * zero + [n] * one or [ANYWHERE] for (zero, one), n in zip(self.ends, degrees, strict=True)]
         return all(
-            any(all(end in (None, k) for end, k in zip(corner, index, strict=True)) for index in indices)
+            any(all(end in (ANYWHERE, k) for end, k in zip(corner, index, strict=True)) for index in indices)
             for corner in itertools.product(*at_ends)
         )
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
@@ -37,8 +37,10 @@ from verify_rates.theory.lyapunov._letters.statement import (
     symbol,
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds.random_round import Letter
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question
 from verify_rates.theory.symbolic.vectors.algebra import exact
+from verify_rates.theory.worst_case.question import Question
 
 L = symbol("L")
 ENDS = {  # the low end and whether it is included; the same of the high end
@@ -50,6 +52,7 @@ ENDS = {  # the low end and whether it is included; the same of the high end
 NUMBER = r"[-0-9/]+|\(.*"  # as the search prints a fraction, or a quotient of polynomials
 SCALE = ("L_above", "L_below")
 UNITS = (0, -1, 1)  # that are tried for a parameter of a method
+SOME_WORKERS = 4
 SOME_VARIABLE = sp.Rational(1, 4)  # at which a question is asked, before functions take the place of its numbers
 
 
@@ -97,12 +100,14 @@ def without_roots(statement: RateStatement) -> RateStatement:
     def written(value: sp.Expr) -> sp.Expr:
         return tuple(map(written, value)) if isinstance(value, tuple) else substituted(value, values)
 
-    parts = {
-        part: {k: written(v) for k, v in getattr(statement, part).items()} for part in ("values", "start", "floor")
-    }
-    parameters = tuple(roots.get(one.name, one) for one in statement.parameters)
     return replace(
-        statement, parameters=parameters, limits=written(statement.limits), factor=written(statement.factor), **parts
+        statement,
+        parameters=tuple(roots.get(one.name, one) for one in statement.parameters),
+        values={name: written(value) for name, value in statement.values.items()},
+        limits=written(statement.limits),
+        factor=written(statement.factor),
+        start={letter: written(term) for letter, term in statement.start.items()},
+        floor={letter: written(term) for letter, term in statement.floor.items()},
     )
 
 
@@ -138,9 +143,8 @@ def _for_every_L(chart: Chart, units: Mapping[str, int]) -> Chart:
         name: substituted(v, scaled) for name, v in statement.values.items() if name in chart.question.hyper._fields
     }
     limits = tuple(limit / scale for limit in statement.limits)
-    return Chart(
-        replace(statement, parameters=(*statement.parameters, *more), values=statement.values | hyper, limits=limits)
-    )
+    values = {**statement.values, **hyper}
+    return Chart(replace(statement, parameters=(*statement.parameters, *more), values=values, limits=limits))
 
 
 def _faces_left_out(chart: Chart) -> set[str]:
@@ -223,7 +227,7 @@ def stated(statement: RateStatement) -> Data:
         return ["<=" if is_included else "<", with_L(value, units[name])]
 
     left_out = _faces_left_out(_for_every_L(chart, units))
-    parameters = []
+    parameters: list[Data] = []
     for name, kind, _ in chart.parameters:
         low, has_low, high, has_high = ENDS[kind]
         highs = [] if high is None else [limit(high, has_high and name not in left_out, name)]
@@ -261,28 +265,31 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
     if problem["mixing"]:
         values["mixing"] = tuple(map(read, problem["mixing"]))
     limits = tuple(read(high.formula) for high in step_size.highs)
-    assumed = {name: int(problem[name] == ANY) for name in ERRORS if problem[name] is not None}
+    assumed: Data = {name: int(problem[name] == ANY) for name in ERRORS if problem[name] is not None}
     assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
-    return statement_with(
-        method or about["method"],
-        assumed,
-        values | {STEP_SIZE: limits[0]},
+    return RateStatement(
+        question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters),
         take=Take(certificate["take"]),
         parameters=tuple(parameters),
+        values={name: value for name, value in varying(values).items() if name != STEP_SIZE},
         limits=limits,
         factor=read(bound["factor"]),
-        start={name: read(text) for name, text in bound["start"].items()},
-        floor={name: read(text) for name, text in bound["floor"].items()},
+        start={Letter(name): read(text) for name, text in bound["start"].items()},
+        floor={Letter(name): read(text) for name, text in bound["floor"].items()},
         lag=certificate["lag"],
         one_matrix="one matrix" in certificate,
     )
 
 
-def statement_with(
-    method: str | Method, assumed: Mapping[str, object], values: Mapping[str, sp.Expr], **fields: object
-) -> RateStatement:
-    """The statement with these values of the method's and the problem's numbers.  Its question is made for it."""
-    parameters: tuple[Parameter, ...] = fields["parameters"]
+def varying(values: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:
+    """The values that are no numbers, and the step size.  A statement's question holds the others."""
+    return {name: value for name, value in values.items() if sp.Tuple(value).free_symbols or name == STEP_SIZE}
+
+
+def question_for(
+    method: str | Method, assumed: Mapping[str, object], values: Mapping[str, sp.Expr], parameters: Sequence[Parameter]
+) -> Question:
+    """A statement's question: the values of the method's and the problem's numbers, at some point of the region."""
     point = {one.name: one.value(SOME_VARIABLE) for one in parameters}
     point[STEP_SIZE] = substituted(values[STEP_SIZE], point)
 
@@ -295,8 +302,6 @@ def statement_with(
     hyper = {name: number(value) for name, value in values.items()}
     problem = {**assumed, **{name: hyper.pop(name) for name in (*OF_THE_PROBLEM, "mixing") if name in hyper}}
     if values["n"].free_symbols:
-        problem["n"] = 4
+        problem["n"] = SOME_WORKERS
     compressor = {name: problem.pop(name) for name in ("delta", "omega", "Delta2") if name in problem}
-    question = rate_question(method, hyper, problem | {"compressor": compressor or None})
-    changing = {name: value for name, value in values.items() if sp.Tuple(value).free_symbols and name != STEP_SIZE}
-    return RateStatement(question, values=changing, **fields)
+    return rate_question(method, hyper, problem | {"compressor": compressor or None})

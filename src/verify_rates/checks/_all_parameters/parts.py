@@ -18,7 +18,7 @@ from verify_rates.checks._all_parameters.signs import (
     keep_below,
     polynomial_conditions,
 )
-from verify_rates.proofs_check._parameters.stating import statement_with
+from verify_rates.proofs_check._parameters.stating import question_for, varying
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.lyapunov._letters.statement import (
     STEP_SIZE,
@@ -69,12 +69,11 @@ class Part:
     def statement(self, bound: Bound, constants: Mapping[str, float] | None = None) -> RateStatement:
         """This bound for the claim's method and problems."""
         step_size = self.values.get(STEP_SIZE) or bound.limits[0]
-        statement = statement_with(
-            self.claim.method,
-            self.assumed,
-            {**self.values, STEP_SIZE: step_size},
+        return RateStatement(
+            question_for(self.claim.method, self.assumed, {**self.values, STEP_SIZE: step_size}, self.parameters),
             take=self.take,
             parameters=self.parameters,
+            values=varying(self.values),
             limits=() if STEP_SIZE in self.values else bound.limits,
             factor=bound.factor,
             start=bound.start,
@@ -82,8 +81,6 @@ class Part:
             constants=constants or {},
             lag=int(self.claim.take == "run"),  # its mean is taken after the steps
         )
-        fixed = {STEP_SIZE: step_size} if STEP_SIZE in self.values else {}
-        return replace(statement, values={**statement.values, **fixed})
 
     @cached_property
     def polynomials(self) -> list[Condition]:

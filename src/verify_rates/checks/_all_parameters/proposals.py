@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from decimal import ROUND_CEILING, Context
 from fractions import Fraction
+from typing import cast
 
 import numpy as np
 import sympy as sp
@@ -91,7 +92,9 @@ def _limits(part: Part) -> Iterator[sp.Expr]:
 
 def _longest_step(polynomials: Sequence[Sequence[sp.Expr]], values: Mapping[str, Fraction]) -> float:
     """The first root of a condition, whose coefficients are given."""
-    roots = [np.roots([float(value_at(c, values)) for c in coefficients]) for coefficients in polynomials]
+    roots = [
+        np.roots([float(cast(Fraction, value_at(c, values))) for c in coefficients]) for coefficients in polynomials
+    ]
     real = (root.real for root in itertools.chain(*roots) if abs(root.imag) <= ROUNDING * abs(root))
     return min((root for root in real if root > 0), default=math.inf)
 

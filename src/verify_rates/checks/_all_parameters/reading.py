@@ -255,7 +255,7 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     conditions = list(texts.conditions())
     used = _names(factor, *start.values(), *floor.values(), *values.values(), *(one.value for one in conditions))
 
-    of_problem = ["n", *({COMPRESSORS.get(claim.setting.compressor)} & OF_THE_PROBLEM.keys())]
+    of_problem = ["n", *({COMPRESSORS.get(claim.setting.compressor, "")} & OF_THE_PROBLEM.keys())]
     if claim.setting.functions != NONCONVEX and "mu" in {*used, *texts.known}:
         of_problem.append("mu")
     values |= {field: texts.read(symbol(field)) for field in of_problem}

@@ -82,7 +82,7 @@ class Signs:
     ) -> None:
         self.parameters = parameters
         share, divisor, *variables = Box([Ends(False, True)] * (2 + len(parameters))).variables
-        self.values = {one.name: one.value(u) for one, u in zip(parameters, variables, strict=True)}
+        self.values: dict[str, Scalar] = {one.name: one.value(u) for one, u in zip(parameters, variables, strict=True)}
         self.values[STEP_SIZE] = share / divisor if limit is None else share * value_at(limit, self.values)
         self.positive: dict[sp.Expr, int] = {}  # factors of unknown sign on the box, and their sign in the claim
         for polynomial in positive:
