@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import fields, replace
 from fractions import Fraction
 from functools import lru_cache
 from typing import NamedTuple
@@ -24,6 +24,7 @@ from verify_rates.solvers._operators.declared import (
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 
 DIMENSIONS = (1, 2, 6)
+LARGEST_DIMENSION = 200  # up to which that of the question is tried too
 WORKERS = (1, 2, 3, 7)
 TOLERANCE = 1e-9  # relative to the sizes of an inequality's terms
 FEW_DRAWS = 64  # over which a trial averages
@@ -174,8 +175,11 @@ def check_operator(operator: Operator, arguments: int = 1, trials: int = 100) ->
 def _check(operator: Operator, arguments: int, trials: int) -> None:
     rng = np.random.default_rng(0)
     count = max(1, trials // 10) if operator.draws else trials
-    for d, _ in itertools.product(DIMENSIONS, range(count)):
-        trial = _Trial(type(operator)(*map(float, operator.numbers), d=d, xp=np, rng=rng), arguments)
+    own = [one for one in fields(operator) if not one.kw_only]
+    numbers = [(int if one.type in (int, "int") else float)(getattr(operator, one.name)) for one in own]
+    asked = [min(operator.d, LARGEST_DIMENSION)] if operator.d else []
+    for d, _ in itertools.product(dict.fromkeys([*DIMENSIONS, *asked]), range(count)):
+        trial = _Trial(type(operator)(*numbers, d=d, xp=np, rng=rng), arguments)
         for fault in trial.faults():
-            arrays = ", ".join(str(v.tolist()) for v in trial.first)
+            arrays = ", ".join(" ".join(np.array2string(v, threshold=50).split()) for v in trial.first)
             raise UsageError(f"{operator} is not as it is declared: {fault}, in dimension {d} at {arrays}.")

@@ -467,13 +467,13 @@ def test_show_of_a_method_with_fewer_readings(files):
     applies = {name: r["applies"] for name, r in entry["readings"].items()}
     assert applies == {
         "run": True,
-        "worst case": False,
+        "worst case": True,
         "contraction": False,
         "quadratic": False,
         "time line": True,
         "traffic": True,
     }
-    assert "sign" in entry["readings"]["worst case"]["says"]
+    assert "sign" in entry["readings"]["contraction"]["says"]
     assert "no; " in run("show", "signs", "--from", "signs.py").stdout
 
 

@@ -142,6 +142,7 @@ FEWER = {
     ),  # they keep a sum at 0, whose roundings grow with the square of the steps
     "extra": 120,
     "adam": 60,
+    "acco_adam": 30,
     "zero_one_adam": 40,
     "signsgd_mv": 60,
     "signsgd_fd": 60,

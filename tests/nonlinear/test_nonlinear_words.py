@@ -128,6 +128,22 @@ def test_right_declarations_pass():
     assert vr.check_operator(Lost(2), trials=20) is None
 
 
+def test_a_rate_tests_an_operator_in_its_own_dimension_and_with_whole_numbers():
+    @dataclass(frozen=True)
+    class FirstSigns(vr.Operator):
+        k: int
+
+        def apply(self, v):
+            return np.sign(v) * (np.arange(v.shape[1]) < len(range(self.k)))
+
+        def each(self, a):
+            yield 6 - a.u @ a.u
+
+    method = steps.of_gradients(lambda w, g, h: FirstSigns(9)(w, vr.mean(w, g)))
+    with pytest.raises(vr.UsageError, match="in dimension 50"):
+        vr.rate(method, {"gamma": 0.1}, functions="smooth", n=1, d=50)
+
+
 def test_an_operator_with_fields_needs_the_decorator():
     class Undecorated(vr.Operator):
         c: float

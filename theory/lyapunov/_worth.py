@@ -124,7 +124,8 @@ def reached_by_a_run(question: Question) -> float | None:
     """
     setting, method = question.setting, question.method
     n = setting.n or 2
-    if setting.minimiser or n > MAX_WORKERS or not (size_of(question.measure) or question.measure == "grad_norm"):
+    is_of_gradient = size_of(question.measure) or question.measure == "grad_norm"
+    if setting.minimiser or setting.sampled or n > MAX_WORKERS or not is_of_gradient:
         return None
     w, h, measure = _OnALine(setting, n), as_in_a_run(question.hyper), get_measure(question.measure)
 
