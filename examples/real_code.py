@@ -20,6 +20,34 @@ adam = torch_optimiser("Adam", lr=0.01, weight_decay=0.1)
 adamw = torch_optimiser("AdamW", lr=0.01, weight_decay=0.1)
 nesterov = torch_optimiser("SGD", lr=1.0, momentum=0.5, nesterov=True)
 dampened = torch_optimiser("SGD", lr=1.0, momentum=0.9, dampening=0.9)
+muon = torch_optimiser("Muon", lr=0.02)
+plain_muon = torch_optimiser("Muon", lr=0.02, nesterov=False)
+
+
+def adamw_on_matrices(model):
+    import torch
+
+    groups = [{"params": [p], "weight_decay": 0.1 if p.ndim > 1 else 0.0} for p in model.parameters()]
+    return torch.optim.AdamW(groups, lr=0.01)
+
+
+def diloco(x0, w, H=4):
+    """DiLoCo from two of PyTorch's optimisers: AdamW on every worker, and Nesterov's momentum on the server."""
+    import torch
+
+    server, *models = (torch.tensor(x0) for _ in range(1 + w.n))
+    inner = torch.optim.AdamW(models, lr=0.01, betas=(0.9, 0.95), weight_decay=0.1)
+    outer = torch.optim.SGD([server], lr=0.7, momentum=0.9, nesterov=True)
+    while True:
+        for _ in range(H):
+            for i, model in enumerate(models):
+                model.grad = w.grad(model, i)
+            inner.step()
+        server.grad = server - sum(models) / w.n
+        outer.step()
+        for model in models:
+            model.copy_(server)
+        yield server
 
 
 def post_local_sgd(warmup_steps):

@@ -9,6 +9,8 @@ ADAPTIVE = {"eta": 0.1, "beta_1": 0.9, "beta_2": 0.99, "tau": 1e-3}
 START = {"initial_parameters": ndarrays_to_parameters([])}  # conforms replaces it
 
 fedavg = serverapp.FedAvg()
+sampling = serverapp.FedAvg(fraction_train=0.25)
+trimmed = serverapp.FedTrimmedAvg()
 fedavgm = serverapp.FedAvgM(**MOMENTUM)
 fedadam = serverapp.FedAdam(**ADAPTIVE)
 fedyogi = serverapp.FedYogi(**ADAPTIVE)

@@ -41,11 +41,11 @@ def managed(rank):
         return Manager(group, None, None, 2, rank=0, world_size=1, **places, **options), (lighthouse, store)
 
 
-def diloco(**options):
+def diloco(inner_optimiser=lambda model: torch.optim.SGD(model, lr=0.5), **options):
     def loop(x0, w):
         manager, _servers = managed(w.rank)
         model = torch.nn.ParameterList(piece.clone() for piece in torch.tensor(x0).tensor_split(4))
-        inner, outer = torch.optim.SGD(model, lr=0.5), torch.optim.SGD(model, lr=0.7, momentum=0.9, nesterov=True)
+        inner, outer = inner_optimiser(model), torch.optim.SGD(model, lr=0.7, momentum=0.9, nesterov=True)
         with DiLoCo(manager, [model], inner, outer, sync_every=4, **options):
             while True:
                 for p, g in zip(model, w.grad(torch.cat([*model]), w.rank).tensor_split(4), strict=True):
@@ -58,4 +58,5 @@ def diloco(**options):
 
 
 plain = diloco()
+adamw = diloco(lambda model: torch.optim.AdamW(model, lr=0.01, betas=(0.9, 0.95), weight_decay=0.1))
 two_buckets = diloco(use_bucketization=True, bucket_cap_mb=64 * 8 / 2**20)  # 64 of the 128 numbers

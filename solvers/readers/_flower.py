@@ -154,7 +154,7 @@ def _server_rounds(strategy: Code, start: dict[str, np.ndarray], clients: _Clien
     status = common.Status(common.Code.OK, "")
     for number in range(1, clients.w.steps + 1):
         results = []
-        for client, request in configure(server_round=number, parameters=parameters, client_manager=manager):
+        for client, request in configure(number, parameters, manager):
             model = clients.train(client.node_id, common.parameters_to_ndarrays(request.parameters), request.config)
             reply = common.FitRes(status, common.ndarrays_to_parameters(model), clients.examples(client.node_id), {})
             results.append((client, reply))

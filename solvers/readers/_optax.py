@@ -62,9 +62,14 @@ def transformation_loop(transformation: Code, x0: np.ndarray, w: Workers) -> Ite
             parameters = optax.LookaheadParams.init_synced(parameters)
         point = parameters.fast if looks_ahead else parameters
         is_schedule_free = _inner_state(state, optax.contrib.ScheduleFreeState) is not None
+        update = jax.jit(transformation.update)  # as in training; otherwise Muon's loop is compiled in every step
         while True:
             gradient = tree.of(w.mean_grad(tree.parts(point)))
-            updates, state = transformation.update(gradient, state, parameters)
+            try:
+                updates, state = update(gradient, state, parameters)
+            except (TypeError, IndexError):  # JAX cannot trace it
+                update = transformation.update
+                updates, state = update(gradient, state, parameters)
             parameters = optax.apply_updates(parameters, updates)
             model = point = parameters.fast if looks_ahead else parameters
             if is_schedule_free:

@@ -13,6 +13,7 @@ from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.solvers.readers.loops import Key, Script, Word, Workers
 
 _HUGE = 2.0**100  # an argument so much larger makes the guard of a division vanish
+_CLIPPING_GUARD = 1e-6  # that clip_grad_norm_ adds to the norm
 
 
 class Scripted(Workers):
@@ -41,7 +42,7 @@ class ScriptedWorld(ArrayWorld):
     ----------
     asked : (steps, n), the workers whose gradients the code used; None for all.
     examples : (n,), by which a mean weighs the workers; None for a plain mean.
-    guarded : whether ``newton_schulz`` adds its small number to the norm.
+    guarded : whether a division by a norm is guarded as in a run; otherwise it is as in PyTorch.
     rows : of the matrix as which the method has seen its model; None if it has not.
     """
 
@@ -77,6 +78,12 @@ class ScriptedWorld(ArrayWorld):
         if self.compressor is None:
             raise UsageError("the method uses masked; give for example compressor='randk:16'.")
         return v * mask_of(self.compressor, self.workers.d, self.workers.done[0] - 1)
+
+    def rescale(self, v: np.ndarray, low: float, high: float) -> np.ndarray:
+        if self.guarded:
+            return super().rescale(v, low, high)
+        norm = np.linalg.norm(v, axis=-1, keepdims=True) + _CLIPPING_GUARD
+        return v * np.clip(norm, low, high) / norm
 
     def newton_schulz(self, v: np.ndarray, rows: int) -> np.ndarray:
         self.rows = int(rows)

@@ -18,7 +18,7 @@ from verify_rates.solvers.readers._compared.comparison import DOUBLE, Comparison
 from verify_rates.solvers.readers._compared.coverage import ILLEGAL, MOST_STEPS, Lengths, Option, cover, lengths
 from verify_rates.solvers.readers._compared.precision import format_of, in_doubles
 from verify_rates.solvers.readers._compared.repairs import repair
-from verify_rates.solvers.readers._compared.verdicts import agreement_told, difference_told, telling
+from verify_rates.solvers.readers._compared.verdicts import agreement_told, difference_told, telling, worst_of
 from verify_rates.solvers.readers._flower import least_clients
 from verify_rates.solvers.readers.adapters import (
     MOST_PROCESSES,
@@ -225,8 +225,7 @@ def _answer(bench: Bench, runs: _Runs) -> Conformance:
         coverage.blind["the later steps"] = advice
     if not telling(coverage.comparisons):
         coverage.blind.setdefault("the steps", "")
-    own = telling(coarse) or telling(coverage.comparisons) or coverage.comparisons
-    worst = max(own, key=lambda comparison: comparison.error)
+    worst = worst_of(telling(coarse) or coverage.comparisons)
     text = "\n  ".join([*agreement_told(bench, coverage, coarse), *remarks])
     return Conformance(text, worst.error, worst.tolerance, blind=tuple(coverage.blind))
 

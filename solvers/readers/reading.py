@@ -43,7 +43,7 @@ def read(
     ----------
     code : as for :func:`conforms`; a Flower strategy goes through ``with_clients``.
     steps : that are read, up to the end of a round.  By default they are 48, or as many as show the period.
-    late : accept first steps that differ from the later ones.  A rate is then a factor, without a bound from step 0.
+    late : accept first steps that differ from the later ones.  A factor is then that of the later ones.
     n : the workers with which the code is read; it is needed if its step depends on their number.
 
     Errors: Unsupported for code that is not linear, computes in float32, or treats its workers differently.
@@ -76,7 +76,7 @@ def read(
         if not (reading.late and reading.workers_meet):
             raise Unsupported(f"the late steps of {name}: they do not repeat in {reading.count} steps.{reading.why}")
         seen = f"Read from {reading.count} steps of code. From step {reading.steps.first} on it repeats"
-        only = "Its first steps differ, so a factor holds for the later ones, and gives no bound from step 0."
+        only = "Its first steps differ; a factor is that of the later ones."
         return reading.method(name, reading.late, f"{seen} after {len(reading.cycle)}, as is assumed to go on. {only}")
     finite = shortest.checked(shortest.steps.between(0, known), [])
     if not finite:

@@ -147,10 +147,10 @@ def differences(seen: Points, wanted: Points) -> Points:
     return dict(zip(keys, np.nan_to_num(relative, nan=1.0, posinf=1.0, neginf=1.0), strict=True))
 
 
-def told_apart(one: float, other: float) -> tuple[str, str]:
+def _told_apart(one: float, other: float) -> tuple[str, str]:
     """Two numbers, with enough digits to show how they differ.
 
-    >>> told_apart(1 - 1e-7, 1.0), told_apart(0.25, 0.5)
+    >>> _told_apart(1 - 1e-7, 1.0), _told_apart(0.25, 0.5)
     (('0.9999999', '1'), ('0.25', '0.5'))
     """
     share = abs(one - other) / (max(abs(one), abs(other)) or 1.0)
@@ -171,7 +171,7 @@ def _weights_told(added: dict[str, float], usual: dict[str, float] | None) -> It
             yield f"The code adds {added[name]:.6g} times {name}.{decay}"
         else:
             pair = usual[name] + added[name], usual[name]
-            theirs, ours = told_apart(*(weight if abs(weight) > least else 0.0 for weight in pair))
+            theirs, ours = _told_apart(*(weight if abs(weight) > least else 0.0 for weight in pair))
             yield f"The weight of {name} is {theirs}, not {ours}.{decay}"
 
 

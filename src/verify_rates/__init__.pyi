@@ -31,7 +31,6 @@ from verify_rates.solvers.method import method as method
 from verify_rates.solvers.readers.adapters import in_processes as in_processes
 from verify_rates.solvers.readers.adapters import with_clients as with_clients
 from verify_rates.solvers.readers.conformance import Conformance
-from verify_rates.solvers.readers.reading import read as read
 from verify_rates.solvers.topologies import topology as topology
 from verify_rates.solvers.topologies.switching import switching as switching
 from verify_rates.solvers.words import PerWorker as PerWorker
@@ -387,6 +386,7 @@ def decide(
     zeta2_star: object = ...,
     methods: object = ...,
     progress: object = ...,
+    early: object = ...,
     workers: object = ...,
 ) -> Decision:
     """Compare gradient descent, local SGD, SCAFFOLD, DiLoCo and Streaming DiLoCo on a network."""
@@ -505,6 +505,17 @@ def rate(
     omega: object = ...,
 ) -> Rate:
     """A bound for every number of rounds k, from the standard start.  The class of functions decides its form."""
+
+def read(
+    code: object,
+    name: str = ...,
+    *,
+    steps: int | None = ...,
+    late: bool = ...,
+    n: int | None = ...,
+    workers: object = ...,
+) -> Method:
+    """The method that linear code performs, for worst cases, rates and certificates."""
 
 def run_along(
     method: str | Method,

@@ -17,10 +17,12 @@ LEAST_TOLERANCE = 1e-9  # for doubles, with room for steps that divide by a smal
 SINGLE, DOUBLE = ROUNDOFF["float32"], ROUNDOFF["float64"]
 _ROUNDINGS_A_STEP = 16  # that reach an entry of the model, each of at most one unit roundoff
 _HALF_ROUNDINGS_A_STEP = 2  # in 16 bits so wide a margin would hide everything
+_LEAST_HALF_ROUNDINGS = 24  # one step of Muon has many products
 _HALF_QUANTILE = 0.9  # of the entries, which counts in 16 bits; the others may have lost their sign
 _MOST_TOLERANCE = 0.25  # beyond it, a run says nothing
 _JITTERS = (Jitter(2.0**-50, 1), Jitter(2.0**-50, 2))
 _MARGIN = 8  # over what was measured of rounding
+_WIDER = 1e3  # the most that other hyper-parameters are taken to widen a tolerance
 _JUMP = 1e-3  # a larger change comes from a test in the step, not from rounding
 
 
@@ -71,7 +73,9 @@ class Comparison:
 
     def fits(self, h: NamedTuple) -> bool:
         """Whether the code agrees with the method at other hyper-parameters."""
-        return not replace(self, h=h).wrong
+        other = replace(self, h=h)
+        is_hopeless = self.wrong and other.error > _WIDER * self.tolerance  # its own tolerance takes more runs
+        return not (is_hopeless or other.wrong)
 
     @cached_property
     def wrong(self) -> list[Key]:
@@ -90,8 +94,10 @@ class Comparison:
 
     @property
     def _of_steps(self) -> float:
-        roundings = _HALF_ROUNDINGS_A_STEP if self.roundoff > SINGLE else _ROUNDINGS_A_STEP
-        return max(LEAST_TOLERANCE, roundings * len(self.trial.script.gradients) * self.roundoff)
+        steps = len(self.trial.script.gradients)
+        if self.roundoff > SINGLE:
+            return max(_HALF_ROUNDINGS_A_STEP * steps, _LEAST_HALF_ROUNDINGS) * self.roundoff
+        return max(LEAST_TOLERANCE, _ROUNDINGS_A_STEP * steps * self.roundoff)
 
     @property
     def _of_rounding(self) -> float:
@@ -119,7 +125,5 @@ class Comparison:
         return margin * effect / _JITTERS[0].size * self.roundoff
 
     def _of_the_guard(self) -> float:
-        """Every library keeps Muon from dividing by 0 in its own way, and the method has no parameter for it."""
-        if self.trial.rows(self.h) is None:
-            return 0.0
+        """Every library keeps a norm from being 0 in its own way, and the words have no parameter for it."""
         return 2 * self.effect(replace(self.trial, guarded=False), self.h)

@@ -14,9 +14,11 @@ from verify_rates.solvers.readers._compared.coverage import ILLEGAL
 from verify_rates.support.later import later
 
 with later():
-    from scipy.optimize import least_squares
+    from scipy.optimize import OptimizeResult, least_squares
 
-_SHORTEST = (2, 4, 6, 17)  # digits of a number that are tried in turn
+_SHORTEST = (2, 4, 6, 9, 12, 15)  # digits of a number that are tried in turn
+_STALLED = 1e-2  # a fit ends when a step gains less than this share
+_CLOSE, _ROOM = 1e-6, 10  # a fit of the first steps must come so close, or within so many tolerances
 _NOTHING = 1e-13  # a fitted number below this is 0
 _MORE_STEPS = 12  # that a fit reads, beyond twice those before the first difference
 _MOST_FITTED = 3  # comparisons that a fit of all numbers reads
@@ -56,27 +58,33 @@ def _candidates(bench: Bench, comparisons: Sequence[Comparison]) -> Iterator[Rep
             others = dict.fromkeys((value - 1, value + 1, 0, 1, 2 * value, step))
             yield from ({name: other} for other in others if other != value)
     names = reals(bench.method, h)
-    for name in names:
-        yield from _fitted(comparisons[:1], [name], 2 * step + _MORE_STEPS)
-    if len(names) > 1:
-        yield from _fitted(comparisons[:_MOST_FITTED], names, 2 * step + _MORE_STEPS)
+    sharp = sorted(comparisons, key=lambda own: (not own.wrong, own.tolerance))
+    for some in [[name] for name in names] + [names] * (len(names) > 1):
+        first = _fit(comparisons[:1], some, step + 1)  # most fits fail here already, and quickly
+        if first is not None and np.abs(first.fun).max() <= max(_CLOSE, _ROOM * comparisons[0].tolerance):
+            fit = _fit(sharp[: 1 if len(some) == 1 else _MOST_FITTED], some, 2 * step + _MORE_STEPS)
+            yield from _shortest(h, some, fit.x) if fit is not None else ()
 
 
-def _fitted(comparisons: Sequence[Comparison], names: Sequence[str], steps: int) -> Iterator[Repair]:
-    """The numbers that fit best, with ever more digits."""
+def _fit(comparisons: Sequence[Comparison], names: Sequence[str], steps: int) -> OptimizeResult | None:
     h = comparisons[0].h
 
     def residual(numbers: np.ndarray) -> np.ndarray:
         changed = h._replace(**dict(zip(names, map(float, numbers), strict=True)))
         errors = (own.trial.shortened(steps).errors(own.seen, changed) for own in comparisons)
-        return np.concatenate([v for points in errors for v in points.values()])
+        weights = (comparisons[0].tolerance / own.tolerance for own in comparisons)
+        return np.concatenate([c * v for c, points in zip(weights, errors, strict=True) for v in points.values()])
 
     given = [getattr(h, name) for name in names]
     try:
-        fit = least_squares(residual, given, x_scale="jac", xtol=1e-14, gtol=None, max_nfev=25)
+        return least_squares(residual, given, x_scale="jac", ftol=_STALLED, xtol=1e-14, gtol=None, max_nfev=25)
     except (*ILLEGAL, TypeError):  # the search left the values that the step takes
-        return
+        return None
+
+
+def _shortest(h: NamedTuple, names: Sequence[str], numbers: np.ndarray) -> Iterator[Repair]:
+    """The numbers that have moved, with ever more digits."""
     for digits in _SHORTEST:
-        values = [float(f"{value:.{digits}g}") if abs(value) > _NOTHING else 0.0 for value in fit.x]
-        moved = ~np.isclose(given, values, rtol=10.0**-digits, atol=0)
+        values = [float(f"{value:.{digits}g}") if abs(value) > _NOTHING else 0.0 for value in numbers]
+        moved = ~np.isclose([getattr(h, name) for name in names], values, rtol=10.0**-digits, atol=0)
         yield {name: value for name, value, differs in zip(names, values, moved, strict=True) if differs}

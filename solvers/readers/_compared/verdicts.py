@@ -14,8 +14,8 @@ from verify_rates.solvers.readers._compared.repairs import Repair
 from verify_rates.solvers.readers._model import Layout
 from verify_rates.solvers.readers.adapters import has_model
 from verify_rates.solvers.readers.loops import Word
-from verify_rates.solvers.readers.trials import told_apart
 
+_BLUNT = 1e4  # times the least tolerance
 _MEANINGS = {"wd": "the weight decay wd"}
 
 
@@ -43,7 +43,7 @@ def difference_told(bench: Bench, comparisons: Sequence[Comparison], repair: Rep
         yield "All gradients are taken at the same points."
     yield from own.record.remarks
     if repair:
-        values = (f"{name}={told_apart(value, getattr(bench.h, name))[0]}" for name, value in repair.items())
+        values = (f"{name}={value:.15g}" for name, value in repair.items())
         yield f"It conforms with {' '.join(values)}."
     elif name := hidden_format(bench, own):
         yield f"The code rounds as {name} does; give dtype='{name}'."
@@ -51,8 +51,7 @@ def difference_told(bench: Bench, comparisons: Sequence[Comparison], repair: Rep
 
 def _run_told(own: Comparison, usual: Comparison) -> Iterator[str]:
     script, first = own.trial.script, usual.trial.script
-    size = 10.0 ** np.round(np.log10(np.sqrt(np.mean(script.gradients**2))))
-    if size != 1:
+    if (size := _size(own)) != 1:
         yield f"The gradients have the size {size:g}."
     elif script.in_place:
         yield "It differs if gradients are written in place, as after zero_grad(set_to_none=False)."
@@ -88,6 +87,9 @@ def agreement_told(bench: Bench, coverage: Coverage, coarse: Sequence[Comparison
     else:
         yield f"conforms to {ran}."
     yield f"The largest difference is {_within(comparisons)}."
+    if blunt := [own for own in comparisons if own.tolerance > _sharp(comparisons)]:
+        sizes = listed(dict.fromkeys(f"{_size(own):g}" for own in blunt))
+        yield f"Gradients of size {sizes} say little, since the method magnifies rounding or guards a division there."
     if coarse:
         name = format_of(coarse[0].roundoff)
         there = f"it is {_within(coarse)}" if telling(coarse) else "rounding would hide every difference"
@@ -104,8 +106,21 @@ def telling(comparisons: Sequence[Comparison]) -> list[Comparison]:
     return [comparison for comparison in comparisons if np.isfinite(comparison.tolerance)]
 
 
+def _size(comparison: Comparison) -> float:
+    return float(10.0 ** np.round(np.log10(np.sqrt(np.mean(comparison.trial.script.gradients**2)))))
+
+
+def _sharp(comparisons: Sequence[Comparison]) -> float:
+    return _BLUNT * min(comparison.tolerance for comparison in comparisons)
+
+
+def worst_of(comparisons: Sequence[Comparison]) -> Comparison:
+    """That with the largest difference, among those whose tolerance is not far above the others'."""
+    return max((own for own in comparisons if own.tolerance <= _sharp(comparisons)), key=lambda own: own.error)
+
+
 def _within(comparisons: Sequence[Comparison]) -> str:
-    worst = max(telling(comparisons) or comparisons, key=lambda comparison: comparison.error)
+    worst = worst_of(comparisons)
     return f"{worst.error:.1e}, and the tolerance is {worst.tolerance:.1e}"
 
 

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers.readers._linear.steps import Step
+from verify_rates.solvers.readers._linear.steps import LONG_ROUND, Step
 from verify_rates.solvers.readers._runs import Rows, Run
 from verify_rates.solvers.readers.loops import Word
 from verify_rates.solvers.readers.weights import TOLERANCE
@@ -93,8 +93,8 @@ class Recurrence:
         """Whether a field is per worker."""
         steps = [*self.first, *self.cycle]
         apart = any(step.deviations["x"] or step.deviations["y"] for step in steps)
-        more = (field for step in steps for updates in step for field in updates if field[0] in "uv")
-        return dict.fromkeys(self.models, apart) | {field: field[0] == "v" for field in more}
+        more = (field for step in steps for updates in step for field in updates if field[0] in "uvw")
+        return dict.fromkeys(self.models, apart) | {field: field[0] != "u" for field in more}
 
     def step_function(self, name: str, source: str) -> tuple[type, Callable[..., Any]]:
         """The class of the state, and the step."""
@@ -115,8 +115,10 @@ class Recurrence:
                 deviations[field] = v - spread(w, means[field]) if each else spread(w, 0 * v)
 
             def value(field: str, each: bool) -> PerWorker:
-                shared = sum((_scaled(c, means[k]) for k, c in now.means.get(field, {}).items()), 0 * means["x"])
-                own = now.deviations.get(field, {})
+                own, terms = now.deviations.get(field, {}), now.means.get(field, {})
+                if len(cycle) >= LONG_ROUND:  # the mean of a v is 0, and to take it off would need a message
+                    terms = terms | {k: c for k, c in own.items() if k[0] == "v"}
+                shared = sum((_scaled(c, means[k]) for k, c in terms.items()), 0 * means["x"])
                 return sum((_scaled(c, deviations[k]) for k, c in own.items()), spread(w, shared)) if each else shared
 
             for field, each in wide.items():

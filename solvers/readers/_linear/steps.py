@@ -1,13 +1,17 @@
 """Steps with a small state, from the weights of linear code.
 
 The state of a system of weights is a few future points, as they would be if all further answers were 0.
+Within a long round it is instead the state at the round's start, and what the local steps add to it.  The local steps
+are then all equal and do not communicate, which the rate of a long round needs.
+
+Fields that begin with u are shared, those with v are deviations from the mean, and those with w are per worker.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from fractions import Fraction
-from functools import cache
+from functools import cache, partial
 from itertools import chain
 from typing import NamedTuple
 
@@ -17,8 +21,10 @@ from verify_rates.solvers.readers.loops import Word
 from verify_rates.solvers.readers.weights import ROUNDING, TOLERANCE, Rows, Systems
 
 LEAST_ROUNDS = 4  # that show a period
+LONG_ROUND = 9  # steps, at least
 _MOST_UNITS = 33  # numbers without a simple fraction, and their inverses
 Updates = dict[str, dict[str, Fraction]]  # the new fields and the compressed vector "p", from the old ones, g and c
+State = dict[str, np.ndarray]  # the weights of every field
 
 
 class Step(NamedTuple):
@@ -38,15 +44,18 @@ class Steps:
         self.systems = Systems(*({key: row * scales for key, row in rows.items()} for rows in systems))
         self._units = [Fraction(1)]
         self._state = cache(self._state_of)
-        self._step = cache(self._step_of)
 
     def between(self, start: int, end: int) -> list[Step]:
-        return [self._step(t) for t in range(start, end)]
+        return [self._step(t, self._state) for t in range(start, end)]
 
     def cycle(self) -> list[Step]:
         """The late steps of one period, beginning with a multiple of it; empty if they do not repeat."""
         periods = range(1, self.count // LEAST_ROUNDS + 1)
         period = next((p for p in periods if all(self._repeats(rows, p) for rows in self.systems)), 0)
+        if period >= LONG_ROUND:
+            self.first += -self.first % period
+            state = cache(partial(self._state_in_a_round, period))
+            return _without_idle_copies([self._step(self.first + t, state) for t in range(period)])
         late = self.between(self.first, self.first + period)
         return [late[(t - self.first) % period] for t in range(period)]
 
@@ -77,39 +86,52 @@ class Steps:
         last = self.count - self.first
         return all(len(self._state_of(side, last, self.first)) == len(self._state(side, last)) for side in (0, 1))
 
-    def _step_of(self, t: int) -> Step:
-        return Step(self._updates(0, t), self._updates(1, t))
+    def _step(self, t: int, state: Callable[[int, int], State]) -> Step:
+        return Step(*(self._updates(side, t, state(side, t), state(side, t + 1)) for side in (0, 1)))
 
-    def _state_of(self, side: int, t: int, skip: int = 0) -> dict[str, np.ndarray]:
-        """The state before step t, as weights: the model x, the point y of the gradient,
-        and as few more vectors as are needed.
+    def _state_of(self, side: int, t: int, skip: int = 0) -> State:
+        return self._spanning(side, t, {}, "uv"[side], skip)
+
+    def _state_in_a_round(self, period: int, side: int, t: int) -> State:
+        start = self._state(side, t - t % period)
+        if t % period == 0:
+            return start
+        kept = {"uv"[side] + name if name in "xy" else name: v for name, v in start.items()}
+        return self._spanning(side, t, kept, "w")
+
+    def _spanning(self, side: int, t: int, kept: State, letter: str, skip: int = 0) -> State:
+        """The state before step t, as weights: the model x, the point y of the gradient, the ``kept`` vectors,
+        and as few more as are needed.  Answers before step ``skip`` are left out.
         """
         rows = self.systems[side]
         past = np.r_[0, 1 + 2 * skip : 1 + 2 * t]
         x = rows[t, Word.MODEL][past]
         known = {"x": x, "y": rows.get((t, Word.GRAD), rows[t, Word.MODEL])[past]}
+        known |= {name: v[past] for name, v in kept.items()}
         future = [key for key in rows if key[0] >= t]
         moves = [rows[key][past] - (0 if key[1] is Word.COMPRESS else x) for key in future]
         # A momentum fades from later points, but their rounding does not.  So all weights of a point set its size.
         sizes = [np.abs(v).max() for v in known.values()] + [np.abs(rows[key][1:]).max() or 1.0 for key in future]
-        more = [moves[k - 2] for k in _independent(np.array([*known.values(), *moves]), sizes) if k >= 2]
+        needed = list(_independent(np.array([*known.values(), *moves]), sizes))
+        chosen = {name: v for k, (name, v) in enumerate(known.items()) if name in "xy" or k in needed}
+        more = [moves[k - len(known)] for k in needed if k >= len(known)]
         state = {}
-        for name, weights in (known | {f"{'uv'[side]}{k}": v for k, v in enumerate(more, 1)}).items():
+        for name, weights in (chosen | {f"{letter}{k}": v for k, v in enumerate(more, 1)}).items():
             state[name] = np.zeros(1 + 2 * self.count)
             state[name][past] = weights
         return state
 
-    def _updates(self, side: int, t: int) -> Updates:
+    def _updates(self, side: int, t: int, before: State, after: State) -> Updates:
         rows = self.systems[side]
         gradient, message = np.eye(2, 1 + 2 * self.count, 1 + 2 * t)
-        old = self._state(side, t) | {"g": gradient, "c": message}
+        old = before | {"g": gradient, "c": message}
         names, vectors = list(old), np.array(list(old.values()))
         sizes = np.abs(vectors).max(axis=1)
         used = list(_independent(vectors, sizes))
         basis = vectors[used].T / sizes[used]
         compressed = {"p": rows[t, Word.COMPRESS]} if (t, Word.COMPRESS) in rows else {}
         updates = {}
-        for name, row in (compressed | self._state(side, t + 1)).items():
+        for name, row in (compressed | after).items():
             weights, slack = np.linalg.lstsq(basis, row)[0], ROUNDING * np.abs(row).max()
             exact = {
                 names[k]: _simple(weight / sizes[k], slack / sizes[k], self._units)
@@ -117,6 +139,14 @@ class Steps:
             }
             updates[name] = {source: weight for source, weight in exact.items() if weight}
         return updates
+
+
+def _without_idle_copies(steps: list[Step]) -> list[Step]:
+    """A copy of the round's first model is not needed if no other field reads it."""
+    sides = [updates for step in steps for updates in step]
+    read = {source for updates in sides for name, terms in updates.items() for source in terms if source != name}
+    idle = {"ux", "uy", "vx", "vy"} - read
+    return [Step(*({k: terms for k, terms in updates.items() if k not in idle} for updates in step)) for step in steps]
 
 
 def _independent(vectors: np.ndarray, sizes: Sequence[float]) -> Iterator[int]:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
+from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import get_method
 from verify_rates.support.later import later
 
@@ -29,6 +31,9 @@ def asked(function: Callable[..., Any], given: dict[str, Any]) -> Any:
     if origin.late and function.__name__ in _OF_A_FACTOR:
         return function(**given | {"method": origin.late})
     if origin.late and function.__name__ == "rate":
+        with suppress(Unsupported):  # a few first steps can be a part of the proof
+            if (whole := function(**given)).ok:
+                return whole
         return _factor_alone(function(**given | {"method": origin.late}))
     return function(**given)
 
