@@ -101,6 +101,7 @@ GENTLE = {
     "hierarchical_diloco": {"gamma": 0.01, "eps": 1.0, "group": 4},  # all workers, so that their order does not matter
     "unequal_local_sgd": {"slow": 4},  # likewise
     "muloco": {"gamma": 0.001},
+    "acco_adam": {"gamma": 0.001},  # with longer steps, Adam magnifies roundings near the minimiser
     "lemniscate": {"b": 0.01},
     "bi2clip": {"low": 0.01, "high": 0.5, "low_outer": 0.001, "high_outer": 0.02},
     "bi2clip_norm": {"low": 0.01, "high": 0.5, "low_outer": 0.001, "high_outer": 0.02},
@@ -142,7 +143,7 @@ FEWER = {
     ),  # they keep a sum at 0, whose roundings grow with the square of the steps
     "extra": 120,
     "adam": 60,
-    "acco_adam": 30,
+    "acco_adam": 60,
     "zero_one_adam": 40,
     "signsgd_mv": 60,
     "signsgd_fd": 60,
