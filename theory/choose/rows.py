@@ -100,8 +100,9 @@ class Row:
         return replace(self, settings=tuple((self.hyper | settings).items()))
 
     def linear(self) -> Row:
-        """A row that behaves much like this one, and that quadratics can read: nothing is compressed or streamed."""
-        if self.method.name not in ("diloco", "streaming_diloco") or self.hyper.get("adam", 1):
+        """A row that behaves much like this one, and that quadratics can read: nothing is compressed or in parts."""
+        is_whole = self.hyper.get("parts") == 1
+        if self.method.name not in ("diloco", "streaming_diloco") or self.hyper.get("adam", 1) or is_whole:
             return replace(self, compression=Compression.NONE)
         outer = self.hyper.get("alpha", 0.7), self.hyper.get("beta", 0.9)
         return _diloco(self.H, outer, int(self.kind[2]), Compression.NONE)

@@ -18,10 +18,11 @@ def rate_with_factor(
 ) -> Rate:
     """As ``rate(..., factor=factor, rounds=rounds)``, but it may miss a bound.
 
-    It tries no faster factor.  Nor does it go through a long round step by step, unless the chain cannot cover it.
+    It tries no faster factor, and does not look ahead.  It goes through a long round step by step only if the chain
+    cannot cover it.
     """
     question, take = _asked(get_method(method), hyper, problem, None, None)
-    job = _Job(with_smooth_samples(question), take, ahead=None, goal=Goal(rounds=rounds))
+    job = _Job(with_smooth_samples(question), take, ahead=0, goal=Goal(rounds=rounds))
     chain_covers = getattr(job.bounds(hyper).round, "run_ends_anywhere", False)
     for attempt in job._attempts(hyper):
         if attempt.step_by_step and chain_covers:

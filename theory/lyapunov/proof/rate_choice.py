@@ -196,6 +196,8 @@ class Bounds:
 
     def at(self, factor: Fraction, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
         """The best bound with this factor.  ``near`` is a bound with another one."""
+        if self.take is Take.LAST and self.quadratics.give_lower_ends and factor < self.quadratics.slowest.factor:
+            return None
         _progress.doing(f"trying the factor {float(factor):.8g}")
         return self._best_of(map(self.program, self.shapes(factor)), near, accuracy)
 
