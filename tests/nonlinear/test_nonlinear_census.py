@@ -56,6 +56,7 @@ def test_normalised_momentum_bears_any_heterogeneity():
     assert answer.floor == pytest.approx(0.207, rel=0.01)
 
 
+@pytest.mark.slow
 def test_sparse_loco_needs_a_gradient_bound_only_if_its_error_decays():
     method = steps.in_rounds(sparse_loco, Sparse)
     problem = {"zeta2_sup": 0, "d": 10, "delta": 0.5, "rounds": 10**6, **NOISY}

@@ -99,6 +99,7 @@ def test_reference_values_have_certificates(method, hyper, problem, constant, fl
 
 
 @pytest.mark.parametrize("name", ["streaming_diloco", "hierarchical_diloco", "diloco", "muloco", "fedadam"])
+@pytest.mark.slow
 def test_catalogue_methods_have_a_rate_at_their_defaults(name):
     answer = rate(name, {"gamma": 1e-3}, d=4, **ALIKE)
     assert answer.ok
@@ -122,6 +123,7 @@ def test_sign_sgd_has_its_closed_form():
         ("adam", {}, "the dimension is 4", r"\sqrt{"),
     ],
 )
+@pytest.mark.slow
 def test_the_answer_names_the_measure_that_follows_from_the_word(method, hyper, text, latex):
     answer = rate(method, SMALL | hyper, d=4, **ALIKE)
     assert text in str(answer)
@@ -142,6 +144,7 @@ def test_a_users_operator_gives_a_conditional_bound():
     assert "Scaled(1/10) is ASSUMED" in confirm_rate(certificate_of(answer), scaled)
 
 
+@pytest.mark.slow
 def test_the_programs_of_the_manual_run(capsys):
     page = (Path(__file__).parents[2] / "docs" / "nonlinear.md").read_text(encoding="utf-8")
     exec("\n".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL)), {"__name__": __name__})
@@ -173,6 +176,7 @@ def test_smoothness_in_the_max_norm_takes_the_dimension_out_of_a_floor_without_n
 
 
 @pytest.mark.parametrize(("method", "norm"), [(steps.signum, "max"), (steps.muon, "spectral"), ("adam", "max")])
+@pytest.mark.slow
 def test_the_own_norm_lowers_a_floor_and_is_stated(method, norm):
     hyper = SMALL | ({"theta": 0.95} if method == "adam" else {"rows": 100})
     euclidean, own = (rate(method, hyper, n=1, d=10**4, norm=one) for one in (None, norm))
@@ -187,6 +191,7 @@ def test_a_norm_that_no_word_has_is_refused(method, norm):
         rate(method, {"gamma": 0.01}, n=1, d=4, norm=norm)
 
 
+@pytest.mark.slow
 def test_a_trivial_bound_gets_a_warning():
     of_demo = rate("demo_sign", SMALL, d=4, G2=9, delta=0.5, **ALIKE)
     assert "the bound 6 that G2 gives" in of_demo.warning == of_demo.to_dict()["warning"]
@@ -414,6 +419,7 @@ def test_weight_decay_is_refused_since_it_leaves_any_gradient():
 
 @pytest.mark.parametrize(("beta", "theta"), [(0.9, 0.95), (0.9, 0.999), (0.5, 0.3), (0, 0.9)])
 @pytest.mark.parametrize("corrected", [0, 1])
+@pytest.mark.slow
 def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, corrected):
     hyper = {"gamma": 1e-3, "beta": beta, "theta": theta, "corrected": corrected, "eps": 1e-3}
     quotient, _ = rate("adam", hyper, d=1, **ONE).proof.program.round.operators[1]
