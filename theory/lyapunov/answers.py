@@ -13,6 +13,8 @@ from verify_rates.theory.symbolic.reachable.features import Lyapunov
 from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.symbolic.vectors.records import PlainData
 
+QUANTITIES = {"distance": "||x_@ - x*||^2", "function_gap": "[f(x_@) - f*]", "grad_norm": "||grad f(x_@)||^2"}
+
 
 class Status(enum.StrEnum):
     """How the search for a rate ended."""

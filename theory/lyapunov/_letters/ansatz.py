@@ -46,7 +46,6 @@ MAX_REDUCTIONS = 8
 MAX_DENOMINATOR, KERNEL_TOLERANCE = 32, 2e-4  # of a vector in a kernel
 ROUNDING = 1e-13  # smaller coefficients are 0
 MAX_CONSTANT = 200  # times its guess
-NEEDLESS = 0.03  # a constant below this share of its guess is tried at 0
 DIGITS = (4, 7, 11)  # of the free numbers; the fewest that pass are kept
 MAX_ENTRIES = 3 * 10**7  # of the program in doubles
 
@@ -271,18 +270,16 @@ class Ansatz:
         """The exact coefficients, with nearly the least constants."""
         program, centre = self._interior()
         basis = program.solutions.basis
-        cost = sum(basis[self._numbers[unknown], :-1] / guess for unknown, guess in self.guesses.items())
-        best = interior_point(program.groups, cost if np.any(cost) else None, near=centre)
-        best = best or interior_point(program.groups, cost if np.any(cost) else None)
-        for digits in DIGITS if best else ():
+        rows = [basis[self._numbers[unknown], :-1] / guess for unknown, guess in self.guesses.items()]
+        cost = np.sum(rows, axis=0) if np.any(rows) else None
+        best = interior_point(program.groups, cost, near=centre) or interior_point(program.groups, cost)
+        if best is None:
+            raise NoProof("the polynomials leave no room for rounding")
+        for digits in DIGITS:
             numbers = program.solutions.completed([rational(Fraction(f"{x:.{digits}g}")) for x in best.y])
             if all(_is_semidefinite(matrix, numbers) for matrix in self.matrices):
                 return numbers
         raise NoProof("the polynomials leave no room for rounding")
-
-    def needless(self, numbers: Mapping[Unknown, fmpq]) -> list[Unknown]:
-        """The constants that seem to tend to 0."""
-        return [u for u, guess in self.guesses.items() if 0 < float(numbers[u]) < NEEDLESS * guess]
 
     def functions(self, numbers: Mapping[Unknown, fmpq]) -> dict[Unknown, Laurent]:
         """The unknowns of the system, in all variables."""

@@ -178,7 +178,7 @@ class Family:
         """NoProof if there is no interior here.  Constants with ``prices`` are free, and their cost is least."""
         sizes = dict(zip(self.unknowns, near.sizes, strict=False)) if near else None
         _, free, basis = solutions(self.unknowns, self._equations_at(point, prices or ()), sizes)
-        cost = np.dot(list(prices.values()), basis[list(map(self._numbers.get, prices)), :-1]) if prices else None
+        cost = np.dot(list(prices.values()), basis[[self._numbers[one] for one in prices], :-1]) if prices else None
         logs = np.log2([float(x) for x in point])
         by_order = defaultdict(list)
         for piece, table in zip(self.live, self._tables, strict=True):

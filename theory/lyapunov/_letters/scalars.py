@@ -200,7 +200,7 @@ def common_denominator(values: Iterable[Scalar]) -> Scalar:
     common = quotient(multiple, multiple.context().from_dict({_lowest(multiple): fmpq(1)}))
     if sign(common) is None:
         raise Unsupported("a rate for all parameters, if the step divides by a term that may vanish in their range")
-    return abs(common) / abs(value_at(common, [Fraction(1, 2)] * multiple.context().nvars()))
+    return common / value_at(common, [Fraction(1, 2)] * multiple.context().nvars())
 
 
 def value_at(value: Scalar, point: Sequence[Fraction]) -> Fraction:
@@ -248,7 +248,8 @@ def _root(value: Scalar) -> Scalar:
     try:
         if not isinstance(value, Sym):
             return fraction(rational(value).sqrt())
-        return abs(quotient(value.top.sqrt(), value.bottom.sqrt()))
+        root = quotient(value.top.sqrt(), value.bottom.sqrt())
+        return root if root > 0 else -root
     except DomainError:
         raise Unsupported("a rate for all parameters with a square root that is no parameter of its own") from None
 

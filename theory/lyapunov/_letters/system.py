@@ -187,8 +187,8 @@ class System:
     def _gram(self, inequality: RateInequality, rows: list[Combination], name: tuple[int, int], block: Block) -> Matrix:
         terms = inequality._terms
         entries: dict[tuple[int, int], Combination] = defaultdict(lambda: defaultdict(Fraction))
-        functionals = {}
-        labels = {}
+        functionals: dict[tuple[int, int], dict[int, Fraction]] = {}
+        labels: dict[int, tuple[int, int]] = {}
         for side in (DEVIATION, MEAN):
             places = enumerate(block.places[side])
             columns = {inequality._kept[side][place]: j for j, place in places if place != ABSENT}
@@ -227,7 +227,7 @@ class System:
         if self.program.shape.take is not Take.LAST:
             return {0: ONE, 1: ONE}, {2: ONE}
         of_descents: dict[int, Scalar] = {k: 1 / (1 - factor) for k, factor in enumerate(factors, 1 + len(factors))}
-        return dict.fromkeys(range(1, 1 + len(factors)), ONE), {0: ONE} | of_descents
+        return dict.fromkeys(range(1, 1 + len(factors)), ONE), {0: ONE, **of_descents}
 
     def _starts_below_floor(self, letter: Letter) -> bool:
         """As ``(1 - q^k) floor`` does.  Only the first value must then be paid for, since V rises in the same way."""

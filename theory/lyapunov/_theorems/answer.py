@@ -170,7 +170,8 @@ def _unit_question(question: Question) -> Question:
     """With L = 1.  Of a compressor that is unbiased and contractive, the first property is kept."""
     setting = question.setting
     delta = None if setting.omega is not None else setting.delta
-    question = replace(question, hyper=question.hyper._replace(gamma=question.hyper.gamma * setting.L))
+    gamma = question.hyper._asdict()["gamma"] * setting.L
+    question = replace(question, hyper=question.hyper._replace(gamma=gamma))
     return question.assuming(L=ONE, mu=Fraction(setting.mu / setting.L), delta=delta)
 
 

@@ -14,13 +14,14 @@ from flint import fmpq
 from scipy.optimize import nnls
 
 from verify_rates.theory.lyapunov._letters.charts import Chart
-from verify_rates.theory.lyapunov._letters.family import Centre, Family
+from verify_rates.theory.lyapunov._letters.family import ROOM, Centre, Family
 from verify_rates.theory.lyapunov._letters.linear import Role, Unknown
 from verify_rates.theory.lyapunov._letters.scalars import Exponents
 from verify_rates.theory.lyapunov._letters.statement import NoProof, RateStatement, symbol
 from verify_rates.theory.lyapunov._letters.system import Form, System
 from verify_rates.theory.lyapunov._theorems.sketch import GAMMA, N, Sketch
 from verify_rates.theory.lyapunov._theorems.step_law import (
+    BELOW_TRIVIAL,
     GENEROUS,
     HETEROGENEITY,
     START,
@@ -59,6 +60,10 @@ class Part(NamedTuple):
         return f"{self.letter} {self.in_floor} {self.over_n}"
 
     @property
+    def hardness(self) -> int:
+        return 0 if self.letter is Letter.G2 else HARDNESS
+
+    @property
     def unknown(self) -> Unknown:
         return Unknown(Role.CONSTANT, (self.name,))
 
@@ -88,20 +93,27 @@ def _unit(sketch: Sketch, part: Part) -> sp.Expr:
     return floor_unit(sketch) if part.in_floor else first_term(sketch)
 
 
-def _family(sketch: Sketch, law: StepLaw) -> tuple[Family, list[Part]]:
+def _family(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None) -> tuple[Family, list[Part]]:
     """The parts of the bound are unknown numbers.  Those that can be 0 are left out."""
     start = {Letter.D: START * first_term(sketch)}
     floor: dict[Letter, sp.Expr] = {}
     parts = _parts(sketch)
-    hardness = sp.Mul(*(one.share**HARDNESS for one in sketch.own))
+    shares = sp.Mul(*(one.share for one in sketch.own))
     for part in parts:
         terms = floor if part.in_floor else start
         is_split = part.in_floor and sketch.question.setting.n != 1
         share = (1 / N if part.over_n else 1 - 1 / N) if is_split else 1
-        terms[part.letter] = terms.get(part.letter, 0) + symbol(part.name) * share * _unit(sketch, part) / hardness
-    statement = sketch.statement((law.limit(sketch),), start, floor, {part.name: GENEROUS for part in parts})
+        terms[part.letter] = (
+            terms.get(part.letter, 0) + symbol(part.name) * share * _unit(sketch, part) / shares**part.hardness
+        )
+    guesses = {part.name: float(BELOW_TRIVIAL) / ROOM if part.letter is Letter.G2 else GENEROUS for part in parts}
+    statement = sketch.statement((law.limit(sketch),), start, floor, guesses)
     form = Form(law.reads, 1 + (sketch.take is Take.LAST), True, sketch.scales_mu)
     system = System(Chart(statement), form)
+    if like is not None:
+        needed = {term.part._replace(over_n=over_n) for term in like for over_n in (term.part.over_n, True)}
+        vanishing = [part.unknown for part in parts if part not in needed]
+        return Family(system, vanishing=vanishing), [part for part in parts if part in needed]
     gone: list[Part] = []
     family = None
     for part in parts:
@@ -174,9 +186,9 @@ def fitted(logs: np.ndarray, values: np.ndarray, ranges: Sequence[range]) -> dic
     return {tuple(map(int, dictionary[j])): float(w / scales[j]) for j, w in zip(chosen, weights, strict=True)}
 
 
-def floor_terms(sketch: Sketch, law: StepLaw) -> list[Term]:
-    """The terms of a conjecture."""
-    family, parts = _family(sketch, law)
+def floor_terms(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None = None) -> list[Term]:
+    """The terms of a conjecture.  The parts that are missing in ``like`` are 0."""
+    family, parts = _family(sketch, law, like)
     if not parts:
         return []
     powers = np.array([1 + one.root for one in sketch.scaled])
@@ -198,7 +210,7 @@ def floor_terms(sketch: Sketch, law: StepLaw) -> list[Term]:
         are_short.append(bool(depths[0] == DEEPEST))
         of_shares = near.logs[1:] * powers
         logs.append([math.log2(law.constant) + near.logs[0] + of_limit @ of_shares, *of_shares])
-        values.append(least / 2 ** (HARDNESS * of_shares[: len(sketch.own)].sum()))
+        values.append(least / 2 ** (np.array([part.hardness for part in parts]) * of_shares[: len(sketch.own)].sum()))
     ranges = [POWERS_OF_STEP, *[POWERS_OF_OTHERS] * len(powers)]
     terms = []
     for part, column in zip(parts, np.transpose(values), strict=True):

@@ -48,7 +48,7 @@ def at_several(first: Finding, name: str, clock: Clock) -> Iterator[tuple[int, F
     yield own, first
     for value in (value for value in SEVERAL[name] if value != own):
         with suppress(NoProof, OutOfTime):
-            finding = finding_for(replace(first.sketch, question=with_integer(question, name, value)), clock)
+            finding = finding_for(replace(first.sketch, question=with_integer(question, name, value)), clock, first)
             if finding.certificate:
                 yield value, finding
 

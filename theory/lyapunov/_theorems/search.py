@@ -87,15 +87,15 @@ def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Fi
     return finding._replace(why=f"it was fitted to solves at numbers; {why}")
 
 
-def finding_for(sketch: Sketch, clock: Clock) -> Finding:
+def finding_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Finding:
     """With the parameters of this sketch.  NoProof or OutOfTime if there is not even a conjecture."""
     with time_limit(clock.left):
         clock.report("searching for the longest step")
-        law = Steps(sketch).law()
+        law = Steps(sketch, like=like.law if like else None).law()
         limits = (law.limit(sketch),)
         sketch = with_roots(sketch, limits)
         clock.report("fitting the floor")
-        terms = floor_terms(sketch, law)
+        terms = floor_terms(sketch, law, like.terms if like else None)
     return decided(Finding(sketch, law, terms, conjecture(sketch, limits, terms), ""), clock)
 
 

@@ -24,6 +24,7 @@ from verify_rates.theory.lyapunov.rounds.random_round import Letter
 START = 8  # the first term may be so many times D q^k, or D/(pace k)
 GENEROUS = 2**10  # a floor over its constant, where all parameters are moderate
 MODEST = 8  # the floor over the heterogeneity at the longest step; beyond, it saturates and is no monomial
+BELOW_TRIVIAL = sp.Rational(1, 2)  # the floor over G2, which bounds the squared gradient without any method
 FIRST_PACES = (sp.Rational(1, 16), sp.Rational(1, 256))  # one of them must have a proof at moderate parameters
 HETEROGENEITY = (Letter.ZETA2_STAR, Letter.ZETA2_SUP)
 NEAR, FAR = 4, 8  # the depths between which a slope is taken; a variable is 2^-depth
@@ -40,12 +41,14 @@ class StepLaw:
     """``gamma <= constant * prod u^exponent`` over the sketch's scaled parameters, with a V that ``reads`` so much.
 
     The exponents are multiples of 1/2.  ``tail`` is the logarithm of the largest constant where a share is tiny.
+    With ``is_exact``, the heterogeneity leaves no floor.
     """
 
     constant: sp.Rational
     exponents: Mapping[str, sp.Rational]
     reads: int = FIELDS
     tail: float = 0.0
+    is_exact: bool = False
 
     def limit(self, sketch: Sketch) -> sp.Expr:
         """In the parameters."""
@@ -65,8 +68,9 @@ def floor_unit(sketch: Sketch) -> sp.Expr:
 class Steps:
     """Which step sizes have a proof with a bounded first term.  Step sizes are given by their logarithms."""
 
-    def __init__(self, sketch: Sketch, helpers: Sequence[Parameter] = ()) -> None:
-        """The ``helpers`` are further parameters that are scaled."""
+    def __init__(self, sketch: Sketch, helpers: Sequence[Parameter] = (), like: StepLaw | None = None) -> None:
+        """The ``helpers`` are further parameters that are scaled.  Only a proof ``like`` that law's is tried."""
+        self.like = like
         self.sketch = sketch
         self.helpers = helpers
         self.form = Form(depends_on_n=True, scales_mu=sketch.scales_mu)
@@ -82,13 +86,18 @@ class Steps:
         varied = [letter for letter in sketch.letters if letter in HETEROGENEITY]
         start = {Letter.D: START * first_term(sketch)} | dict.fromkeys(varied, size * first_term(sketch))
         floor = dict.fromkeys(sketch.letters, size * floor_unit(sketch))
+        if Letter.G2 in floor:
+            floor[Letter.G2] = BELOW_TRIVIAL * floor_unit(sketch)
         if Letter.DELTA2 in floor:
             floor[Letter.DELTA2] /= GAMMA ** (2 - sketch.units[Letter.DELTA2])
         exact = {letter: term for letter, term in floor.items() if letter not in varied}
         modest = floor | dict.fromkeys(varied, MODEST * floor_unit(sketch))
         speed = substituted(sketch.pace, {"gamma": 1} | {one.name: one.value(sp.S.One) for one in sketch.own})
         levels = [FIELDS, *[GRADIENTS_AT_MINIMISER] * (Letter.ZETA2_STAR in varied), ALL_FEATURES]
-        for pace, own in itertools.product(FIRST_PACES, [exact] * bool(varied) + [modest]):
+        floors = [exact] * bool(varied) + [modest]
+        if self.like:
+            levels, floors = [self.like.reads], [exact if self.like.is_exact else modest]
+        for pace, own in itertools.product(FIRST_PACES, floors):
             limits = (pace / speed, *(pace / speed / one.share for one in self.helpers))  # the first is the least
             chart = Chart(sketch.statement(limits, start, own))
             for reads in levels:
@@ -165,7 +174,9 @@ class Steps:
         constant = sp.Integer(2) ** math.floor(min(rooms.values()) - math.log2(MARGIN))
         exponents = {name: sp.Rational(half, 2) for name, half in zip(self.names, halves, strict=True)}
         tail = min((room for depths, room in rooms.items() if FAR in depths), default=top)
-        return StepLaw(constant, exponents, self.family.system.form.reads, tail)
+        system = self.family.system
+        is_exact = system.chart.statement.floor.keys().isdisjoint(HETEROGENEITY)
+        return StepLaw(constant, exponents, system.form.reads, tail, is_exact)
 
 
 def dyadic(log: float) -> fmpq:

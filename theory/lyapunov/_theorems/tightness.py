@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from fractions import Fraction
 from itertools import product
+from typing import cast
 
 import numpy as np
 
@@ -35,22 +36,22 @@ def _values(statement: RateStatement, shares: Shares) -> dict[str, Fraction]:
 
 
 def _limit(statement: RateStatement, shares: Shares) -> Fraction:
-    return min(scalar_of(limit, _values(statement, shares)) for limit in statement.limits)
+    return cast(Fraction, min(scalar_of(limit, _values(statement, shares)) for limit in statement.limits))
 
 
 def _round_at(statement: RateStatement, shares: Shares, gamma: Fraction) -> ScriptedRound:
     values = _values(statement, shares)
-    fields = {
+    fields: dict[str, object] = {
         name: tuple(scalar_of(end, values) for end in value) if isinstance(value, tuple) else scalar_of(value, values)
         for name, value in statement.values.items()
     }
     question = statement.question
     hyper = {name: fields.pop(name) for name in question.hyper._fields if name in fields}
-    fields |= {"n": int(fields["n"])} if "n" in fields else {}
+    fields |= {"n": int(values["n"])} if "n" in fields else {}
     return ScriptedRound(replace(question, hyper=question.hyper._replace(gamma=gamma, **hyper)).assuming(**fields))
 
 
-def _squared_bias(round: ScriptedRound, scalings: tuple[Fraction, Fraction]) -> float:
+def _squared_bias(round: ScriptedRound, scalings: tuple[Fraction, ...]) -> float:
     """Two workers have the curvatures L and L/2, and the gradients 1 and -1 at x*.  Their compressors scale."""
     size = len(round.names)
     one = 2 * size
@@ -91,7 +92,8 @@ def _reached(statement: RateStatement, term: Monomial, floor: Callable[[Scripted
 
     def matches(shares: Shares, step: Fraction, power: Fraction | int) -> bool:
         moved = floor(_round_at(statement, shares, step))
-        return min(base, moved) > SMALLEST and abs(math.log(moved / base, FAR / NEAR) - power) < TOLERANCE
+        are_resolved = all(SMALLEST < one < 1 / SMALLEST for one in (base, moved))
+        return are_resolved and abs(math.log(moved / base, FAR / NEAR) - power) < TOLERANCE
 
     if not matches(near, gamma * FAR / NEAR, term.power(STEP_SIZE)):
         return []
@@ -125,8 +127,8 @@ def remarks(statement: RateStatement, bound: LetterBound) -> Iterator[str]:
         return
     own = (one for one in statement.parameters if one.name not in ("mu", "n"))
     if hard := [parameter for parameter in own if _diverges(statement, parameter)]:
-        names = listed([name for one in hard for name in monomials_of(one.share, [one])[0].powers])
-        yield f"the limit's power of {names} cannot be improved: quadratics diverge at {TOO_LONG} times the limit"
+        factors = listed([name for one in hard for name in monomials_of(one.share, [one])[0].powers])
+        yield f"the limit's power of {factors} cannot be improved: quadratics diverge at {TOO_LONG} times the limit"
     floors: dict[Letter, Callable[[ScriptedRound], float]] = {
         Letter.SIGMA2: lambda round: Quadratics(round).floor(statement.take),
         Letter.ZETA2_STAR: _floor_of_heterogeneity,

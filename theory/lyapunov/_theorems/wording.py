@@ -12,11 +12,11 @@ from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter
 from verify_rates.theory.lyapunov._theorems.bound import LetterBound
 from verify_rates.theory.lyapunov._theorems.monomials import Monomial, factor, monomials_of
 from verify_rates.theory.lyapunov._theorems.search import Finding
+from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 
-QUANTITIES = {"distance": "||x_@ - x*||^2", "function_gap": "[f(x_@) - f*]", "grad_norm": "||grad f(x_@)||^2"}
 OF_THE_PROOF_AT_NUMBERS = ("tuned", "target", "D", Key.MEAN_OVER)
 RANGES = {  # @ is the parameter, and ? the relation at its closed end
     Range.SHARE: "0 < @ ? 1",
