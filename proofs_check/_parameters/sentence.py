@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from verify_rates.proofs_check._parameters.formulas import NAME
 from verify_rates.proofs_check._parameters.region import Parameter
 from verify_rates.proofs_check.checker import _need
+from verify_rates.proofs_check.rate_checker import _measure_in_words
 
 ASSUMPTIONS = {
     "sigma2": "the noise of a gradient has a variance of at most {}",
@@ -47,7 +48,7 @@ def _terms(multiples: Mapping[str, str]) -> list[str]:
 
 def _inequality(certificate: dict) -> str:
     bound, take, lag = certificate["bound"], certificate["take"], certificate["lag"]
-    measure = f"E {certificate['about']['measure']}"
+    measure = f"E {_measure_in_words(certificate)}"
     steps = 1 if "coins" in certificate else len(certificate["steps"])
     rounds = "k steps" if steps == 1 else f"k rounds of {steps} steps"
     start = f"({' + '.join(_terms(bound['start'])) or 0})"

@@ -8,6 +8,7 @@ import verify_rates as vr
 from verify_rates.proofs_check import certificates, checker
 from verify_rates.proofs_check.chain_checker import check_chain
 from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.proofs_check.rate_checker import check_rate
 
 LOCAL = ("local_sgd", {"gamma": 0.25, "H": 2})
 
@@ -49,3 +50,11 @@ def test_the_program_says_what_it_has_not_checked(tmp_path, capsys):
     path.write_text(json.dumps(certificates.gd_certificate(2)))
     assert checker.main([str(path)]) == 0
     assert "Not checked here: that the coordinates are those of the method, the measure" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("measure", ["distance", "function_gap", "grad_norm"])
+def test_a_rate_names_its_measure_only_if_its_script_is_that_measure(measure):
+    certificate = vr.certify_rate("gd", {"gamma": 0.1}, L=10, mu=1, sigma2=1, n=4, measure=measure)
+    for name in ("distance", "function_gap", "grad_norm", "error_energy"):
+        sentence = check_rate(sealed(certificate, about=certificate["about"] | {"measure": name}))
+        assert sentence.startswith(f"E {name} <=" if name == measure else "E [the measure written in it, called")
