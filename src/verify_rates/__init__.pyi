@@ -660,6 +660,7 @@ def tune(
     by: str | None = ...,
     progress: object = ...,
     schedule: bool = ...,
+    largest: bool = ...,
     workers: object = ...,
     delta: object = ...,
     Delta2: object = ...,

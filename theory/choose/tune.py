@@ -14,7 +14,9 @@ from scipy.optimize import minimize, minimize_scalar
 
 from verify_rates.errors import UsageError, nearest, real
 from verify_rates.solvers.method import Method, get_method
+from verify_rates.support._progress import doing
 from verify_rates.support.later import later
+from verify_rates.theory.choose._largest import Limits, limits
 from verify_rates.theory.choose.local import Space, Trial, best_schedule, descend, of_contraction, of_worst_case
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction
@@ -67,6 +69,8 @@ class Tuned(Told):
     by : what was minimised.
     edges : parameters that ended at an end of their range: a wider range may do better.
     evaluations : (parameters, value) in the order of the search.
+    largest : whether ``hyper`` has the largest step size with a proof, and not the best one.
+    diverging : then, the least step size at which a quadratic of the class was seen to diverge; else None.
     """
 
     method: str
@@ -78,14 +82,30 @@ class Tuned(Told):
     edges: tuple[str, ...]
     evaluations: list[tuple[dict[str, Any], float]] = field(repr=False)
     seconds: float
+    largest: bool = False
+    diverging: float | None = None
 
     def __str__(self) -> str:
         """The best value, with the tuned parameters if they fit into the line.  The rest follows, one item a line."""
+        if self.largest:
+            return "\n  ".join(self._limits())
         value = f"{MINIMISED[self.by]} {self.value:.9g}"
         headline = f"{self.method} at {self._parameters(self.over)}: {value}"
         if len(headline) > HEADLINE_WIDTH:
             headline = f"{self.method}: {value}"
         return "\n  ".join([headline, *self._remarks(headline)])
+
+    def _limits(self) -> Iterator[str]:
+        yield f"{self.method}: the largest step size with a proof is gamma = {self.hyper['gamma']:g}"
+        if self.diverging is None:
+            yield f"no quadratic was seen to diverge, up to gamma = {self.over['gamma'][1]:g}"
+        else:
+            yield f"a quadratic of the class diverges at gamma = {self.diverging:g}"
+        if len(self.hyper) > 1:
+            yield f"with {self._parameters(name for name in self.hyper if name != 'gamma')}"
+        if self.edges:
+            yield "it is the end of the range searched, so a larger one may have a proof too"
+        yield "both come from bisection; the step sizes below them were not all tried"
 
     def _parameters(self, names: Iterable[str]) -> str:
         values = {name: self.hyper[name] for name in names}
@@ -106,6 +126,7 @@ class Tuned(Told):
         """Plain data; infinities are None."""
         plain = {k: getattr(self, k) for k in ("method", "hyper", "value", "by", "over", "edges", "seconds")}
         tried = [{**place, "value": value if math.isfinite(value) else None} for place, value in self.evaluations]
+        plain |= {"largest": True, "diverging": self.diverging} if self.largest else {}
         return plain | {"best": self.best.to_dict() if self.best else None, "evaluations": tried}
 
     def _repr_html_(self) -> str:
@@ -120,6 +141,7 @@ def tune(
     by: str | None = None,
     progress: Callable[[str], None] | None = None,
     schedule: bool = False,
+    largest: bool = False,
     **problem: Any,
 ) -> Tuned:
     """The parameters at which a method's guarantee is best.
@@ -141,6 +163,7 @@ def tune(
         with ``steps``, else "contraction".
     progress : called with a short text after every evaluation.
     schedule : choose the parameters for each of the ``steps`` steps separately; at most 32 steps.
+    largest : find the largest ``gamma`` with a proved contraction, and the least one at which a quadratic diverges.
     problem : functions, L, mu, and whatever else those functions take.
 
     Errors
@@ -181,6 +204,13 @@ def tune(
         )
     if by == "contraction" and problem.get("zeta2_star"):
         raise UsageError("a neighbourhood cannot be tuned; give steps to tune by the worst case with this zeta2_star.")
+    if largest:
+        if by != "contraction" or list(ranges) != ["gamma"]:
+            raise UsageError("the largest step size is that of a contraction; vary gamma alone, and give no steps.")
+        low, high = ranges["gamma"]
+        ends = (low, high if over["gamma"] else high * WIDER**WIDENINGS)
+        border = limits(method, fixed, problem, ends, 1 / L, progress or doing)
+        return _at_limit(method, fixed, border, ends, time.perf_counter() - began)
     if by == "worst_case" and "steps" not in problem:
         raise UsageError("the worst case depends on the number of steps; give steps.")
     space = Space(ranges, fixed, _evaluator(method, by, problem, fixed, len(ranges) > 1 or schedule), progress)
@@ -224,6 +254,24 @@ def tune(
         ),
         evaluations=space.tried,
         seconds=time.perf_counter() - began,
+    )
+
+
+def _at_limit(
+    method: Method, fixed: dict[str, Any], border: Limits, ends: tuple[float, float], seconds: float
+) -> Tuned:
+    return Tuned(
+        method=method.name,
+        hyper=method.hypers(**fixed, gamma=border.proved)._asdict(),
+        value=border.proof.upper,
+        best=border.proof,
+        by="contraction",
+        over={"gamma": ends},
+        edges=("gamma",) * (border.proved >= ends[1]),
+        evaluations=[({"gamma": gamma}, factor) for gamma, factor in border.factors.items()],
+        seconds=seconds,
+        largest=True,
+        diverging=border.diverging,
     )
 
 
