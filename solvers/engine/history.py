@@ -19,6 +19,7 @@ from verify_rates.support.plain import Plain
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
 
 FAR = 10  # a measure must exceed its start by this factor before the run is called diverged
 
@@ -136,15 +137,17 @@ class History(Plain):
 
     def plot(
         self,
-        ax: Axes | None = None,
+        ax: Axes | Figure | None = None,
         *,
         guarantee: bool = False,
         x: str = "steps",
         network: object = None,
         claim: object = None,
         worst_cases: Sequence[int] = (),
-    ) -> Axes:
-        """Draw every measure: the median of the trials, and the range of all.  Returns the axes.
+    ) -> Figure | Axes:
+        """Draw every measure: the median of the trials, and the range of all.
+
+        Returns the figure, which also has the methods of its axes.  If ``ax`` is given, it draws there and returns it.
 
         Parameters
         ----------
@@ -156,7 +159,7 @@ class History(Plain):
         worst_cases : also draw the exact worst case after these numbers of steps.
         """
         figure = views.figure(self, ax, guarantee=guarantee, x=x, network=network, claim=claim, worst_cases=worst_cases)
-        return figure.axes[0] if ax is None else ax
+        return figure if ax is None else ax
 
     @property
     def title(self) -> str:

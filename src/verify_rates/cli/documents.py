@@ -64,6 +64,9 @@ if TYPE_CHECKING:
 @click.option(
     "--xscale", type=click.Choice(["linear", "log"]), help="The x axes (default: linear if the problem has mu > 0)."
 )
+@click.option(
+    "--bits", type=click.Choice(["up", "down", "both"]), help="Count uploads (the default), downloads or both."
+)
 @click.option("--engine", help="numba (default) or numpy.")
 @click.option(
     "--venue", default="neurips", show_default=True, help="Sets the width and the fonts: neurips, icml, iclr, jmlr, ..."

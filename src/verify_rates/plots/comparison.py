@@ -36,6 +36,11 @@ LAST_SHARE = 0.25  # of the rounds, over which the final gap is averaged
 OVERSHOOT = 1.01  # a gap above this multiple of the starting gap has risen visibly
 FURTHER = 20  # doublings or halvings of the step size beyond the grid, at most
 MAX_CHOICES = 16  # combinations of further parameters that are tried for one method
+COUNTED = {
+    "up": "a worker's own messages",
+    "down": "what a worker receives",
+    "both": "what a worker sends and gets",
+}
 MAX_LABEL = 40  # characters of a label in the first line
 
 
@@ -123,6 +128,7 @@ def data_methods(
     target: float = TARGET,
     xscale: str | None = None,
     progress: Callable[[str], None] = lambda text: None,
+    bits: str = "up",
 ) -> Frame:
     """Function gap against rounds, bits and seconds of several methods on real data, each at its own best step size.
 
@@ -131,7 +137,8 @@ def data_methods(
     The search goes on beyond the grid while its best step size lies at an end.
     ``overshoot=False`` rejects step sizes whose median gap rises above its start.
 
-    Bits are those that a worker sends, indices included.  Seconds are the steady state of the time line.  With
+    Bits are those that a worker sends, indices included; with ``bits="down"`` or ``"both"``, those that it receives,
+    or their sum.  Seconds are the steady state of the time line.  With
     ``size``, both are those of a model of this size that sends the same share of its entries.
     ``xscale`` is "linear" for a strongly convex problem, so that a linear rate is a straight line, and else "log".
 
@@ -146,6 +153,7 @@ def data_methods(
     """
     if not SHOWN <= target < 1:
         raise UsageError(f"the target is a share of the starting gap, from {SHOWN:g} to below 1, not {target:g}.")
+    bits = found(bits, COUNTED, "direction of bits")
     network = {
         "compute": seconds(compute, "compute"),
         "latency": seconds(latency, "latency"),
@@ -162,9 +170,9 @@ def data_methods(
     contest = _Contest(oracle, whole(rounds, "rounds"), seeds, grid, engine, overshoot, target, progress)
     for entry in compared:  # wrong input is refused before the runs
         _fixed_step(entry, oracle)
-        _costs(oracle, next(_variants(entry)), network, size)
+        _costs(oracle, next(_variants(entry)), network, size, bits)
     winners = [contest.tuned(entry) for entry in compared]
-    costs = [_costs(oracle, winner.entry, network, size) for winner in winners]
+    costs = [_costs(oracle, winner.entry, network, size, bits) for winner in winners]
     shown = _shown_rounds(contest.rounds, records)
     curves = [contest.curve(winner, cost, shown) for winner, cost in zip(winners, costs, strict=True)]
     parameters = {
@@ -181,7 +189,11 @@ def data_methods(
         "methods": [_described(winner) for winner in winners],
         "link": "fifo",
     }
-    notes = [contest.headline(winners), *_setting(contest, network)]
+    notes = [contest.headline(winners), *_setting(contest, network, bits)]
+    if bits != "up":
+        parameters["bits"] = bits
+    if any(winner.search.runs > 1 for winner in winners):
+        notes.append("The picture smooths random runs over short stretches of each axis; the data have every point.")
     if not overshoot:
         parameters["overshoot"] = False
         notes.append("Step sizes at which the gap rises above its start are rejected.")
@@ -299,8 +311,8 @@ def _tosses_coins(entry: Entry) -> bool:
 # --- costs ------------------------------------------------------------------------------------------------------------
 
 
-def _costs(problem: Oracle, entry: Entry, network: Mapping[str, float], size: object) -> _Costs:
-    """Bits that a worker sends in a round, and the seconds of a round."""
+def _costs(problem: Oracle, entry: Entry, network: Mapping[str, float], size: object, bits: str = "up") -> _Costs:
+    """Bits of a worker in a round, and the seconds of a round."""
     method, hyper, compressor, topology, words, steps_per_round = _parts(entry, problem)
     width = number_bytes(size)
     entries = problem.d if size is None else math.ceil(network["size"] / width)
@@ -308,7 +320,8 @@ def _costs(problem: Oracle, entry: Entry, network: Mapping[str, float], size: ob
     if compressor is not None:
         compressor, d = _resized(compressor, problem.d, entries)
     sent = traffic(method, hyper, d=d, n=problem.n, dtype_bits=8 * width, compressor=compressor, topology=topology)
-    if sent.up_per_step is None:
+    counted = {"up": [sent.up_per_step], "down": [sent.down_per_step], "both": [sent.up_per_step, sent.down_per_step]}
+    if None in counted[bits]:
         raise UsageError(
             f"the bits of {entry['compressor']} depend on the data; compare methods with compressors of fixed length."
         )
@@ -322,7 +335,7 @@ def _costs(problem: Oracle, entry: Entry, network: Mapping[str, float], size: ob
     }
     timed: Callable[..., _Pace] = expected_time if "chance" in words else timeline
     pace = timed(method, hyper, n=problem.n, compressor=compressor, topology=topology, **link).seconds_per_step
-    return _Costs(pieces * sent.up_per_step * steps_per_round, pace * steps_per_round)
+    return _Costs(pieces * sum(filter(None, counted[bits])) * steps_per_round, pace * steps_per_round)
 
 
 def _resized(compressor: Compressor, d: int, entries: int) -> tuple[Compressor, int]:
@@ -480,7 +493,7 @@ def _described(tuned: _Tuned) -> dict[str, object]:
     return {**tuned.entry, **{name: True for name, applies in marks.items() if applies}}
 
 
-def _setting(contest: _Contest, network: Mapping[str, float]) -> list[str]:
+def _setting(contest: _Contest, network: Mapping[str, float], bits: str) -> list[str]:
     """What all curves share, as lines of text."""
     problem = contest.problem
     size = with_prefix(network.get("size", problem.d * FLOAT_BITS / 8), "B")
@@ -490,7 +503,7 @@ def _setting(contest: _Contest, network: Mapping[str, float]) -> list[str]:
         *(f"  {name}: {text}" for name, text in problem_facts(problem).items()),
         f"Network: compute {network['compute']:g} s, latency {network['latency']:g} s, "
         f"bandwidth {with_prefix(network['bandwidth'], 'bit/s')}, size {size}.{scaled * ('size' in network)}",
-        "Bits count a worker's own messages, with indices. They leave out what a collective forwards.",
+        f"Bits count {COUNTED[bits]}, with indices. They leave out what a collective forwards.",
         "Seconds are those of 'timeline'. An average lasts as long as its download;",
         "  in a method, collective=ring or collective=ring_all_gather charges every transfer.",
         "Curves show f(x) - f* at the workers' mean model. "

@@ -30,6 +30,10 @@ LIGHT = "#dddddd"
 RING: dict[str, Any] = {"marker": "o", "markersize": 6, "markeredgewidth": 0.7, "linestyle": ""}
 LONG_NUMBER = 1e4  # larger ticks get a prefix, as in 20k
 PAST_TARGET = 3  # a linear axis ends at this multiple of what the slowest method needs for the target
+PAST_USUAL_END = 2  # if some miss the target, a linear axis ends at this multiple of the median curve's end
+STRETCHES = 60  # of an axis; a random curve has one point in each
+BAND_ALPHA = 0.15  # several bands may lie over each other
+DIRECTIONS = {"up": "sent", "down": "received", "both": "sent and received"}
 NARROW = 4.0  # inches; a narrower figure gets a legend with fewer columns
 
 # What every figure shares beside the venue's sizes.  The fonts ship with matplotlib, so that a figure is the same
@@ -320,28 +324,56 @@ def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
         (RED, "-."),
         (GREY, ":"),
     )
-    axes_of = (("rounds", "communication rounds"), ("bits", "bits sent by a worker"), ("seconds", "time (s)"))
+    bits = f"bits {DIRECTIONS[p.get('bits', 'up')]} by a worker"
+    axes_of = (("rounds", "communication rounds"), ("bits", bits), ("seconds", "time (s)"))
     with context(settings):
         figure = Figure(layout="constrained")
         for axes, (axis, label) in zip(figure.subplots(1, 3, sharey=True), axes_of, strict=True):
+            scale = p.get("xscale", "log")
+            ends = float(c[axis].min()), _right_end(frame, axis)
             for k, (entry, (colour, dash)) in enumerate(zip(p["methods"], looks, strict=False)):
-                axes.plot(c[axis][k], c["gap"][k], dash, color=colour, label=entry["label"])
-                if (c["gap_high"][k] > c["gap_low"][k]).any():
-                    axes.fill_between(
-                        c[axis][k], c["gap_low"][k], c["gap_high"][k], color=colour, alpha=0.3, linewidth=0
-                    )
+                curves = np.array([c[name][k] for name in (axis, "gap", "gap_low", "gap_high")])
+                is_random = (c["gap_high"][k] > c["gap_low"][k]).any()
+                x, gap, low, high = _smoothed(curves, ends, scale) if is_random else curves
+                axes.plot(x, gap, dash, color=colour, label=entry["label"])
+                if is_random:
+                    axes.fill_between(x, low, high, color=colour, alpha=BAND_ALPHA, linewidth=0)
             if "target_gap" in p:
                 axes.axhline(p["target_gap"], color=GREY, linewidth=0.6, zorder=1)
             axes.set(yscale="log", xlabel=label)
-            if p.get("xscale") == "linear" and np.isfinite(c["rounds_to_target"]).all():
-                slowest = np.max(c["rounds_to_target"] * c[axis][:, 0] / c["rounds"][:, 0])
-                axes.set_xlim(right=min(PAST_TARGET * slowest or np.inf, c[axis].max()))
-            _scale_x(axes, p.get("xscale", "log"))
+            if 0 < ends[0] < ends[1]:
+                axes.set_xlim(*ends)
+            _scale_x(axes, scale)
         figure.axes[0].set_ylabel(r"$f(x)-f^\star$")
         labels = [entry["label"] for entry in p["methods"]]
         figure.legend(figure.axes[0].lines[: len(labels)], labels, loc="outside upper center", ncols=4)
         figure.draw_without_rendering()  # makes the ticks, which read the settings when they are made
     return figure
+
+
+def _right_end(frame: Frame, axis: str) -> float:
+    """Where the curves end.  A linear axis cuts the longest ones short, so that they do not squeeze the others."""
+    c = frame.columns
+    lasts = np.where(np.isfinite(c["gap"]), c[axis], c[axis][:, :1]).max(axis=1)
+    if frame.parameters.get("xscale") != "linear":
+        return float(lasts.max())
+    to_target = c["rounds_to_target"] * c[axis][:, 0] / c["rounds"][:, 0]
+    if np.isfinite(to_target).all():
+        return float(min(PAST_TARGET * to_target.max() or np.inf, lasts.max()))
+    usual = np.sort(lasts)[(len(lasts) - 1) // 2]
+    return float(min(lasts.max(), max(PAST_USUAL_END * usual, *np.nan_to_num(to_target))))
+
+
+def _smoothed(curves: np.ndarray, ends: tuple[float, float], scale: str) -> np.ndarray:
+    """Geometric means over equal stretches of an axis.  The first row has the places; the first point stays."""
+    if not 0 < ends[0] < ends[1] or not (curves[0] > 0).all():
+        return curves
+    curves = curves[:, np.isfinite(curves).all(axis=0)]
+    warp = np.log if scale == "log" else np.asarray
+    stretch = np.ceil(STRETCHES * (warp(curves[0]) - warp(ends[0])) / (warp(ends[1]) - warp(ends[0])))
+    stretch[:1] = -1
+    _, members, counts = np.unique(stretch, return_inverse=True, return_counts=True)
+    return np.exp([np.bincount(members, np.log(row), len(counts)) / counts for row in curves])
 
 
 def _scale_x(axes: Axes, scale: str) -> None:

@@ -83,8 +83,8 @@ FIGURES = {
         0.42,
         1e-4,
         "Function gap of every method. Unless a step size was given, it is the one of a grid with factor 2 that "
-        "needs the fewest rounds to the target (grey line). Bits: what a worker sends, indices included. Time: "
-        "the exact time line. Random runs: median and range of the seeds.",
+        "needs the fewest rounds to the target (grey line). Bits: those of one worker, indices included. Time: "
+        "the exact time line. Random runs: median and range of the seeds, smoothed.",
     ),
 }
 
@@ -139,7 +139,8 @@ def figures(
         and ``"heavy_ball(beta=0.5|0.9)"`` also tunes beta.
     labels : their names in the legend, in the same order.
     setting : of that figure: ``problem``, ``workers``, ``rounds``, ``compute``, ``latency``, ``bandwidth``, ``size``,
-        ``engine``, ``xscale``.  Step sizes are tuned for the rounds to ``target``, a share of the starting gap.
+        ``engine``, ``xscale``, and ``bits`` ("up", "down" or "both").
+        Step sizes are tuned for the rounds to ``target``, a share of the starting gap.
         ``overshoot=False`` rejects step sizes at which the gap rises above its start.
     venue : as in tueplots, without the year: "neurips", "icml", "iclr", "jmlr", "aistats", ...
     check : write nothing, but compute the data and compare them with those stored in the folder.

@@ -27,6 +27,7 @@ with later():  # the command line imports this file for ``check_format``
 
     from verify_rates.guaranteed import curves
     from verify_rates.plots import canvas, figures
+    from verify_rates.plots._one_axes import FigureOfOneAxes
     from verify_rates.theory.timeline.line import timeline
 
 FORMATS = ("png", "pdf", "svg")
@@ -73,7 +74,7 @@ def _seconds_per_step(history: History, network: object) -> float:
 
 def on_axes(
     history: History,
-    axes: Axes | None,
+    axes: Axes | Figure | None,
     *,
     guarantee: bool,
     x: str,
@@ -86,7 +87,9 @@ def on_axes(
     wanted = guarantee or claim is not None or worst_cases != ()
     proved = curves.guarantee(history, claim=claim, worst_cases=worst_cases) if wanted else None
     if axes is None:
-        _, axes = pyplot.subplots(layout="constrained")
+        _, axes = pyplot.subplots(layout="constrained", FigureClass=FigureOfOneAxes)
+    elif isinstance(axes, pyplot.Figure):
+        axes = axes.axes[0]
     if proved is None:
         _draw_runs(axes, history, x, network)
     else:
@@ -139,6 +142,7 @@ def _draw_runs(axes: Axes, history: History, x: str, network: object) -> None:
         (line,) = axes.plot(places, np.median(values, axis=0), label=no_formula(name))
         axes.fill_between(places, values.min(axis=0), values.max(axis=0), color=line.get_color(), alpha=0.2, lw=0)
     axes.set(yscale="log", title=no_formula(history.title))
+    axes.margins(x=0)
     _label_x(axes, x)
     axes.legend()
 
