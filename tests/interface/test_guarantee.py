@@ -89,6 +89,11 @@ def test_a_failed_assumption_is_named_and_no_bound_is_drawn(arguments, reason):
     assert "No guarantee" in axes.get_xlabel()
 
 
+def test_a_rate_from_the_fixed_point_is_not_drawn_from_the_start(monkeypatch):
+    monkeypatch.setattr("verify_rates.guaranteed.assumptions._heterogeneity", lambda *_, **__: {"zeta2_star": None})
+    assert "fixed point" in vr.guarantee(run("scaffold", hyper={"gamma": 0.1, "H": 2}, steps=4, seeds=1)).why
+
+
 def test_a_wrong_declaration_gives_no_guarantee():
     constants = {"L": 1, "L_max": 1, "mu": 0.5, "mu_min": 0.5, "x_star": np.zeros(2), "f_star": (0, 0), "convex": True}
     steep = vr.make_problem(

@@ -96,6 +96,10 @@ def test_the_answer_says_what_D_is():
     assert "written in it as 'initial'" in confirm(stored("scaffold"))
 
 
+def test_the_answer_says_which_fields_make_the_residual():
+    assert "The residual is the squared move of z in" in str(answer("three").latex())
+
+
 @pytest.mark.slow
 def test_a_claim_is_never_proved_for_another_D():
     assert not prove_claimed("scaffold", {"gamma": 0.1, "H": 2}, Claimed(9, 1, 0.99), mu=0.1, zeta2_star=None).ok

@@ -116,7 +116,8 @@ def theorem(
 def _residual(setting: Setting) -> list[Block]:
     measure = setting.data["measure"]
     is_ours = measure == "residual" and measure_of_ours(measure)
-    return [Paragraph("The residual is the squared move of the state in the round before.")] * is_ours
+    moved = Verbatim(" and ".join(setting.data.get(Key.RESIDUAL_OF, ["the state"])))
+    return [Paragraph("The residual is the squared move of ", moved, " in the round before.")] * is_ours
 
 
 def _start_defined(setting: Setting) -> tuple[str, ...]:

@@ -207,6 +207,8 @@ def _rate(history: History, setup: Setup, of_run: ClassOfRun, claim: Claim | Non
         except (Unsupported, UsageError) as why:
             reason = str(why)
             continue
+        if "D" in proved.statement:
+            raise Unmet("its rate counts from the method's fixed point, and nothing bounds the heterogeneity at x*")
         if proved.ok:
             return proved
         reason = f"{proved.status}: {proved.why}"

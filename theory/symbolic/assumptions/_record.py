@@ -17,6 +17,7 @@ class Key:
     STEPS_PER_ROUND: Final = "steps per round"
     WARM_UP_ROUNDS: Final = "reached after rounds"
     MEAN_OVER: Final = "mean over"
+    RESIDUAL_OF: Final = "residual of"
     EXACT_CALLS: Final = "exact calls"
     OWN_SAMPLE: Final = "own sample"
     BOUNDS_X: Final = "bounds x"
