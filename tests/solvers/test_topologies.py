@@ -149,7 +149,7 @@ def test_own_graph_edges_and_matrix():
         ([], None, "pairs of worker numbers"),
         ([(0, 1, 2)], None, "pairs of worker numbers"),
         ([(0, 1)], 3, "has 2 workers, but n = 3"),
-        (nx.DiGraph([(0, 1)]), None, "undirected"),
+        (nx.DiGraph([(0, 1)]), None, "cannot reach"),
         (nx.Graph(), None, "numbered 0..n-1"),
         (5, None, "a topology is a name"),
         (np.ones((2, 3)), None, "square"),
