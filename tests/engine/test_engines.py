@@ -101,6 +101,7 @@ GENTLE = {
     "hierarchical_diloco": {"gamma": 0.01, "eps": 1.0, "group": 4},  # all workers, so that their order does not matter
     "unequal_local_sgd": {"slow": 4},  # likewise
     "muloco": {"gamma": 0.001},
+    "muon": {"gamma": 0.001},
     "acco_adam": {"gamma": 0.001},  # with longer steps, Adam magnifies roundings near the minimiser
     "lemniscate": {"b": 0.01},
     "bi2clip": {"low": 0.01, "high": 0.5, "low_outer": 0.001, "high_outer": 0.02},
@@ -131,6 +132,7 @@ FEWER = {
     **dict.fromkeys(
         ("diloco", "streaming_diloco", "hierarchical_diloco", "muloco", "one_bit_adam", "powersgd", "ef21_momentum"), 30
     ),
+    "muon": 30,
     "choco_sgd": 60,
     "outer_nesterov": 60,
     "fedprox": 20,

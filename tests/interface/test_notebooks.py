@@ -38,7 +38,14 @@ FINDINGS = {
         r"consistent +draft\.2\.mended",
     ),
     "plan_training": (r"Best guarantee: \w+, H = 64", "3 workers in Ohio, Tokyo, Frankfurt"),
-    "test_an_optimiser": ("differs from slowmo", "It conforms with alpha=0.7", "conforms to slowmo", "2 passed"),
+    "test_an_optimiser": (
+        "differs from slowmo",
+        "It conforms with alpha=0.7",
+        "conforms to slowmo",
+        r"(?s)conforms to clipped.* F0.*/k \+ 0\.01",
+        r"(?s)conforms to adam.*\|\|_1 <= .* F0",
+        "2 passed",
+    ),
 }
 HANDED_OVER = {
     "design_a_method": ("theorem.tex", r"\begin{theorem}"),

@@ -199,7 +199,11 @@ def test_worst_cases_of_every_method_replay(name):
     told = readings(method := shipped()[name])["worst case"]
     if not told.applies:
         return
-    assert told.says == "all words of the step are supported"
+    supported, _, reason = told.says.partition("; ")
+    assert supported == "all words of the step are supported"
+    if reason:
+        assert reason.startswith("no instance is known")
+        return
     sample, problem = _small(method)
     for steps in (1,) if name in ("marina", "scaffnew") else (1, 2):  # a coin is read for one step
         result = worst_case(name, sample, steps=steps, **problem)

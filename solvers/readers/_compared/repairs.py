@@ -76,6 +76,8 @@ def _fit(comparisons: Sequence[Comparison], names: Sequence[str], steps: int) ->
         return np.concatenate([c * v for c, points in zip(weights, errors, strict=True) for v in points.values()])
 
     given = [getattr(h, name) for name in names]
+    if given == [1]:  # a step may treat it as a case of its own, as for the share of all workers
+        given = [1 - _CLOSE]
     try:
         return least_squares(residual, given, x_scale="jac", ftol=_STALLED, xtol=1e-14, gtol=None, max_nfev=25)
     except (*ILLEGAL, TypeError):  # the search left the values that the step takes

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 import numpy as np
 
 from verify_rates.solvers.readers._compared.bench import SAMPLING, Bench
-from verify_rates.solvers.readers._compared.comparison import DOUBLE, Comparison
+from verify_rates.solvers.readers._compared.comparison import DOUBLE, SINGLE, Comparison
 from verify_rates.solvers.readers._compared.coverage import Coverage
 from verify_rates.solvers.readers._compared.precision import format_of, hidden_format
 from verify_rates.solvers.readers._compared.repairs import Repair
@@ -94,6 +94,8 @@ def agreement_told(bench: Bench, coverage: Coverage, coarse: Sequence[Comparison
         name = format_of(coarse[0].roundoff)
         there = f"it is {_within(coarse)}" if telling(coarse) else "rounding would hide every difference"
         yield f"That is with float64 in place of {name}. In {name} {there}."
+        if name == "bfloat16" and name not in coarse[0].record.casts and coarse[0].record.roundoff <= SINGLE:
+            yield "The code got float32, since NumPy has no bfloat16, and no cast to it was seen."
     if others:
         yield f"It also agrees with {listed(n for n, _ in others)} workers."
     if coverage.idle:
