@@ -101,6 +101,7 @@ nav:
       - catalogue.md
       - engines.md
       - judging.md
+      - theorem_format.md
       - accuracy.md
       - contributing.md
   - Findings:
