@@ -97,6 +97,7 @@ def test_the_answer_says_what_D_is():
 
 
 def test_the_answer_says_which_fields_make_the_residual():
+    assert "the residual is the squared move of z in a round" in answer("three").assumptions
     assert "The residual is the squared move of z in" in str(answer("three").latex())
 
 
@@ -133,6 +134,26 @@ def test_groups_stay_numerical():
 
 
 # --- exact runs -------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "hyper", "problem"),
+    [
+        ("heavy_ball", {"gamma": 0.1, "beta": 0.3}, ROTATING | ONE),
+        ("heavy_ball", {"gamma": 1, "beta": 0.3}, {"functions": "quadratic", "mu": 0.1} | ONE),
+        ("gd", {"gamma": 1}, {"functions": "smooth_quasi_strongly_convex", "mu": 0.1} | ONE),
+        ("gd", {"gamma": 0.5}, {"functions": "nonexpansive_residual", "mu": 0.1} | ONE),
+        ("malitsky_tam", {"gamma": 0.4}, {"functions": "f: lipschitz_monotone + h: monotone(mu=1)"} | ONE),
+        ("local_sgd", {"gamma": 0.2, "H": 2}, {"functions": "cocoercive_monotone", "mu": 0.3, "zeta2_star": 1}),
+        ("fedsplit", {"gamma": 1}, {"mu": 0.1, "zeta2_star": 1}),
+        JOBS["nids"],
+    ],
+)
+def test_the_worst_case_of_three_rounds_stays_below_the_bound_and_comes_near(method, hyper, problem):
+    rate = vr.rate(method, hyper, **problem)
+    worst = vr.worst_case(method, hyper, steps=3 * rate.steps_per_round, measure="distance", **problem)
+    assert rate.bound(3) / 25 < worst.lower <= rate.bound(3)
 
 
 @pytest.mark.parametrize("job", ["noisy operator", "one operator"])
