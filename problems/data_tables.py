@@ -19,7 +19,7 @@ _ROW_NAMES = ("", "id", "unnamed: 0")  # a first column of this name numbers the
 _TITLE_ROWS = 50  # the header must be within this many rows
 _SEPARATORS = ("\t", ";", ",")
 _SPACES = r"\s+"
-_MISSING = ("?", "na", "n/a", "")
+_MISSING = ("?", "na", "n/a", "nan", "")
 _MOST_INCOMPLETE = 0.5  # share of the rows that may be left out
 _GROUPED = {mark: re.compile(rf"[-+]?[1-9]\d{{0,2}}(\{mark}\d{{3}})+") for mark in ".,"}  # perhaps with thousands
 

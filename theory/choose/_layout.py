@@ -6,8 +6,6 @@ import html
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-CELL_STYLE = "text-align: left; white-space: nowrap; padding: 0.15em 0.5em"
-
 
 class Table(NamedTuple):
     """Texts in rows."""
@@ -24,7 +22,7 @@ class Table(NamedTuple):
         """The same as an element."""
 
         def row(cells: Sequence[str], tag: str) -> str:
-            return "".join(["<tr>", *(f"<{tag} style='{CELL_STYLE}'>{html.escape(c)}</{tag}>" for c in cells), "</tr>"])
+            return "<tr>" + "".join(f"<{tag}>{html.escape(cell)}</{tag}>" for cell in cells) + "</tr>"
 
         body = "".join(row(cells, "td") for cells in self.rows)
         return f"<table><thead>{row(self.header, 'th')}</thead><tbody>{body}</tbody></table>"

@@ -240,6 +240,8 @@ class Decision(Told):
     def __str__(self) -> str:
         return as_text(self._blocks())
 
+    _repr_pretty_ = Told._repr_pretty_  # IPython would take this class's own repr before an inherited method
+
     def _repr_html_(self) -> str:
         return as_html(self._blocks())
 

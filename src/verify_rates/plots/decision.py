@@ -29,7 +29,7 @@ Seconds = Callable[[Option], float | None]
 def decision_figure(decision: Decision, path: str | Path | None = None) -> Figure:
     """The share of computing, guarantees and runs against H.  A star marks the winners."""
     named = _leading_kinds(decision)
-    figure = new_figure(11, 4.6)
+    figure = new_figure(10, 4.2)
     panels = figure.subplots(1, 3 if decision.utilisation else 2)
     if decision.utilisation:
         _shares(panels[0], decision.utilisation)
