@@ -173,6 +173,11 @@ def check_measure(measure: Measure, state: Any, h: Hyper, count: int = 0) -> Non
     _MeasureProgram(getattr(measure, "source", measure), state, count, lambda: 0.5).readable(h)
 
 
+def _exact_paths(measure: Measure, state: type, h: Hyper, delta: Callable[[], float]) -> list[Path]:
+    """The graphs of a measure of one state at these hyper-parameters.  There are none if it fails."""
+    return _MeasureProgram(getattr(measure, "source", measure), state, 0, delta).readable(h)
+
+
 def all_graphs(
     measure: Measure, state: type, h: Hyper, delta: float, moving: Sequence[str] = (), count: int = 0
 ) -> list[Graph]:

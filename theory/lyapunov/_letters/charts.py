@@ -16,7 +16,9 @@ from functools import cached_property
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers.traced.graph import Graph
+from verify_rates.solvers.measures import get_measure
+from verify_rates.solvers.traced.graph import Graph, Path
+from verify_rates.solvers.traced.measure import TracedMeasure, _exact_paths
 from verify_rates.theory.lyapunov._letters.linear import divides
 from verify_rates.theory.lyapunov._letters.scalars import (
     Exponents,
@@ -252,7 +254,10 @@ class Chart:
     # --- faces -------------------------------------------------------------------------------------------------------
 
     def tested(self) -> list[Scalar]:
-        """The functions that the step compares with 0, and that vanish somewhere.  The reading does not hold there."""
+        """The functions that the step or the measure compares with 0 or divides by, and that vanish somewhere.
+
+        The reading does not hold there.
+        """
         round = self.round
         hyper = at_exact(round.question.hyper, 0)
         if round.first_rounds > (self.statement.take == "last") or len(round.first_outcomes) > 1:
@@ -263,8 +268,22 @@ class Chart:
         for t in range(round.period + len(round.first_steps)):
             for graph, numbers in round.question.method.program.exact_paths(hyper, t):
                 tested += _tested(graph, numbers)
+        for graph, numbers in _paths_of_measure(round.question):
+            tested += _tested(graph, numbers)
         top = [ONE] * self.count
         return list(dict.fromkeys(one for one in tested if sign(one) is None or not value_at(one, top)))
+
+
+def _paths_of_measure(question: Question) -> list[Path]:
+    """Those of a user's measure.  Ours compare nothing."""
+    measure = get_measure(question.measure)
+    if not isinstance(measure, TracedMeasure):
+        return []
+    hyper = at_exact(question.hyper, 0)
+    paths = _exact_paths(measure, question.method.state, hyper, lambda: float(question.setting.delta or ONE))
+    if not paths:
+        raise Unsupported("a rate for all parameters, if the measure hands one to code that cannot be traced")
+    return paths
 
 
 def _tested(graph: Graph, numbers: list[Scalar]) -> Iterator[Sym]:
@@ -272,8 +291,12 @@ def _tested(graph: Graph, numbers: list[Scalar]) -> Iterator[Sym]:
         operands = [numbers[k] for k in node.args]
         if node.op == "chance" or not any(isinstance(operand, Sym) for operand in operands):
             continue
-        if node.op == "pin":
+        if node.op in ("pin", "ufunc"):
             raise Unsupported("a rate for all parameters, if the step hands one to code that cannot be traced")
+        if node.op == "truediv" and isinstance(operands[1], Sym):
+            yield operands[1]
+        if node.op == "pow" and isinstance(operands[0], Sym) and operands[1] < 0:
+            yield operands[0]
         if node.op in (*COMPARISONS, "test"):
             first, *second = (Fraction(one) if isinstance(one, float) else one for one in operands)
             difference = first - sum(second)

@@ -16,6 +16,7 @@ from verify_rates.theory.lyapunov._letters.statement import NoProof
 from verify_rates.theory.lyapunov._theorems.bound import LetterBound, bound_of
 from verify_rates.theory.lyapunov._theorems.integers import at_several, integer_of, law_of, within_reach
 from verify_rates.theory.lyapunov._theorems.page import page
+from verify_rates.theory.lyapunov._theorems.parameters import shared_names
 from verify_rates.theory.lyapunov._theorems.search import Clock, Data, Finding, best_finding
 from verify_rates.theory.lyapunov._theorems.sharper import sharper
 from verify_rates.theory.lyapunov._theorems.sketch import Sketch
@@ -190,6 +191,8 @@ def rate_formula(statement: Statement, proof: Proof, seconds: float | None = Non
         raise Unsupported(f"a formula does not cover {obstacle}")
     clock = Clock(seconds)
     sketch = Sketch(_unit_question(question), proof.program.shape.take, one_matrix=proof.program.round.one_matrix)
+    for shared in shared_names(sketch):
+        raise Unsupported(f"a formula uses {shared} for the problem; give the method's {shared} another name")
     _ = sketch.units  # they refuse a step that does not scale with L
     try:
         finding = best_finding(sketch, clock)

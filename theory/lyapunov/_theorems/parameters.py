@@ -12,6 +12,7 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, NoProof, Parameter, Range
+from verify_rates.theory.lyapunov._theorems.monomials import FIRST, LAST
 from verify_rates.theory.lyapunov._theorems.sketch import Sketch, Values
 from verify_rates.theory.lyapunov._theorems.step_law import Steps
 from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, MIXINGS
@@ -19,7 +20,7 @@ from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 
 MAX_OWN = 3  # parameters besides the step size, mu and n
-RESERVED = ("L", "mu", "n", "k", "t", "s", "eps", "delta", "omega", "D")  # a hyper-parameter of such a name stays
+RESERVED = (*FIRST, *LAST, "t", "s", "delta", "omega")  # a theorem uses these names, so such a hyper-parameter stays
 TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
 
 
@@ -45,6 +46,15 @@ def _constants(sketch: Sketch) -> Iterator[Constant]:
         s = Parameter("s", Range.COMPLEMENT)
         low = -s.symbol if setting.mixing[0] < 0 or not setting.mixing[1] else sp.S.Zero
         yield Constant(s, {"mixing": (low, s.symbol)}, 1 - max(map(abs, setting.mixing)))
+
+
+def shared_names(sketch: Sketch) -> list[str]:
+    """The hyper-parameters that have the name of a parameter of the problem."""
+    setting = sketch.question.setting
+    taken = {"L", *["mu"] * bool(setting.mu), *["n"] * (setting.n != 1)}
+    for parameter, values, _ in _constants(sketch):
+        taken |= {parameter.name, *values}
+    return [name for name in sketch.question.hyper._fields if name in taken]
 
 
 def free_hypers(sketch: Sketch) -> dict[str, Fraction]:

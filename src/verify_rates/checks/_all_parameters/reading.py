@@ -36,6 +36,7 @@ RADIUS = Parameter("s", Range.COMPLEMENT)  # of the mixing matrix's spectrum: th
 LOSS = Parameter("loss", Range.COMPLEMENT)  # the root of 1 - delta
 SOME_NUMBER = 0.25
 NONCONVEX = "smooth"
+NEVER_ZERO = (STEP_SIZE, "L", "N", "n", "delta")
 
 Numbers = Mapping[str, sp.Expr]
 
@@ -62,6 +63,12 @@ def _refuse_unless(condition: object, reason: str) -> None:
 
 def _names(*expressions: sp.Expr) -> set[str]:
     return {one.name for one in sp.Tuple(*expressions).free_symbols}
+
+
+def _may_jump_at_zero(expression: sp.Expr) -> bool:
+    """A proof takes its parameters as positive, and reaches a face such as omega = 0 by continuity."""
+    powers = (power for power in expression.atoms(sp.Pow) if power.base == 0)
+    return not _names(*expression.atoms(sp.ceiling, sp.floor), *powers) <= {*NEVER_ZERO, *COUNTS}
 
 
 def unit_of(expression: sp.Expr) -> sp.Expr | None:
@@ -167,6 +174,7 @@ class _Texts:
 
     def read(self, expression: sp.Expr) -> sp.Expr:
         """Parameters and sizes get the symbols of a statement, which are positive.  A free letter has any sign."""
+        _refuse_unless(not _may_jump_at_zero(expression), "a formula may jump where a parameter is 0")
         own = {name: symbol(name) for name in (*self.taken, *self.claim.unknown_constants)}
         value = substituted(expression, own | self.known)
         _refuse_unless(is_small(value), "a formula is too long")
@@ -262,6 +270,7 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     ranges = {field: OF_THE_PROBLEM[field] for field in of_problem}
     ranges |= {field: OF_THE_METHOD.get(field, Range.ODDS) for field in texts.hyper if field != STEP_SIZE}
     if "gossip" in check_kinds(method, hyper, steps_per_round):
+        _refuse_unless("rho" not in free_names(claim), "the claim's rho is not that of the mixing matrix")
         radius = sp.sqrt(texts.read(symbol("rho")))
         values["mixing"] = (-radius, radius)
         ranges["rho"] = Range.COMPLEMENT

@@ -179,7 +179,8 @@ def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
     if STEP_SIZE not in parameters or any(one.unit != UNITS.get(one.name, 0) for one in parameters.values()):
         raise Refused("its parameters scale differently with L")
     needed = units_of_bound(certificate, Units({one.name: one.unit for one in parameters.values()}))
-    if any(unit_of(term) != needed.get(letter) for letter, terms in reading.scaled.items() for term in terms):
+    units = ((letter, unit_of(term)) for letter, terms in reading.scaled.items() for term in terms)
+    if any(unit is None or unit != needed.get(letter, unit) for letter, unit in units):
         raise Refused("the claim's bound does not scale with L")
     symbols = {name: symbol(name) for name in parameters} | {"L": sp.S.One}
     stated = certificate["bound"]
