@@ -36,6 +36,7 @@ _FAR_SIZES = (1e-12, 1e9)
 _MANY = (20, 16, 25)  # workers; the first that the topology takes.  Among 20, trimming 5 % drops one
 _MOST_WORKERS = 200  # that are chosen without being asked for
 _LONGER = 4  # times the usual steps
+_AHEAD = 128  # steps of one further run
 _SHORT = 48  # steps; a longer run is halved for many workers
 Change = dict[str, float]
 
@@ -95,6 +96,7 @@ def conforms(
         ``loop(x0, w)`` that calls ``w.grad(x, i)`` and yields its model.
         ``in_processes(code)`` runs code that uses ``torch.distributed``.
     steps : gradients of every worker; by default four rounds and at least 12, after every delay and warm-up.
+        One further run then has 128.
     n, d : workers (3 and then 20, or 2 in processes) and dimension.
     compressor, topology : as in a run.  The code gets its messages from ``w.compress(v, i)``.
     dtype : of the start that the code gets, "float64", "float32" or "bfloat16".
@@ -179,6 +181,15 @@ class _Runs:
             return None
         return self._with_workers([n if n > self.first.n else 2 * self.first.n for n in _MANY])
 
+    def long(self) -> Case | None:
+        """The code may have a warm-up or a scheduler of which the method knows nothing."""
+        if self.steps or self.first.steps >= _AHEAD or isinstance(self.bench.code, in_processes):
+            return None
+        with suppress(*ILLEGAL, LookupError):  # a schedule may end
+            self.bench.trial(case := self.first._replace(steps=_AHEAD))
+            return case
+        return None
+
     def options(self) -> Iterator[Option]:
         """Further runs, which may show what the usual ones miss.  One worker is a question about one machine."""
         first = self.first
@@ -190,7 +201,7 @@ class _Runs:
                 yield Option(case, f"It would show with n={case.n}." if self.n else "")
         if self.steps and self.steps < self.lengths.usual:
             yield Option(first._replace(steps=self.lengths.usual), f"It would show with steps={self.lengths.usual}.")
-        elif not self.steps and _LONGER * first.steps <= MOST_STEPS:
+        elif not self.steps and _AHEAD < _LONGER * first.steps <= MOST_STEPS:
             yield Option(first._replace(steps=_LONGER * first.steps))
 
 
@@ -201,12 +212,13 @@ def _differ(comparisons: Sequence[Comparison]) -> bool:
 def _answer(bench: Bench, runs: _Runs) -> Conformance:
     cases, remarks = runs.usual(), []
     comparisons = bench.compare(cases)
-    if not _differ(comparisons) and (many := runs.many()):
-        try:
-            comparisons += bench.compare([many])
-            cases.append(many)
-        except UsageError as error:  # it may be written for one number of workers
-            remarks.append(f"It was not compared with {many.n} workers: {error}")
+    for further in (runs.many, runs.long):
+        if not _differ(comparisons) and (case := further()):
+            try:
+                comparisons += bench.compare([case])
+                cases.append(case)
+            except UsageError as error:  # it may be written for one number of workers, or end
+                remarks.append(f"It was not compared for {case.steps} steps of {case.n} workers: {error}")
     coarse: list[Comparison] = []
     if comparisons[0].roundoff > DOUBLE and (doubles := in_doubles(bench, cases, comparisons)):
         name = format_of(comparisons[0].roundoff)

@@ -174,6 +174,7 @@ def test_lookahead_in_a_chain(optax):
 
 
 @pytest.mark.parametrize("dtype", ["float32", "bfloat16"])
+@pytest.mark.slow
 def test_a_decay_below_rounding_is_found_in_doubles(torch, dtype):
     code = partial(torch.optim.AdamW, lr=1e-4)
     answer = vr.conforms(code, "adam", {"gamma": 1e-4}, dtype=dtype)
@@ -241,11 +242,16 @@ def warming():
     del REGISTRY["warming"]
 
 
+@pytest.mark.slow
 def test_a_run_reaches_past_a_warm_up(warming):
     assert vr.conforms(descent, warming, {"gamma": 1, "warmup": 100}).step == 101
     assert vr.conforms(descent, "gd", {"gamma": lambda t: 0.1 if t < 100 else 0.01}).step == 101
     assert not vr.conforms(descent, warming, {"gamma": 1, "warmup": 10**6}, steps=20, n=1)
     assert not vr.conforms(descent, "gd", {"gamma": lambda t: 0.1 if t < 100 else 0.01}, steps=101)
+
+
+def test_a_late_change_of_the_code_alone_is_seen():
+    assert vr.conforms(partial(descent, step_size=lambda t: 0.1 if t < 100 else 0.01), "gd", {"gamma": 0.1}).step == 101
 
 
 def test_a_ring_is_told_from_an_average():
@@ -295,6 +301,7 @@ def averaging(server, combine):
         (lambda counts: counts[::-1] / counts.sum(), False, "unequal numbers of examples"),
     ],
 )
+@pytest.mark.slow
 def test_numbers_of_examples(server, weights, conforms, said):
     answer = vr.conforms(averaging(server, weights), "local_sgd", LOCAL)
     assert bool(answer) == conforms and said in answer.text
@@ -360,6 +367,7 @@ def test_code_that_differs_gets_an_answer(method, compressor):
     assert vr.conforms(descent, method, {"gamma": 0.3}, compressor=compressor).step is not None
 
 
+@pytest.mark.slow
 def test_code_gets_the_masks_of_the_method():
     def code(x, w):
         models = np.tile(x, (w.n, 1))

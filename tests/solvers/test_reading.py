@@ -65,6 +65,7 @@ def factor(method, hyper=None, **problem):
 # --- workers ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_ring_is_an_average_of_three_only():
     reading = vr.read(ring)
     assert factor(reading, n=3) == pytest.approx(0.9801)
@@ -144,6 +145,7 @@ def test_the_period_at_small_step_sizes(gamma):
 # --- first and last steps --------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_last_steps_count():
     code = partial(descent, step_size=lambda t: 1.0 if t < 40 else 0.1)
     assert factor(vr.read(code, late=True), n=1) == pytest.approx(0.9801)

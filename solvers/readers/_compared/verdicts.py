@@ -75,11 +75,11 @@ def agreement_told(bench: Bench, coverage: Coverage, coarse: Sequence[Comparison
     """What was run, and what it would have seen.  ``coarse`` are the comparisons in the code's own format."""
     comparisons = coverage.comparisons
     runs: dict[int, int] = {}
-    for comparison in comparisons:
+    for comparison in telling(comparisons) or comparisons:
         steps, n, _ = comparison.trial.script.gradients.shape
         runs[n] = max(steps, runs.get(n, 0))
     (n, steps), *others = runs.items()
-    ran = f"{bench.method.name} for {steps} steps of {n} worker{'s' * (n != 1)}"
+    ran = f"{bench.method.name} for {steps} step{'s' * (steps != 1)} of {n} worker{'s' * (n != 1)}"
     if coverage.blind:
         names = listed(_MEANINGS.get(name, name) for name in coverage.blind)
         yield f"inconclusive: it agrees with {ran}, but a small change of {names} would not show."
@@ -87,7 +87,7 @@ def agreement_told(bench: Bench, coverage: Coverage, coarse: Sequence[Comparison
     else:
         yield f"conforms to {ran}."
     yield f"The largest difference is {_within(comparisons)}."
-    if blunt := [own for own in comparisons if own.tolerance > _sharp(comparisons)]:
+    if blunt := [own for own in comparisons if own.tolerance > _sharp(comparisons) and _size(own) != 1]:
         sizes = listed(dict.fromkeys(f"{_size(own):g}" for own in blunt))
         yield f"Gradients of size {sizes} say little, since the method magnifies rounding or guards a division there."
     if coarse:
