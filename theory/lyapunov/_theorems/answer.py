@@ -193,7 +193,7 @@ def rate_formula(statement: Statement, proof: Proof, seconds: float | None = Non
     sketch = Sketch(_unit_question(question), proof.program.shape.take, one_matrix=proof.program.round.one_matrix)
     for shared in shared_names(sketch):
         raise Unsupported(f"a formula uses {shared} for the problem; give the method's {shared} another name")
-    _ = sketch.units  # they refuse a step that does not scale with L
+    sketch.require_readable()
     try:
         finding = best_finding(sketch, clock)
     except NoProof as why:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
 
+from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime
 from verify_rates.theory.lyapunov._letters.statement import NoProof
 from verify_rates.theory.lyapunov._theorems.bound import LetterBound, bound_of
@@ -47,7 +48,7 @@ def at_several(first: Finding, name: str, clock: Clock) -> Iterator[tuple[int, F
     own = getattr(question.hyper, name)
     yield own, first
     for value in (value for value in SEVERAL[name] if value != own):
-        with suppress(NoProof, OutOfTime):
+        with suppress(NoProof, OutOfTime, Unsupported):
             finding = finding_for(replace(first.sketch, question=with_integer(question, name, value)), clock, first)
             if finding.certificate:
                 yield value, finding

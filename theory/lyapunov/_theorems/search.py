@@ -124,6 +124,8 @@ def _findings(first: Sketch, clock: Clock) -> Iterator[Finding | NoProof]:
                 yield finding_for(sketch, clock)
         except NoProof as why:
             yield why
+        except Unsupported as why:
+            yield NoProof(f"not supported: {why}")
 
 
 def best_finding(first: Sketch, clock: Clock) -> Finding:

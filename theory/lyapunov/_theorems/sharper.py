@@ -9,6 +9,7 @@ from contextlib import suppress
 import numpy as np
 import sympy as sp
 
+from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, Range
 from verify_rates.theory.lyapunov._theorems.floor_law import conjecture
@@ -74,7 +75,7 @@ def sharper(finding: Finding, clock: Clock) -> Finding:
     hard = sum(map(bool, finding.law.exponents.values()))
     if not hard or hard + len(helpers) < 2 or len(finding.sketch.scaled) + len(helpers) > MOST_VARIABLES:
         return finding
-    with suppress(NoProof, OutOfTime):
+    with suppress(NoProof, OutOfTime, Unsupported):
         clock.report("searching for a longer step")
         with time_limit(SHARE_OF_TIME * clock.left):
             limits = _limits(finding, helpers)

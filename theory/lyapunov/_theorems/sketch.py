@@ -100,6 +100,10 @@ class Sketch:
         """The step, read on the parameters."""
         return self._chart.round
 
+    def require_readable(self) -> None:
+        """Unsupported for a step that does not scale with L, or that compares gamma with a number."""
+        _ = self.units, self._chart.tested()
+
     @cached_property
     def exact_pace(self) -> Scalar:
         """How far the mean model moves in a round, in the long run, if all gradients are 1."""
