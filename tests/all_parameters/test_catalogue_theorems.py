@@ -59,6 +59,14 @@ def test_many_workers_allow_a_longer_step_with_an_unbiased_compressor():
 
 
 @pytest.mark.slow
+def test_sampled_workers_count_with_their_probability():
+    formula = vr.rate("fedavg", {"gamma": 0.005, "H": 1, "p": 0.5}, **NONCONVEX).formula()
+    assert formula.standing == "proved", formula.why
+    assert "gamma L zeta2_sup/(p n)" in formula.inequality
+    assert formula.region[0] == "0 < p < 1"  # its step treats p = 1 apart
+
+
+@pytest.mark.slow
 def test_quadratics_show_which_powers_are_tight():
     text = str(vr.rate("ef_sgd", {"gamma": 0.005}, **STRONG, **CONTRACTIVE).formula())
     assert "the limit's power of delta cannot be improved" in text

@@ -37,6 +37,7 @@ from verify_rates.theory.lyapunov.rounds._classes import Relation, relations_of
 from verify_rates.theory.lyapunov.rounds.random_round import Condition, Point, Products, RandomRound
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic.assumptions.classes import get_class
+from verify_rates.theory.symbolic.interpreters._sample import SampleMap
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.symbolic.vectors.elimination import added, scaled
@@ -60,6 +61,11 @@ class WorldInLetters(RandomRound):
 
     def _new_gradient(self, at: Vec, function: int) -> Vec:
         return self.unknown(at, deviation=bool(at.dev) or not self._is_common(function))
+
+    def _new_sample(self, p: Fraction) -> SampleMap:
+        """The checker gives a sample a number among the unknowns, and a certificate names columns by these."""
+        next(self.unknowns)
+        return super()._new_sample(p)
 
     def _across(self, relation: Relation, p: Point, q: Point) -> Products:
         """Where n is a parameter, the inequality for any number of workers."""
