@@ -36,7 +36,7 @@ ROWS = {
     "gd": Row("SGD", {}, {}),
     "sgd_momentum": Row("SGD with momentum", {}, {}),
     "local_sgd": Row("Local SGD", {"H": 4}, {}),
-    "fedavg": Row("FedAvg, sampled", {"H": 4, "p": 0.5}, {}),
+    "fedavg": Row("FedAvg, sampled", {"H": 2, "p": 0.5}, {}),
     "scaffold": Row("SCAFFOLD", {"H": 2}, {}),
     "scaffnew": Row("Scaffnew", {}, {}),
     "gossip_sgd": Row("Gossip SGD", {}, NETWORK),

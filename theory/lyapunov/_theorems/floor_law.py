@@ -42,7 +42,7 @@ SETTLED = 4  # prices that are off by less than this factor are good enough
 DEEPEST = 9  # a variable is 2^-depth
 STRIDE = 2.7
 HARDNESS = 2  # on the way, the parts may grow by this power of every share
-MAX_MISSES = 3  # points without a solution
+LEAST_SOLVED = 0.6  # the share of the points that a fit needs
 POWERS_OF_STEP = range(4)
 POWERS_OF_OTHERS = range(-5, 3)
 GUESS_AT_START = 4.0
@@ -196,21 +196,20 @@ def floor_terms(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None = None
     near = family.walk([1] * family.count)
     logs, values, are_short = [], [], []
     least = np.ones(len(parts))
-    misses = 0
-    for depths in _tour(family.count):
+    tour = list(_tour(family.count))
+    for depths in tour:
         point = [dyadic(-depth) for depth in depths / [1, *powers]]
         try:
             near = family.centre(point, near)
             least = _least(family, parts, point, near, least)
         except NoProof:
-            misses += 1
-            if misses > MAX_MISSES:
-                raise
             continue
         are_short.append(bool(depths[0] == DEEPEST))
         of_shares = near.logs[1:] * powers
         logs.append([math.log2(law.constant) + near.logs[0] + of_limit @ of_shares, *of_shares])
         values.append(least / 2 ** (np.array([part.hardness for part in parts]) * of_shares[: len(sketch.own)].sum()))
+    if len(values) < LEAST_SOLVED * len(tour):
+        raise NoProof("too few points of the region have a proof")
     ranges = [POWERS_OF_STEP, *[POWERS_OF_OTHERS] * len(powers)]
     terms = []
     for part, column in zip(parts, np.transpose(values), strict=True):

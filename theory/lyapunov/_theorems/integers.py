@@ -20,6 +20,7 @@ from verify_rates.theory.worst_case.question import Question
 
 SEVERAL = {"H": (2, 4, 8), "tau": (1, 2, 4)}
 LARGEST = {"H": 16, "tau": 4}  # at which a proof is tried
+SHARE_OF_VALUE = 0.4  # of the whole time, for the theorem at one further value
 STEP_TOLERANCE = 0.3  # a slope of the longest step so far above a whole number still counts as that number
 
 
@@ -49,7 +50,8 @@ def at_several(first: Finding, name: str, clock: Clock) -> Iterator[tuple[int, F
     yield own, first
     for value in (value for value in SEVERAL[name] if value != own):
         with suppress(NoProof, OutOfTime, Unsupported):
-            finding = finding_for(replace(first.sketch, question=with_integer(question, name, value)), clock, first)
+            sketch = replace(first.sketch, question=with_integer(question, name, value))
+            finding = finding_for(sketch, clock.part(SHARE_OF_VALUE), first)
             if finding.certificate:
                 yield value, finding
 
@@ -72,7 +74,7 @@ def law_of(name: str, findings: Mapping[int, Finding]) -> LetterBound | None:
     The delay, or the steps of a round, always count for a limit of their own.
     """
     values = sorted(findings)[-2:]
-    if len(findings) < len(SEVERAL[name]):
+    if len(findings) < 2:
         return None
     small, large = (_for_short_steps(findings[value]) for value in values)
     shapes = [[term**1 for term in (*one.limits, *one.start, *one.floor)] for one in (small, large)]

@@ -36,15 +36,22 @@ class Clock:
     def __init__(self, seconds: float) -> None:
         self.seconds = seconds
         self._end = time.process_time() + seconds
+        self._whole = self
 
     @property
     def left(self) -> float:
         """In seconds."""
         return max(0.0, self._end - time.process_time())
 
+    def part(self, share: float) -> Clock:
+        """For a part of the search, which gets at most this share of the whole time."""
+        part = Clock(min(self.left, share * self.seconds))
+        part._whole = self._whole
+        return part
+
     def report(self, what: str) -> None:
         """For the progress bar."""
-        doing(what, 1 - self.left / self.seconds)
+        doing(what, 1 - self._whole.left / self._whole.seconds)
 
 
 class Finding(NamedTuple):
