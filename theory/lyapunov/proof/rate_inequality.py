@@ -23,6 +23,7 @@ from verify_rates.theory.symbolic.interpreters.blocks import ABSENT, Block, gram
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, echelon
 
 EVERY_BLOCK = -1
+LEADING_BITS = 80  # of the least diagonal entry, which a first look at a matrix keeps
 SETTLED_MEANS = 0  # the number of their Gram block
 
 
@@ -316,12 +317,18 @@ def _exact(number: Fraction) -> fmpq:
 
 
 def _definite(matrix: fmpq_mat) -> bool:
-    """Whether it is positive definite apart from its rows of zeros: by its leading minors, in integers."""
+    """Whether it is clearly positive definite, apart from its rows of zeros: by leading minors, in short integers.
+
+    Cutting the last bits changes every entry by less than 1, and so every eigenvalue by less than the order.
+    """
     entries = matrix.numer_denom()[0].tolist()
     used = [k for k, row in enumerate(entries) if any(row)]
     if not used:
         return True
-    exchanges, _, _, upper = fmpz_mat([[entries[i][j] for j in used] for i in used]).fflu()
+    cut = max(0, min(entries[k][k].bit_length() for k in used) - LEADING_BITS)
+    lowered = len(used) if cut else 0
+    short = [[(entries[i][j] >> cut) - lowered * (i == j) for j in used] for i in used]
+    exchanges, _, _, upper = fmpz_mat(short).fflu()
     return exchanges.is_one() and all(upper[k, k] > 0 for k in range(len(used)))
 
 
