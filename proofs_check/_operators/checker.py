@@ -239,14 +239,14 @@ class Calls:
 
     def length(self, x: Vector, y: Vector) -> Number:
         """A bound on every worker's ``x - y`` in the problem's norm."""
-        radii = {}
+        radii: dict[int, Number] = {}
         for _, known, slots in self.uses.values():
             if known.ball and known.ball[0] == self.operators.norm:
                 radii[min(slots.u[MEAN])] = known.ball[1]
         means, deviations = less(x, y)
         _need({*means, *deviations} <= radii.keys(), "these points do not differ by bounded results alone")
-        own = {k: deviations.get(k, 0) for k in radii}
-        return sum(radius * (abs(own[k]) + abs(means.get(k, 0) - own[k])) for k, radius in radii.items())
+        own = {k: deviations.get(k, Fraction(0)) for k in radii}
+        return sum(radius * (abs(own[k]) + abs(means.get(k, Fraction(0)) - own[k])) for k, radius in radii.items())
 
 
 def _numbered(inequalities: Sequence[Inequality], number: int) -> Inequality:

@@ -124,7 +124,7 @@ def _rescale(_: Callable[[], int], low: Fraction, high: Fraction) -> Known:
 
     def each(a: Slots) -> list[Inequality]:
         (z,) = a.hidden
-        above_z = [(0, [(1, v, a.u), (-1, z, z)]) for v in (a.u, a.v)]
+        above_z: list[Inequality] = [(0, [(1, v, a.u), (-1, z, z)]) for v in (a.u, a.v)]
         return [_at_most(high**2 - low**2, z), (low**2, [(1, z, z), (-1, a.u, a.u)]), *above_z]
 
     def pair(a: Slots, b: Slots) -> list[Inequality]:
@@ -211,7 +211,8 @@ def _quotient(d: int, eps: Fraction, most: Fraction, is_corrected: bool) -> Know
         of_lag, of_z, *of_both = a.hidden
         lag = less(mean, m)
         bend = CORRECTED_BEND if is_corrected else BEND
-        inequalities = [_at_most(d * most**2, a.u), (0, [(1, m, a.u)]), _at_most(d, of_lag), _at_most(d, of_z)]
+        aligned: Inequality = (0, [(1, m, a.u)])
+        inequalities = [_at_most(d * most**2, a.u), aligned, _at_most(d, of_lag), _at_most(d, of_z)]
         inequalities.append((d * eps, [(1, m, less(a.u, a.best)), (bend, of_z, z), (1, of_lag, lag)]))
         if is_corrected:
             return inequalities

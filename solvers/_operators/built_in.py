@@ -197,7 +197,8 @@ class Rescale(BuiltIn):
 
     def witnesses(self, v: ndarray, *more: ndarray) -> tuple[ndarray, ...]:
         length = _lengths(np, v)
-        return (_over(np, v, length) * np.sqrt(np.clip(length, self.low, self.high) ** 2 - self.low**2),)
+        low, high = float(self.low), float(self.high)
+        return (_over(np, v, length) * np.sqrt(np.clip(length, low, high) ** 2 - low**2),)
 
     def each(self, a: Use) -> Inequalities:
         (z,) = a.hidden
@@ -379,7 +380,7 @@ class AddNoise(BuiltIn):
     draws = True
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
-        return v + self.std * self.rng.standard_normal(v.shape)
+        return v + float(self.std) * self.rng.standard_normal(v.shape)
 
     def near(self, v: Symbol) -> Symbol:
         return v
@@ -490,7 +491,7 @@ class AdamQuotient(BuiltIn):
         return np.hypot(a, z)
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
-        return _over(np, v, np.maximum(self.root(*more) + self.eps, abs(v) / self.most))
+        return _over(np, v, np.maximum(self.root(*more) + float(self.eps), abs(v) / float(self.most)))
 
     def measure(self, scale: float) -> str:
         return "grad_l1"

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from fractions import Fraction
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, TypeAlias
 
 from verify_rates.errors import UsageError
 
@@ -23,7 +23,7 @@ def _exact(number: Number) -> Fraction:
         raise UsageError(FORM)
     if isinstance(number, float):
         return Fraction(repr(float(number)))
-    return Fraction(number) if isinstance(number, int) else cast(Fraction, number)
+    return Fraction(number) if isinstance(number, int) else number
 
 
 def _sum(first: Weights, second: Weights) -> Weights:

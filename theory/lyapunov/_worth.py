@@ -75,7 +75,8 @@ class _OnALine(ThroughOperate):
     def mean(self, v: ndarray) -> ndarray:
         return v.sum(axis=1, keepdims=True) / v.shape[1]
 
-    consensus = mean
+    def consensus(self, x: ndarray) -> ndarray:
+        return self.mean(x)
 
     def spread(self, v: ndarray) -> ndarray:
         return np.repeat(v, self.n, axis=1)

@@ -14,10 +14,10 @@ USUAL = "divide m by 1 - beta ** (t + 1), and v by 1 - theta ** (t + 1)"
 
 
 class Factor(NamedTuple):
-    """``1 - base^count``."""
+    """``1 - base^exponent``."""
 
     base: float
-    count: int
+    exponent: int
 
 
 Powers = Mapping[Factor, Fraction]
@@ -94,7 +94,7 @@ class _Reader:
         if not is_constant or self.numbers[one] != 1 or self._is_timeless(count) or not self._counts_steadily(count):
             return None
         factor = Factor(self.numbers[base], self.numbers[count])
-        return factor if 0 <= factor.base < 1 <= factor.count else None
+        return factor if 0 <= factor.base < 1 <= factor.exponent else None
 
     def _read(self, i: int, node: Node) -> Powers:
         if factor := self._factor(node):

@@ -783,10 +783,11 @@ class ScriptedRound:
         if any(call.operator for call in self.measure.calls):
             self.measure.run(Vec({0: ONE}, shared=False), places, answer)
         first_step = self.all_steps[0]
-        for call in first_step.calls if self.steady else ():
+        steady = self.steady or {}
+        for call in first_step.calls if steady else ():
             if call.operator and _only_reads(call) and not call.more and not use_of(call.operator, 1).hidden:
                 held = substituted(call.argument, [NOTHING, *places, *[NOTHING] * len(first_step.calls)])
-                slope = sum(c * self.steady[k - 1] for k, c in held.mean.items())
+                slope = sum((c * steady[k - 1] for k, c in held.mean.items()), 0 * ONE)
                 fresh = sum(c for k, c in call.argument.mean.items() if self._is_gradient(first_step, k))
                 if slope:
                     answer(call, (1 + fresh / slope) * held)
