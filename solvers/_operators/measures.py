@@ -5,12 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from functools import lru_cache
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.chunks import largest_divisor
 from verify_rates.solvers.specs import read_value, split_spec
-from verify_rates.solvers.traced.graph import Hyper, State
 from verify_rates.solvers.words import World
 
 PARAMETERS = {
@@ -22,6 +21,13 @@ PARAMETERS = {
 }
 EXAMPLES = ("grad_l1", "grad_l2", "grad_nuclear(rows=8)", "grad_clipped(c=1)", "grad_clipped_entries(c=1)")
 GRADIENT = r"\nabla f(@)"
+
+
+class State(Protocol):
+    """What a size reads of a method's state."""
+
+    @property
+    def x(self) -> object: ...
 
 
 class Size(NamedTuple):
@@ -95,12 +101,12 @@ def _decimal(number: float) -> str:
 
 
 @lru_cache(maxsize=256)
-def measure_of(spec: str) -> Callable[[State, World, Hyper], object]:
+def measure_of(spec: str) -> Callable[[State, World, object], object]:
     """The measure of a text that names a size."""
     size = size_of(spec)
     assert size is not None
 
-    def measure(s: State, w: World, h: Hyper) -> object:
+    def measure(s: State, w: World, h: object) -> object:
         typed = getattr(type(w), "literal", lambda number: number)
         g = w.mean(w.grad(w.consensus(s.x)))
         return w.inner(g, getattr(w, size.word)(g, *map(typed, size.numbers)))

@@ -210,8 +210,8 @@ LAST_GAP: dict[str, Any] = dict(method="local_sgd", measure="function_gap", sett
 )
 def _under_pl(start: float, factor: float, floor: float) -> Found:
     """The share of the bound that a Lyapunov function proves.  A larger one than 1 would refute nothing."""
-    problem = {"functions": "smooth", "pl": 0.1, "n": 8, "zeta2_sup": 0, "sigma2": 1}
-    answer = rate("local_sgd", {"gamma": 0.01, "H": 4}, factor=factor, **problem)
+    hyper = {"gamma": 0.01, "H": 4}
+    answer = rate("local_sgd", hyper, functions="smooth", pl=0.1, n=8, zeta2_sup=0, sigma2=1, factor=factor)
     share = max(answer.constant / start, (answer.offset + answer.floor) / floor)
     return Found(0.0, share, 1.0, proves=answer.ok, message=answer.inequality if answer.ok else answer.why)
 

@@ -61,7 +61,7 @@ def outer_settings(alpha: float, beta: float, factor: float) -> Found:
 )
 def adaptive_steps(method: str, start: float, floor: float) -> Found:
     """Prove a rate, and compare its numbers."""
-    own = {
+    own: dict[str, dict[str, float]] = {
         "streaming_diloco": {"parts": 1},
         "muloco": {"rows": 2},
         "fedadam": {"eta": 1e-3, "theta": 0.95, "eps": 1e-8},
