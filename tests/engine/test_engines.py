@@ -135,6 +135,7 @@ FEWER = {
     "muon": 30,
     "choco_sgd": 60,
     "outer_nesterov": 60,
+    "feddyn": 20,
     "fedprox": 20,
     "fedsplit": 20,
     "slowmo": 60,

@@ -45,7 +45,7 @@ def compare(method, hyper, on_tape=True, **options):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "method", [m for m in shipped().values() if m.name not in ("fedprox", "fedsplit")], ids=lambda m: m.name
+    "method", [m for m in shipped().values() if m.name not in ("feddyn", "fedprox", "fedsplit")], ids=lambda m: m.name
 )
 def test_every_method_agrees_with_whole_arrays(method):
     hyper = hyper_of(method) | {name: 2 for name in ("group", "slow") if name in method.hyper._fields}

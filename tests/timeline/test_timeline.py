@@ -72,7 +72,7 @@ def needed(name):
     the step size, on which no time depends, is left to the readings.
     """
     hyper = methods()[name].hyper
-    heads = {"p": 1.0} if name in ("marina", "scaffnew") else {}  # a coin has no period
+    heads = {"marina": {"p": 1.0}, "scaffnew": {"p": 1.0}, "tamuna": {"q": 1.0}}.get(name, {})  # a coin has no period
     return heads | {
         k: 1 if hyper.__annotations__[k] is int else 0.5
         for k in hyper._fields
