@@ -214,6 +214,13 @@ def test_a_fixed_step_size_and_an_order():
     assert 4 / 3 <= C1 <= 3 and 1 <= C2 <= 2
 
 
+@pytest.mark.slow
+def test_a_region_that_is_a_minimum_of_two_limits():
+    bound = "O(F0/(gamma*N) + L*gamma*((1 + omega)*sigma2 + omega*zeta2_sup)/n)"
+    claim = sgd(bound, "cgd", when=("gamma <= Min(1/(4*L), n/(4*L*(1 + omega)))",))
+    assert searched(replace(claim, setting=replace(claim.setting, compressor="unbiased")))
+
+
 def test_an_order_in_a_condition_gets_its_constant():
     order = searched(sgd("O(F0/(gamma*N) + L*gamma*sigma2/n)", when=("gamma <= O(1/L)",)))
     assert order.startswith("for all parameters, where gamma <= 0.25 * (1 / L) and C = ")

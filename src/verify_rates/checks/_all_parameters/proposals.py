@@ -36,8 +36,8 @@ def proposals(part: Part) -> Iterator[Bound]:
     own = part.bound
     if not all(map(is_rational, (own.factor, *own.start.values(), *own.floor.values()))):
         return
-    for limit in [part.values[STEP_SIZE]] if STEP_SIZE in part.values else dict.fromkeys(_limits(part)):
-        exact = replace(own, limits=(limit,))
+    for limits in [(part.values[STEP_SIZE],)] if STEP_SIZE in part.values else dict.fromkeys(_limits(part)):
+        exact = replace(own, limits=limits)
         if part.claim.unknown_constants:
             yield exact
             continue
@@ -51,7 +51,7 @@ def _simplified(part: Part, bound: Bound, has_slope: bool) -> Bound:
 
     Terms that grow with n take their value for one worker.
     """
-    (limit,) = bound.limits
+    limits_n = sp.Tuple(*bound.limits).has(N)
 
     def is_denominator(factor: sp.Expr) -> bool:
         return bool(factor.is_Pow and factor.exp < 0 and factor.base.is_Add and factor.has(GAMMA))
@@ -64,7 +64,7 @@ def _simplified(part: Part, bound: Bound, has_slope: bool) -> Bound:
 
     def simplified(term: sp.Expr) -> sp.Expr:
         summands = sp.Add.make_args(sp.expand_mul(term.replace(is_denominator, at_tiny_step), deep=False))
-        grows = [not limit.has(N) and one.as_powers_dict().get(N, 0) > 0 for one in summands]
+        grows = [not limits_n and one.as_powers_dict().get(N, 0) > 0 for one in summands]
         return sp.Add(*(one.xreplace({N: 1}) if own else one for one, own in zip(summands, grows, strict=True)))
 
     start, floor = ({letter: simplified(term) for letter, term in own.items()} for own in (bound.start, bound.floor))
@@ -77,17 +77,16 @@ def _simplified(part: Part, bound: Bound, has_slope: bool) -> Bound:
 # --- limits of the step size ------------------------------------------------------------------------------------------
 
 
-def _limits(part: Part) -> Iterator[sp.Expr]:
-    """A monomial above the claim's limit, and then the claim's own if one of its limits is always the least."""
+def _limits(part: Part) -> Iterator[tuple[sp.Expr, ...]]:
+    """A monomial above the claim's limit.  Then the claim's own limits, without those that are never the least."""
     with suppress(Refused):
-        yield from itertools.islice(filter(part.allows_only_steps_up_to, _monomials(part)), 1)
-    for limit in part.limits:
-        signs = Signs(part.parameters)
-        if all(
-            signs.is_nonnegative(value.xreplace({GAMMA: limit})) for value, _ in part.polynomials if value.has(GAMMA)
-        ):
-            yield limit
-            return
+        yield from ((limit,) for limit in itertools.islice(filter(part.allows_only_steps_up_to, _monomials(part)), 1))
+    if any(sp.degree(value, GAMMA) > 1 for value, _ in part.polynomials):
+        return
+    signs = Signs(part.parameters)
+    own = part.limits
+    if least := [one for one in own if not any(other != one and signs.is_nonnegative(one - other) for other in own)]:
+        yield tuple(least)
 
 
 def _longest_step(polynomials: Sequence[Sequence[sp.Expr]], values: Mapping[str, Fraction]) -> float:
