@@ -335,7 +335,7 @@ def test_clients_start_from_the_model_that_is_sent(server, serverapp):
 
 def test_a_strategy_gets_the_clients_that_it_waits_for(server):
     strategy = server.FedAvg(min_fit_clients=5, min_available_clients=5)
-    assert "of 5 workers" in vr.conforms(strategy, "local_sgd", LOCAL).text
+    assert "steps of 5 workers" in vr.conforms(strategy, "local_sgd", LOCAL).text
     assert "lowered to 2" in vr.conforms(strategy, "local_sgd", LOCAL, n=2).text
 
 
