@@ -87,7 +87,7 @@ def samples_in(file: Text, separator: str, label: str | int | None) -> Samples:
 
 def _between_spaces(file: Text, label: str | int | None) -> list[Row]:
     """The rows.  NumPy writes the header as a comment; R quotes words, and has no name for its first column."""
-    rows = []
+    rows: list[Row] = []
     for line, text in file.lines():
         cells = [cell.strip('"') for cell in re.findall(r'"[^"]*"|\S+', text.removeprefix("#"))]
         is_header = len(cells) > 1 and not rows and _has_label(cells, label)

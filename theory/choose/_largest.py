@@ -12,6 +12,7 @@ from verify_rates.support._progress import best
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction
 from verify_rates.theory.lyapunov.numerical.lower_end import on_quadratics
 from verify_rates.theory.lyapunov.numerical.programs import round_of
+from verify_rates.theory.symbolic.vectors.records import PlainData
 
 DIGITS = 4  # of a step size
 STRIDE = 4  # between the step sizes of the first look
@@ -30,7 +31,7 @@ class Limits(NamedTuple):
 def limits(
     method: Method,
     fixed: Mapping[str, object],
-    problem: Mapping[str, object],
+    problem: PlainData,
     ends: tuple[float, float],
     first: float,
     progress: Callable[[str], None],
@@ -40,7 +41,7 @@ def limits(
 
     def is_unproved(gamma: float) -> bool:
         progress(f"proving gamma = {gamma:g}")
-        proofs[gamma] = contraction(method, {**fixed, "gamma": gamma}, **problem)  # type: ignore[arg-type]  # its own
+        proofs[gamma] = contraction(method, {**fixed, "gamma": gamma}, **problem)
         if proofs[gamma].contracts:
             best(f"gamma = {gamma:g}")
         return not proofs[gamma].contracts

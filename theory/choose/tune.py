@@ -208,9 +208,9 @@ def tune(
         if by != "contraction" or list(ranges) != ["gamma"]:
             raise UsageError("the largest step size is that of a contraction; vary gamma alone, and give no steps.")
         low, high = ranges["gamma"]
-        ends = (low, high if over["gamma"] else high * WIDER**WIDENINGS)
-        border = limits(method, fixed, problem, ends, 1 / L, progress or doing)
-        return _at_limit(method, fixed, border, ends, time.perf_counter() - began)
+        searched = (low, high if over["gamma"] else high * WIDER**WIDENINGS)
+        border = limits(method, fixed, problem, searched, 1 / L, progress or doing)
+        return _at_limit(method, fixed, border, searched, time.perf_counter() - began)
     if by == "worst_case" and "steps" not in problem:
         raise UsageError("the worst case depends on the number of steps; give steps.")
     space = Space(ranges, fixed, _evaluator(method, by, problem, fixed, len(ranges) > 1 or schedule), progress)

@@ -17,6 +17,7 @@ from verify_rates.support import views
 from verify_rates.theory.symbolic.interpreters.steps import branches, taken
 from verify_rates.theory.symbolic.reachable.reach import Start
 from verify_rates.theory.symbolic.vectors.algebra import DEVIATION
+from verify_rates.theory.symbolic.vectors.named import _NamedMethod
 from verify_rates.theory.symbolic.vectors.records import PlainData, State
 from verify_rates.theory.worst_case.instances.interpolant import Interpolant, interpolant
 from verify_rates.theory.worst_case.instances.random_replay import RandomReplay
@@ -86,7 +87,9 @@ class Instance(Recording, views.Typeset):
         UsageError : the method asks elsewhere, or the record violates an assumption by more than rounding.
         """
         name = self.statement["method"]
-        method = get_method(method or getattr(name, "thing", name))  # a stored instance has only the name
+        if not method and isinstance(name, _NamedMethod):  # a stored instance has only the name
+            method = name.thing
+        method = get_method(method or name)
         if set(self.start) != set(method.kinds):
             raise UsageError(
                 f"this instance belongs to another method than {method.name}: the fields of the state differ."
