@@ -42,19 +42,20 @@ class Status(NamedTuple):
 
 status = Status()
 _is_shown = False
+_is_watched = False  # work outside of :func:`shown` reports to nobody
 
 
 def doing(what: str, share: float | None = None) -> None:
     """Say what is being tried.  While work counts its share, the parts inside it stay silent."""
     global status
-    if share is not None or status.share is None:
+    if _is_watched and (share is not None or status.share is None):
         status = status._replace(what=what, share=share)
 
 
 def best(answer: str) -> None:
     """Say what has been found so far."""
     global status
-    if status.share is None:
+    if _is_watched and status.share is None:
         status = status._replace(best=answer)
 
 
@@ -177,11 +178,12 @@ def has_bar() -> bool:
 @contextmanager
 def shown(title: str) -> Iterator[None]:
     """Show a bar once the block has lasted.  Inside another such block, it reports to that one's bar."""
-    global status
+    global status, _is_watched
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    outer = status
+    outer = status, _is_watched
+    _is_watched = True
     try:
         if _is_shown or not has_bar():
             yield
@@ -189,7 +191,7 @@ def shown(title: str) -> Iterator[None]:
             with _drawing(_InNotebook() if _in_a_notebook() else _InTerminal(), title):
                 yield
     finally:
-        status = outer
+        status, _is_watched = outer
 
 
 @contextmanager

@@ -70,7 +70,7 @@ def example_of(claim: Claim, witness: Json) -> Example:
         return on_instance(claim, witness)
     if witness["kind"] == "parabolas":
         return on_parabolas(claim, witness)
-    if witness["kind"] in ("run", "moments"):
+    if witness["kind"] in ("run", "moments") and "point" in witness:
         return on_run(claim, witness)
     raise Unsupported(f"a script for {claim.id}: its witness is no run of a step function")
 
