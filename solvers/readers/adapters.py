@@ -100,7 +100,7 @@ def records(code: Code, scripts: Sequence[Script]) -> list[Record]:
 def _records(code: Code, scripts: Sequence[Script]) -> list[Record]:
     if not isinstance(code, in_processes):
         return _played(code, scripts, None)
-    played = {}
+    played: dict[int, Record] = {}
     for n in dict.fromkeys(script.gradients.shape[1] for script in scripts):
         alike = {k: script for k, script in enumerate(scripts) if script.gradients.shape[1] == n}
         played.update(zip(alike, _in_processes(code.code, list(alike.values())), strict=True))

@@ -153,7 +153,9 @@ class _Runs:
         if not self._samples:
             return max(3, least)
         share = Fraction(getattr(at(self.bench.h, 0), "p", 1)).limit_denominator(_MOST_WORKERS) or Fraction(1)
-        wanted = max(_MANY[0], least / share)  # so that the share of the clients is a whole number, and enough
+        wanted = max(
+            Fraction(_MANY[0]), least / share
+        )  # so that the share of the clients is a whole number, and enough
         return share.denominator * math.ceil(wanted / share.denominator)
 
     def usual(self) -> list[Case]:

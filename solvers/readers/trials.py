@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers.engine.arrays import ArrayState
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.solvers.readers._scripted import ScriptedWorld
@@ -71,7 +72,7 @@ class Trial:
         def shaken(v: np.ndarray) -> np.ndarray:
             return v * (1 + jitter.size * rng.uniform(-1, 1, v.shape)) if jitter else v
 
-        def kept(s: NamedTuple) -> Vectors:
+        def kept(s: ArrayState) -> Vectors:
             return {name: np.array(v) for name, v in s._asdict().items() if not method.kinds[name].is_queue}
 
         script = self.script._replace(gradients=shaken(self.script.gradients))

@@ -55,7 +55,7 @@ def _candidates(bench: Bench, comparisons: Sequence[Comparison]) -> Iterator[Rep
     h, step = bench.h, comparisons[0].wrong[0].step
     for name, value in h._asdict().items():
         if isinstance(value, int):
-            others = dict.fromkeys((value - 1, value + 1, 0, 1, 2 * value, step))
+            others: dict[float, None] = dict.fromkeys((value - 1, value + 1, 0, 1, 2 * value, step))
             yield from ({name: other} for other in others if other != value)
     names = reals(bench.method, h)
     sharp = sorted(comparisons, key=lambda own: (not own.wrong, own.tolerance))
