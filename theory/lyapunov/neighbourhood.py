@@ -141,6 +141,7 @@ def _in_fractions(question: Question, ahead: int | None) -> Neighbourhood | None
     bounds = named_bounds(one_round, question)
     if bounds is None:
         return None
+    proofs: Sequence[Proof | None]
     if one_round.reached.rests:
         proofs, why = bounds.fastest(), ITSELF
     else:

@@ -154,14 +154,14 @@ class Bounds:
         band = WIDE_BAND if self.round.is_thorough and self.round.period <= WIDE_BAND else 1
         if self.take is not Take.LAST:
             return Shape(self.take, (factor,), least_lag, band)
-        faster = self._settling_before(min(factor, self.quadratics.likely_factor))
+        faster = self._settling_before(min(factor, Fraction(min(1.0, self.quadratics.likely_factor))))
         outlasts_delay = (self.goal.rounds or math.inf) >= self.round.delay
         lag = max(least_lag, self.round.delay if outlasts_delay else 0)
         if self.round.setting.consensus:  # the matrices of a second round may depend on the draws of the first
             lag = min(lag, 1)
         return Shape(self.take, (factor, *faster), lag, band)
 
-    def _settling_before(self, factor: Fraction | float) -> tuple[Fraction, ...]:
+    def _settling_before(self, factor: Fraction) -> tuple[Fraction, ...]:
         """The slowest of the fields that settle sooner than this, if there is one.  It only lowers a floor."""
         if self.round.is_thorough:
             return ()

@@ -166,7 +166,7 @@ class RateInequality:
                 entries = (float(weight) * factors[counted], (terms.rows[counted], np.arange(len(counted))))
                 summing = sp.csr_array(entries, shape=(len(self.rows), len(counted)))
                 rows += summing @ products(X[terms.left[counted]], X[terms.right[counted]])
-            used = rows.any(axis=0)
+            used = np.asarray(rows.any(axis=0))
             columns = np.union1d(i[used], j[used])
             if number in (SETTLED_MEANS, SETTLED_DEVIATIONS):  # these two blocks have the numbers of their sides
                 flat_places = [place for place, k in enumerate(self._kept[number]) if k in self._flats[number]]

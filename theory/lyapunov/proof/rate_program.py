@@ -347,7 +347,7 @@ class RateProgram:
     @property
     def _tied_letters(self) -> list[Letter]:
         """Those that the descents of all choices must charge alike.  One that needs less has some to spare."""
-        letters = [letter for letter, value in self.letters.items() if value and letter is not Letter.D]
+        letters: list[Letter] = [letter for letter, value in self.letters.items() if value and letter is not Letter.D]
         return letters if len(self.round.choices) > 1 else []
 
     @cached_property

@@ -405,7 +405,7 @@ class RandomRound:
         for row, other in enumerate([*earlier, latest]):
             numbers = (other.call, latest.call, block)
             sector = (1 if other is latest else 2) * self._sector(other, latest)
-            matrix = ("sector", *self._matrices[-1:])
+            matrix: Name = ("sector", *self._matrices[-1:])
             yield Condition(("sector", *numbers), sector, None, block, False, (row, column), matrix)
             if other is not latest:
                 asymmetry = product(other.after, latest.before) - product(other.before, latest.after)
