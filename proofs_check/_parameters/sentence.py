@@ -11,7 +11,7 @@ from verify_rates.proofs_check.checker import _need
 from verify_rates.proofs_check.rate_checker import _measure_in_words
 
 ASSUMPTIONS = {
-    "sigma2": "the noise of a gradient has a variance of at most {}",
+    "sigma2": "the noise of a gradient has the mean 0 and a variance of at most {}",
     "zeta2_star": "mean_i |grad f_i(x*)|^2 <= {}",
     "zeta2_sup": "mean_i |grad f_i - grad f|^2 <= {} everywhere",
     "G2": "mean_i |grad f_i|^2 <= {} where steps ask",
@@ -79,7 +79,10 @@ def _problem(problem: dict, has_one_matrix: bool) -> str:
     if problem["mixing"] is not None:
         matrices = "all steps mix by one symmetric matrix" if has_one_matrix else "mixing is symmetric"
         limits.append(f"{matrices} with eigenvalues in [{', '.join(problem['mixing'])}] on deviations")
+        limits.append("mixing keeps the mean")
     for name, assumption in ASSUMPTIONS.items():
         if problem[name] is not None:
             limits.append(assumption.format(name if problem[name] == "any" else 0))
+    if problem["sigma2"] == "any" or problem["omega"] is not None:
+        limits.append("workers draw independently by laws that read only their own points and draws")
     return f"{workers} with {functions}" + (f", where {', '.join(limits)}" if limits else "")

@@ -71,7 +71,8 @@ def test_the_textbook_proof_of_sgd_is_accepted():
         "for all L > 0, 1 <= n, 0 < mu <= L, 0 < gamma <= 1/L: E distance <= (1 - gamma*mu)^k (D) + (gamma/(mu*n)) "
         "sigma2 after k steps, for every k >= 0, of the method written in it, called gd; D = |x_0 - x*|^2; "
         "for n workers with L-smooth mu-strongly convex functions, "
-        "where the noise of a gradient has a variance of at most sigma2"
+        "where the noise of a gradient has the mean 0 and a variance of at most sigma2, "
+        "workers draw independently by laws that read only their own points and draws"
     )
 
 
