@@ -12,12 +12,15 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers.inferred import sample_hypers
-from verify_rates.solvers.kinds import words_in
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.specs import split_spec
 from verify_rates.solvers.traced.graph import Path
 from verify_rates.solvers.words import Kind
+from verify_rates.support.later import later
+
+with later():
+    from verify_rates.solvers.inferred import sample_hypers
+    from verify_rates.solvers.kinds import words_in
 
 EXAMPLE = "f: smooth_strongly_convex(L=1, mu=0.1) + h: convex"
 SMOOTH_CONVEX = "smooth_convex"  # short for smooth_strongly_convex(mu=0)
