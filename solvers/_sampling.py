@@ -12,11 +12,14 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.solvers.kinds import PROBABILITY_AT, every_word, paths_at
 from verify_rates.solvers.method import Method, at
-from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.traced.graph import Graph, Hyper, Path, State
 from verify_rates.solvers.words import Kind, V, World
+from verify_rates.support.later import later
+
+with later():
+    from verify_rates.solvers import kinds
+    from verify_rates.solvers.traced.clock import clock_of
 
 SAMPLING_WORDS = frozenset({"sample", "each"})
 OTHER_AVERAGES = frozenset({"mean_sent", "gathered", "group_mean", "low_rank_mean"})  # they read all workers
@@ -43,7 +46,7 @@ def keeps_own_fields(method: Method) -> bool:
 
 def samples_means(method: Method, hyper: Hyper, size: int, n: int | None) -> bool:
     """Whether the means run over the drawn workers.  It refuses a step to which the sample does not fit."""
-    words = every_word(method, hyper)
+    words = kinds.every_word(method, hyper)
     if "each" in words and "sample" not in words and not keeps_own_fields(method):
         raise Unsupported(
             f"sampled with 'each' in {method.name}, whose fields are all shared: "
@@ -62,7 +65,7 @@ def _paths(method: Method, hyper: Hyper) -> Iterator[Path]:
     """One for every kind of step, at the first values of all schedules."""
     first = at(hyper, 0)
     for t in sorted(clock_of(method.program, first).times):
-        yield from paths_at(method, first, t)
+        yield from kinds.paths_at(method, first, t)
 
 
 def _check_probabilities(method: Method, hyper: Hyper, share: Fraction) -> None:
@@ -71,7 +74,7 @@ def _check_probabilities(method: Method, hyper: Hyper, share: Fraction) -> None:
         for node in graph.nodes:
             if node.op not in SAMPLING_WORDS:
                 continue
-            place = node.args[PROBABILITY_AT[node.op]]
+            place = node.args[kinds.PROBABILITY_AT[node.op]]
             if graph.reads[place] & schedules:
                 raise UsageError(f"with sampled, the probability of {node.op} is constant; it cannot have a schedule.")
             if not math.isclose(numbers[place], share, rel_tol=PROBABILITY_RTOL):
@@ -134,7 +137,7 @@ def with_sampled_means(method: Method, hyper: Hyper, size: int, n: int, *, each_
     A time line reads ``each`` as it is.  A run needs ``each_too``, so that it sees the step's sample.
     """
     of_means = samples_means(method, hyper, size, n)
-    if size == n or not (of_means or (each_too and "each" in every_word(method, hyper))):
+    if size == n or not (of_means or (each_too and "each" in kinds.every_word(method, hyper))):
         return method
 
     def step(s: State, w: World[Any, float, Any], h: Hyper, t: int) -> State:
