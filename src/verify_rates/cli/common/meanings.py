@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import get_method
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions._record import Key
 
 with later():
+    from verify_rates.solvers import measures
     from verify_rates.theory.symbolic.assumptions.classes import get_class
 
 WIDE = 0.01  # share of the proved progress by which the ends of a factor may differ without a remark
@@ -41,9 +41,9 @@ def of_measure(name: str) -> str:
     >>> of_measure("function_gap")
     'f(x) - f* at the mean model'
     """
-    if name not in MEASURES:
+    if name not in measures.MEASURES:
         return name
-    line = (MEASURES[name].__doc__ or name).splitlines()[0].rstrip(".")
+    line = (measures.MEASURES[name].__doc__ or name).splitlines()[0].rstrip(".")
     return re.sub(r"`` \((.*)\)$", r" \1", line).replace("``", "")
 
 
@@ -91,7 +91,7 @@ def _meanings(found: Any) -> dict[str, str]:
         meanings["initial"] = (
             f"{of_measure(asked['initial'])} is at most {asked.get('initial_value', 1):g} at the start"
         )
-    if str(asked.get("measure")) in MEASURES:
+    if str(asked.get("measure")) in measures.MEASURES:
         meanings["measure"] = of_measure(asked["measure"]) + (
             ", after the last step" if asked.get("take") == "last" else ""
         )
