@@ -45,7 +45,7 @@ def replaced(name, old, new):
 @pytest.mark.parametrize("name", ["compression", "two pieces", "last state"])
 def test_the_command_accepts_a_theorem(name, tmp_path):
     path = tmp_path / "theorem.json"
-    path.write_text(json.dumps(certificate(name)))
+    path.write_text(json.dumps(certificate(name)), encoding="utf-8-sig")  # as an editor on Windows saves it
     answer = CliRunner().invoke(main, ["check-certificate", str(path)])
     assert answer.exit_code == 0, answer.output
     assert answer.output.startswith("accepted: for all L > 0")
