@@ -486,6 +486,10 @@ class AdamQuotient(BuiltIn):
     def radius(self) -> Number:
         return self.most
 
+    @property
+    def assumed(self) -> str:
+        return "" if self.eps else "an entry 0/0 of a quotient counts as 0"
+
     def root(self, a: ndarray, z: ndarray) -> ndarray:
         """The largest root of the mean of squares."""
         return np.hypot(a, z)

@@ -364,6 +364,57 @@ def plain(w, m, v, a, b):
     return vr.divide(w, m, vr.sqrt(w, v) + 1e-8)
 
 
+def adding(number):
+    """Squares that store a number of t too."""
+    return lambda w, s, g, t: 0.95 * s.v + 0.05 * vr.times(w, g, g) + number(t)
+
+
+def counting(count, takes=lambda t: True, factor=lambda t: 1):
+    """Adam that moves at the start of a round.  ``count`` gives the exponent of its bias correction."""
+
+    def step(s, w, h, t):
+        g = vr.mean(w, vr.grad(w, s.x))
+        if not takes(t):
+            return s
+        m, v = 0.9 * s.m + 0.1 * g, 0.95 * s.v + 0.05 * vr.times(w, g, g)
+        if t % h.H != 0:
+            return Moments(x=s.x, m=m, v=v)
+        u = plain(w, m / (1 - 0.9 ** count(t)), v / (1 - 0.95 ** count(t)), 1, 1)
+        return Moments(x=s.x - h.gamma * factor(t) * u, m=m, v=v)
+
+    return Method("counting", step, Moments, steps.Hyper, rounds=lambda h: h.H)
+
+
+@pytest.mark.parametrize(
+    ("method", "H", "reason"),
+    [  # on a constant slope, runs of the first and the last kind beat the bound of Adam
+        case("a number in every step", adam_with(plain, squares=adding(lambda t: 1)), 1, "first round only"),
+        case("in every other", adam_with(plain, squares=adding(lambda t: 1 - t % 2)), 1, "first round only"),
+        case("a count that stands", counting(lambda t: t - t + 1), 1, "running mean|same vector"),
+        case("steps for squares", counting(lambda t: t + 1, lambda t: t % 2 == 0), 2, "not the usual one"),
+        case("more squares later", counting(lambda t: (t + 2) // 2, lambda t: t % 2 == 0 or t > 6), 2, "alike"),
+        case(
+            "factors that cancel once",
+            counting(lambda t: t + 1, factor=lambda t: (1 - 0.999 ** (t + 1)) / (1 - 0.999 ** (t + t + 1))),
+            1,
+            "not the usual one",
+        ),
+    ],
+)
+def test_what_is_adam_only_in_the_first_round_is_refused(method, H, reason):
+    with pytest.raises(vr.Unsupported, match=reason):
+        rate(method, {"gamma": 1e-3, "H": H}, d=1, **ONE)
+
+
+def test_a_correction_may_count_rounds():
+    assert rate(counting(lambda t: (t + 2) // 2, lambda t: t % 2 == 0), {"gamma": 1e-3, "H": 2}, d=1, **ONE).ok
+
+
+def test_adam_without_eps_says_what_it_makes_of_a_zero_gradient():
+    answer = rate("adam", {"gamma": 1e-3, "theta": 0.95, "eps": 0}, d=1, **ONE)
+    assert "an entry 0/0 of a quotient counts as 0" in answer.assumptions
+
+
 @pytest.mark.parametrize(
     ("direction", "floor"),
     [
@@ -397,6 +448,7 @@ def test_an_eps_inside_the_correction_counts_as_in_the_first_step():
         case("late change", adam_with(plain, lambda w, s, g, t: 0.9 * s.m + (g if t < 50 else 9 * g)), "same vector"),
         case("Adagrad", adam_with(plain, squares=lambda w, s, g, t: s.v + vr.times(w, g, g)), "running mean"),
         case("mixed", adam_with(plain, squares=lambda w, s, g, t: g + 0.9 * s.v + vr.times(w, g, g)), "running mean"),
+        case("no root", adam_with(lambda w, m, v, a, b: vr.divide(w, m, 0 * vr.sqrt(w, v) + 1)), "multiplied by 0"),
         case("Yogi", "fedyogi", "running mean"),
         case("averaged squares", "mt_dao", "mean of the squares"),
     ],

@@ -214,7 +214,8 @@ WITH_NOISE: dict[str, Any] = dict(
 @claim(
     "acco.adam",
     "ACCO with Adam has mean E||grad f||_1 <= 1550*(F0 + 1)/k + 0.6 over k steps of 0.001, without weight decay. "
-    "Eight workers have 1-smooth functions of d = 4 entries, which may differ in any way, and sigma2 = 1.",
+    "Eight workers have 1-smooth functions of d = 4 entries, which may differ in any way, and sigma2 = 1. "
+    "Adam has beta = 0.9, theta = 0.95, eps = 1e-8 and its bias correction.",
     method="acco_adam",
     kind="table",
     grid=({"start": 1550, "floor": 0.6},),

@@ -178,7 +178,8 @@ ON_QUADRATICS: dict[str, Any] = dict(
     "co2.clipped",
     "The paper's theory leaves out the clipping. With it, the mean of E sum_l min(g_l^2, 2|g_l|) over k rounds is at "
     "most 650*(F0 + 1)/k + 0.02, where g is the gradient. Here gamma = 0.001, H = 2, beta = 0.5, limit = 0.004, "
-    "d = 10, and eight workers have L = sigma2 = zeta2_sup = 1 and G2 = 100.",
+    "d = 10, and eight workers have L = sigma2 = zeta2_sup = 1 and G2 = 100. "
+    "The outer step, the staleness and the penalty are 1.",
     method="co2",
     kind="table",
     grid=({"start": 650, "floor": 0.02},),

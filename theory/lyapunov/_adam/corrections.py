@@ -14,10 +14,11 @@ USUAL = "divide m by 1 - beta ** (t + 1), and v by 1 - theta ** (t + 1)"
 
 
 class Factor(NamedTuple):
-    """``1 - base^exponent``."""
+    """``1 - base^exponent``.  The exponent grows by ``growth`` in every round, so one step stands for all its kind."""
 
     base: float
     exponent: int
+    growth: Fraction
 
 
 Powers = Mapping[Factor, Fraction]
@@ -75,15 +76,23 @@ class _Reader:
     def _is_timeless(self, i: int) -> bool:
         return TIME not in self.graph.reads[i]
 
-    def _counts_steadily(self, i: int, may_divide: bool = True) -> bool:
-        """Whether the number grows by the same amount in every round."""
+    def _growth(self, i: int, may_divide: bool = True) -> Fraction | None:
+        """The amount by which the number grows in every round; None if there is no such amount."""
         op, args, *_ = self.graph.nodes[i]
-        if op == "t" or self._is_timeless(i):
-            return True
+        if self._is_timeless(i):
+            return Fraction(0)
+        if op == "t":
+            return Fraction(self.period)
         if op == "floordiv":
-            divides = self._is_timeless(args[1]) and self.period % self.numbers[args[1]] == 0
-            return may_divide and divides and self._counts_steadily(args[0], may_divide=False)
-        return op in ("add", "sub") and all(self._counts_steadily(a, may_divide) for a in args)
+            divides = may_divide and self._is_timeless(args[1]) and self.period % self.numbers[args[1]] == 0
+            growth = self._growth(args[0], may_divide=False) if divides else None
+            return None if growth is None else growth / Fraction(self.numbers[args[1]])
+        if op not in ("add", "sub"):
+            return None
+        left, right = (self._growth(a, may_divide) for a in args)
+        if left is None or right is None:
+            return None
+        return left + right if op == "add" else left - right
 
     def _factor(self, node: Node) -> Factor | None:
         if node.op != "sub" or node.type is not NUMBER or self.graph.nodes[node.args[1]].op != "pow":
@@ -91,9 +100,10 @@ class _Reader:
         one, power = node.args
         base, count = self.graph.nodes[power].args
         is_constant = self._is_timeless(one) and self._is_timeless(base)
-        if not is_constant or self.numbers[one] != 1 or self._is_timeless(count) or not self._counts_steadily(count):
+        growth = self._growth(count)
+        if not is_constant or self.numbers[one] != 1 or growth is None or growth <= 0:
             return None
-        factor = Factor(self.numbers[base], self.numbers[count])
+        factor = Factor(self.numbers[base], self.numbers[count], growth)
         return factor if 0 <= factor.base < 1 <= factor.exponent else None
 
     def _read(self, i: int, node: Node) -> Powers:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
@@ -10,6 +11,7 @@ from functools import cached_property
 from typing import NamedTuple, cast
 
 from verify_rates.solvers.method import Method
+from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.traced.graph import Graph, Hyper, State, interpret
 from verify_rates.solvers.words import World
 from verify_rates.theory.lyapunov._adam.corrections import Correction, refuse, uncorrected
@@ -83,7 +85,7 @@ class _Reading:
         return Root(v) if isinstance(v, Squares) else refuse(RUNNING_MEAN)
 
     def divide(self, m: object, root: object) -> Vec:
-        if not (isinstance(m, Vec) and isinstance(root, Root) and root.scale):
+        if not (isinstance(m, Vec) and isinstance(root, Root)):
             refuse("it must be divide(w, m, sqrt(w, v) + eps)")
         return self.quotient(m, root)
 
@@ -187,21 +189,40 @@ class Laws:
         """Refuse a step that breaks the law of a field of squares, or of a momentum that its root divides."""
         for field, law in self.of.items():
             now = self._law(field, before, after)
-            if (now and now.theta != law.theta) or getattr(after, field).constant != self.constant_at(field, t):
+            if now and now.theta != law.theta:
                 refuse(RUNNING_MEAN)
+            self._check_constant(field, t, getattr(after, field).constant)
+            if (now is not None) != self._takes(field)[t % self.period] and self._is_corrected:
+                refuse("with a bias correction, all rounds must take their squares alike")
             for name in (name for of, name in self.divided if of == field):
                 is_kept = getattr(after, name).key == getattr(before, name).key
                 if not (now.momenta.get(name) == law.momenta[name] if now else is_kept):
                     refuse(SAME_GRADIENT)
+
+    def _check_constant(self, field: str, t: int, constant: Fraction) -> None:
+        """A step of the first round may stand for later ones too, so the next one of its kind is read."""
+        cycle = math.lcm(self.period, clock_of(self.method.program, self.hyper).period)
+        comes_again = constant and getattr(self._seen(t + cycle).after, field).constant
+        if comes_again or constant != self.constant_at(field, t):
+            refuse("a number may be added to the stored squares in the first round only")
+
+    @cached_property
+    def _is_corrected(self) -> bool:
+        """Whether any step has a bias correction."""
+        program = self.method.program
+        paths = (path for t in clock_of(program, self.hyper).times for path in program.outlines(self.hyper, t))
+        return any(one.of_quotient for path in paths for one in uncorrected(path, self.period).corrections)
+
+    def _takes(self, field: str) -> list[bool]:
+        """For each step of the first round, whether the field takes a square."""
+        return [getattr(one.after, field).g is not None for one in self._two_rounds[: self.period]]
 
     def constant_at(self, field: str, t: int) -> Fraction:
         """The number that a step may add to the squares.  Only those of the first round may add one."""
         return cast(Squares, getattr(self._two_rounds[t].after, field)).constant if t < self.period else ZERO
 
     def squares_before(self, field: str, t: int) -> int:
-        """How many the field has taken."""
-        takes = [getattr(one.after, field).g is not None for one in self._two_rounds]
-        if takes[: self.period] != takes[self.period :]:
-            refuse("with a bias correction, all rounds must take their squares alike")
+        """How many the field has taken, if all rounds take them alike."""
+        takes = self._takes(field)
         rounds, steps = divmod(t, self.period)
-        return rounds * sum(takes[: self.period]) + sum(takes[:steps])
+        return rounds * sum(takes) + sum(takes[:steps])

@@ -89,7 +89,8 @@ class _Step:
         return root_above(sum(stored) + unstored, EPS_DIGITS)
 
     def _factor(self, base: Fraction, field: str) -> Factor:
-        return Factor(float(base), self.laws.squares_before(field, self.t) + 1)
+        per_round = self.laws.squares_before(field, self.laws.period)
+        return Factor(float(base), self.laws.squares_before(field, self.t) + 1, Fraction(per_round))
 
     def _check_correction(
         self, correction: Correction, numerator: Numerator, momentum: Momentum, squares: Squares

@@ -77,6 +77,8 @@ class Root:
         return replace(self, eps=self.eps + _positive(eps) / self.scale)
 
     def __mul__(self, factor: object) -> Root:
+        if not _positive(factor):
+            refuse("its root is multiplied by 0")
         return replace(self, scale=self.scale * _positive(factor))
 
     def __truediv__(self, divisor: object) -> Root:
