@@ -30,6 +30,7 @@ from verify_rates.theory.symbolic.vectors.errors import NoCompressor, NoMixing
 
 SAMPLE_NEEDS_N = "a sample leaves a variance that depends on the number n of workers; give it."
 OWN = 0  # the number of the workers' function; the further functions of a sum follow
+MEANS_OF_CONVEX_SAMPLES = ("smooth_strongly_convex", "quadratic")  # of functions that are smooth and convex
 
 
 class Word(enum.StrEnum):
@@ -195,6 +196,12 @@ class Writer(World):
     def grad_pair(self, x: Vec, y: Vec) -> tuple[Vec, Vec]:
         if not self.noisy:
             return self.full_grad(x), self.full_grad(y)
+        if self.setting.minimiser and self.setting.functions.name not in MEANS_OF_CONVEX_SAMPLES:
+            self.refuse(
+                "grad_pair",
+                "with noise its samples count as smooth and convex, which the class "
+                f"{self.setting.functions.name!r} is not; give smooth_strongly_convex, quadratic or smooth",
+            )
         if self.setting.L_sample is None:
             self.refuse("grad_pair", "nothing says how the noise at two points goes together; rate takes L_sample")
         return self.grad(x), self._result(Call(Word.SAME_GRAD, y))

@@ -6,7 +6,7 @@ Each must be true when it is read literally: a problem that meets all of them mu
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from verify_rates.solvers.words import Kind, of_each_worker
@@ -138,9 +138,34 @@ def objective(record: Record) -> Iterator[Sentence]:
     yield Sentence(f"x* {verb} {total}", latex)
 
 
+def _of_each_worker(record: Record) -> list[str]:
+    """The terms of the objective that differ by worker.  zeta2_star bounds the gradients of their sum."""
+    return [name for name in record.objective if name == record.own_function or of_each_worker(name)]
+
+
+def _which_subgradients(record: Record) -> str:
+    """At a corner, other subgradients may be smaller than those that the bound speaks of."""
+    kinds = [get_class(record.terms[name]["class"]) for name in _of_each_worker(record)]
+    has_corners = any(
+        kind.lipschitz or kind.indicator or not kind.takes_L or kind.name == "convex_quadratic_growth" for kind in kinds
+    )
+    return ", for subgradients that show x* to be optimal" * has_corners
+
+
+def _own_sum(record: Record, index: str, written: Callable[[str], str] = str) -> str:
+    """Those terms with an index; empty if the workers' function is the only one."""
+    names = _of_each_worker(record)
+    if names == [record.own_function]:
+        return ""
+    return " + ".join(written(name.removesuffix("_i")) + index for name in names)
+
+
 def alike_at_minimiser(record: Record) -> str:
     """What zeta2_star = 0 says.  At a corner of another term, a shared minimiser allows different gradients."""
-    return "the workers' gradients at x* are equal" if record.is_sum else "all workers share a minimiser"
+    if not record.is_sum:
+        return "all workers share a minimiser"
+    own = _own_sum(record, "_i")
+    return f"the workers' gradients {f'of {own} ' if own else ''}at x* are equal{_which_subgradients(record)}"
 
 
 def at_minimiser(record: Record) -> Iterator[Sentence]:
@@ -149,13 +174,18 @@ def at_minimiser(record: Record) -> Iterator[Sentence]:
         return
     if record.shares_minimiser:
         yield Sentence(alike_at_minimiser(record), "" if record.is_sum else r"$x^\star$ minimises every $f_i$")
+        return
+    text, latex = "grad f_i(x*)", r"\nabla f_i(x^\star)"
+    if _own_sum(record, ""):
+        text = " - ".join(f"grad ({_own_sum(record, index)})(x*)" for index in ("_i", ""))
+        latex = " - ".join(rf"\nabla ({_own_sum(record, index, symbol)})(x^\star)" for index in ("_i", ""))
     elif record.is_sum:
-        yield Sentence(
-            "mean ||grad f_i(x*) - grad f(x*)||^2 <= @",
-            rf"${AVERAGE}\|\nabla f_i(x^\star) - \nabla f(x^\star)\|^2 \le @$",
-        )
-    else:
-        yield Sentence("mean ||grad f_i(x*)||^2 <= @", rf"${AVERAGE}\|\nabla f_i(x^\star)\|^2 \le @$")
+        text += " - grad f(x*)"
+        latex += r" - \nabla f(x^\star)"
+    which = _which_subgradients(record)
+    yield Sentence(
+        f"mean ||{text}||^2 <= @{which}", rf"${AVERAGE}\|{latex}\|^2 \le @$" + which.replace("x*", r"$x^\star$")
+    )
 
 
 def everywhere(record: Record) -> Iterator[Sentence]:
