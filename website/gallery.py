@@ -1,5 +1,6 @@
 """Write the gallery of methods into docs/gallery: each method's rule, its proved rate, and runs under that rate.
 
+A theorem for all parameters comes from its certificate in docs/complexities, which is checked and not searched again.
 ``--check`` writes nothing, and compares the texts and their numbers with the stored ones.
 """
 
@@ -9,6 +10,7 @@ import argparse
 import inspect
 import io
 import json
+import re
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -21,10 +23,18 @@ from PIL import Image
 import verify_rates as vr
 from verify_rates.guaranteed.curves import Guarantee
 from verify_rates.pages.compare import text_difference
+from verify_rates.proofs_check.certificates import confirm
 from verify_rates.solvers.method import get_method
+from verify_rates.solvers.traced.latex import parameter_symbol
+from verify_rates.theory.letters.symbols import parse
+from verify_rates.theory.lyapunov._letters.statement import Parameter, Range
+from verify_rates.theory.lyapunov._theorems.bound import LetterBound
+from verify_rates.theory.lyapunov._theorems.monomials import Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.typeset.text import Display, Latex
 
 FOLDER = Path(__file__).resolve().parents[1] / "docs" / "gallery"
+CERTIFICATES = FOLDER.parent / "complexities"
 PROBLEM = "quadratic(n=4, d=20, mu=0.1, sigma2=0.01, zeta2_star=0.01, radius=10)"
 SEEDS = 10
 SHOWN_DIGITS = 4
@@ -32,6 +42,21 @@ PICTURE_WIDTH = 880  # pixels
 PICTURE_COLOURS = 64
 TOP_HALF = {"compressor": "topk:10"}
 RING = {"topology": "ring"}
+THUMBNAIL_WIDTH = 240  # pixels
+SWITCHES = re.compile(r"; the rule is that for .*(?=\.$)")  # the end of a rule's legend
+SHIFTED = (Parameter("s", Range.COMPLEMENT), Parameter("omega", Range.ODDS))  # terms have 1 - s and 1 + omega
+RELATIONS = {"<": "<", "<=": r"\le"}
+MEASURES = {"distance": r"\|\bar x_k - x^\star\|^2", "function_gap": r"f(\bar x_k) - f^\star"}
+ASSUMPTIONS = {  # by the field of a certificate's problem, and its value
+    ("functions", "smooth_strongly_convex"): r"every $f_i$ is $L$-smooth",
+    ("mu", "mu"): r"every $f_i$ is $\mu$-strongly convex",
+    ("n", "n"): r"there are $n$ workers, and $x^\star$ minimises $f = \frac1n \sum_i f_i$",
+    ("delta", "delta"): r"$\|\mathcal C(v) - v\|^2 \le (1 - \delta) \|v\|^2$",
+    ("omega", "omega"): r"$\mathcal C$ is unbiased, with $\mathbb E\|\mathcal C(v) - v\|^2 \le \omega \|v\|^2$",
+    ("mixing", "['-s', 's']"): "the mixing matrix is symmetric, and its other eigenvalues lie in $[-s, s]$",
+    ("sigma2", "any"): r"gradients have [noise](../worst_cases.md#the-noise-model) of variance at most $\sigma^2$",
+    ("zeta2_star", "any"): r"$\frac1n \sum_i \|\nabla f_i(x^\star)\|^2 \le \zeta_\star^2$",
+}
 
 
 @dataclass(frozen=True)
@@ -80,7 +105,7 @@ EXAMPLES = (
     Example(
         "diloco",
         "DiLoCo with inner SGD",
-        "The outer optimiser has Nesterov's momentum. With inner AdamW there are runs, but no rate.",
+        "The outer optimiser has Nesterov's momentum. Inner AdamW has [a nonconvex rate](../nonlinear.md#adam).",
         {"gamma": 0.2, "H": 4, "alpha": 0.7, "beta": 0.5, "adam": 0},
         300,
     ),
@@ -131,13 +156,14 @@ INTRODUCTION = f"""# Gallery of methods
 
 Each page has a method's update rule, a rate that the tool proved, and runs under that rate.
 All three come from the step function alone, so [your own method](../methods.md) gets the same.
+Most pages also have [a theorem for all parameters](../letters.md), and [a table](../complexities.md) compares these.
 
 All methods run on one problem, `{PROBLEM}`.
 A rate holds for every problem with those constants. It says that the mean squared distance to the minimiser
 falls by a factor in each round, down to a floor. The step sizes are examples and are not tuned,
 so the table does not rank the methods. `verify-rates list methods` names all that the tool knows.
 
-| method | idea | steps a round | factor a round | floor |
+| runs under the bound | method | steps a round | factor a round | floor |
 | --- | --- | --- | --- | --- |"""
 
 
@@ -169,6 +195,7 @@ def guarantee(example: Example) -> Guarantee:
 def page(example: Example, proved: Guarantee) -> str:
     """The Markdown of one method."""
     last = np.flatnonzero(np.isfinite(proved.bound))[-1]
+    rule = SWITCHES.sub("", vr.rule_latex(example.method, example.hyper).markdown)
     blocks = [
         f"# {example.title}",
         example.idea,
@@ -176,9 +203,10 @@ def page(example: Example, proved: Guarantee) -> str:
         f"After {proved.steps[last]} steps the bound is {proved.bound[last]:#.4g}, "
         f"and the mean of the runs is {proved.mean[last]:#.4g}.",
         "## Update rule",
-        vr.rule_latex(example.method, example.hyper).markdown,
-        "## Rate",
-        _without_rule(proved.rate.latex(proof=False)),
+        rule,
+        *_for_all_parameters(example, rule),
+        "## The rate in the picture",
+        _without_rule(proved.rate.latex(proof=False), _values(example, rule)),
         "## Code",
         f"```python\n{code(example)}\n```",
         "The step function:",
@@ -187,22 +215,90 @@ def page(example: Example, proved: Guarantee) -> str:
     return "\n\n".join(blocks) + "\n"
 
 
-def _without_rule(latex: Latex) -> str:
+def _values(example: Example, rule: str) -> list[str]:
+    """The hyper-parameters that the rule shows."""
+    hyper = get_method(example.method).hypers(**example.hyper)._asdict()
+    return [f"${parameter_symbol(name)} = {float(hyper[name]):g}$" for name in hyper if _shows(rule, name)]
+
+
+def _shows(rule: str, name: str) -> bool:
+    return parameter_symbol(name) in rule
+
+
+def _without_rule(latex: Latex, values: Sequence[str]) -> str:
     """A theorem opens with the rule and its legend, which the page has already."""
-    theorem = latex.blocks[0]
-    opening, *blocks = theorem.blocks
-    assert isinstance(blocks[0], Display)
-    parameters = opening.markdown().partition(" Its step")[0]
-    rest = [block.markdown() for block in blocks[1:]]
-    if rest[0].startswith("Here"):
-        rest[0] = r"Its gradients $\tilde\nabla f_i$ are stochastic."
-    return "\n\n".join([f"**Theorem.** {parameters} {rest[0]}", *rest[1:]])
+    _, rule, *blocks = latex.blocks[0].blocks
+    assert isinstance(rule, Display)
+    paragraphs = [block.markdown() for block in blocks]
+    if paragraphs[0].startswith("Here"):
+        del paragraphs[0]
+    opening = rf"**Theorem.** Run this rule with {listed(values)}, and stochastic gradients $\tilde\nabla f_i$."
+    return "\n\n".join([opening, *paragraphs])
+
+
+def _terms(formula: str) -> list[Monomial]:
+    return monomials_of(parse(formula.replace("^", "**")), SHIFTED)
+
+
+def _sum(formula: str) -> str:
+    return " + ".join(term.latex() for term in _terms(formula))
+
+
+def _bound(certificate: Mapping) -> LetterBound:
+    def terms(multiples: Mapping[str, str]) -> list[Monomial]:
+        products = (term * factor(name) for name, multiple in multiples.items() for term in _terms(multiple))
+        return sorted((term.rounded_up() for term in products), key=lambda term: (term.power("gamma"), term.text()))
+
+    assert certificate["take"] == "last"
+    stated = certificate["bound"]
+    (progress,) = _terms(f"1 - ({stated['factor']})")
+    return LetterBound([], progress, certificate["lag"], terms(stated["start"]), terms(stated["floor"]))
+
+
+def _range(parameter: Mapping) -> str:
+    relation, low = parameter["low"]
+    text = f"{_sum(low) or 0} {RELATIONS[relation]} {in_latex(parameter['name'])}"
+    if not parameter["highs"]:
+        return f"${text}$"
+    (relation,) = {relation for relation, _ in parameter["highs"]}
+    highs = [_sum(high) for _, high in parameter["highs"]]
+    least = highs[0] if len(highs) == 1 else rf"\min\bigl\{{{', '.join(highs)}\bigr\}}"
+    return f"${text} {RELATIONS[relation]} {least}$"
+
+
+def _for_all_parameters(example: Example, rule: str) -> list[str]:
+    """The section with the theorem of the method's stored certificate, if it has one."""
+    path = CERTIFICATES / f"{example.method}.strong.json"
+    if not path.exists():
+        return []
+    certificate = json.loads(path.read_text(encoding="utf-8"))
+    confirm(certificate)
+    hyper, measure = certificate["about"]["hyper"], MEASURES[certificate["about"]["measure"]]
+    fixed = [name for name, value in hyper.items() if value != name and _shows(rule, name)]
+    values = [f"${in_latex(name)} = {_sum(hyper[name])}$" for name in fixed]
+    region = listed([*values, *map(_range, certificate["parameters"])])
+    assumptions = [ASSUMPTIONS[name, str(value)] for name, value in certificate["problem"].items() if value]
+    bound = _bound(certificate)
+    start, *floor = bound.terms(latex=True)
+    unit = "rounds" if "H" in hyper else "steps"
+    return [
+        "## A theorem for all parameters",
+        f"**Theorem.** Run this rule with {region}. Assume:",
+        "\n".join(f"- {assumption}" for assumption in assumptions),
+        rf"Let $\bar x_k$ be the mean model after $k$ {unit}, and $D = \|\bar x_0 - x^\star\|^2$. "
+        rf"Then for all $k \ge {bound.first}$,",
+        Display([rf"\mathbb E\bigl[{measure}\bigr] &\le {start}", rf"&\quad + {' + '.join(floor)}."]).markdown(),
+        f"`verify-rates check-certificate` checks [its proof](../complexities/{path.name}). "
+        "The start is as below. A rate at given numbers allows longer steps, and is mostly sharper.",
+    ]
 
 
 def row(example: Example, proved: Guarantee) -> str:
     """The method's line in the overview."""
     rate = proved.rate
-    cells = [f"[{example.title}]({example.method}.md)", example.idea, str(rate.steps_per_round)]
+    picture = f'<img src="{example.method}.png" width="{THUMBNAIL_WIDTH}" alt="{example.title}: runs and bound">'
+    name = f"[{example.title}]({example.method}.md). {example.idea}"
+    cells = [f"[{picture}]({example.method}.md)", name, str(rate.steps_per_round)]
     return f"| {' | '.join(cells)} | {_rounded_up(rate.factor)} | {_rounded_up(rate.floor)} |"
 
 
