@@ -153,7 +153,7 @@ def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]
         f"One run of `python benchmarks/worst_case.py --docs` on {os.cpu_count()} shared cores of {processor()}; "
         f"{versions}.",
         "Both sides pose and solve the problem and return a value; "
-        "ours also verifies two ends and records an instance.",
+        "ours also verifies two bounds and records an instance.",
         "",
         "Gradient descent, L-smooth convex, step 1/L, `f(x_N) - f*` from distance 1; the truth is `L/(4 N + 2)`. "
         "Errors are relative.",
@@ -178,7 +178,7 @@ def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]
         "",
         "| | value less the known rate | s |",
         "| --- | --- | --- |",
-        f"| ours, lower and upper end | {f['lower'] - f['truth']:+.1e}, "
+        f"| ours, lower and upper bound | {f['lower'] - f['truth']:+.1e}, "
         f"{f['upper'] - f['truth']:+.1e} | {f['seconds']:.4f} |",
         f"| PEPit | {f['pepit'] - f['truth']:+.1e} | {f['pepit_seconds']:.3f} |",
         "",
