@@ -272,6 +272,12 @@ def test_bad_input_gets_one_sentence_and_no_file(line, code, said, run):
     ) and said in result.stderr
 
 
+def test_the_certificate_of_a_theorem_for_all_parameters_is_refused(run):
+    Path("theorem.json").write_bytes((ROOT / "docs" / "complexities" / "gd.strong.json").read_bytes())
+    result = run("prove theorem.json")
+    assert result.exit_code == 2 and "the certificate of a rate" in result.stderr
+
+
 PAGES = "\n".join(
     page.read_text(encoding="utf-8") for page in (ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md")))
 )
