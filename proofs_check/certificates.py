@@ -89,7 +89,7 @@ def certify(
     Parameters
     ----------
     method, hyper, steps, problem : as for :func:`verify_rates.worst_case`; numbers mean what was typed, so 0.1 is 1/10.
-    bound : the claimed bound; by default the upper end of the worst case.
+    bound : the claimed bound; by default the upper bound of the worst case.
     inflate : by how much more is proved, relatively: an exact bound leaves no room for the rounding of multipliers.
 
     Errors
@@ -140,7 +140,7 @@ def _hint(statement: Statement, steps: int, problem: Mapping[str, Any]) -> str:
 
 
 def to_prove(found: Any) -> float:
-    """The upper end of a worst case, or 0 where both ends are 0 but for the solver's last digits."""
+    """The upper bound of a worst case, or 0 where both bounds are 0 but for the solver's last digits."""
     return 0.0 if -NOTHING < found.lower <= 0 <= found.upper < NOTHING else found.upper
 
 

@@ -111,7 +111,7 @@ class Setting:
     functions : class of every f_i: "smooth_strongly_convex" (mu = 0:
         convex), "smooth" (nonconvex), or another of ``list classes``.
         Or a sum, as for ``worst_case``: ``"f: cocoercive + h: monotone(mu=mu)"``.
-        Its constants may use the claim's letters.
+        Its constants may use the claim's parameters.
     n : "any", or a number of workers.
     compressor : class of the compressor, "contractive" (delta), "absolute" (Delta2), "unbiased" (omega),
         or "" for none.
@@ -164,7 +164,7 @@ class Claim(Typeset):
     method : the method that it is about, or its name ("" for a statement about formulas alone).
     kind : bound | identity | iff | table | property.
     measure : name of a measure, or ``measure(s, w, h)``.  The check compares it with ``bound``.
-        Two more forms are for ``grid`` only.  ``measure(s, w, h, *, L, mu)`` gets the named letters.
+        Two more forms are for ``grid`` only.  ``measure(s, w, h, *, L, mu)`` gets the named parameters.
         ``measure="contraction"`` is the factor per round.
     take : last | best | mean | average_iterate.  For ``grid`` only, "run" gives the measure the list of all states.
         In a random run, "best" is the least expectation over the steps.
@@ -172,7 +172,7 @@ class Claim(Typeset):
         With "<=" no run exceeds the bound.
         With ">=" and "==" some instance reaches the bound, so a run below it shows nothing.
     bound : text of an expression in the standard symbols (``theory.letters.symbols``); ``N`` is the number of steps.
-        ``O(...)`` and the letters C, C1 to C4 are unknown constants; the check then says how large they must be.
+        ``O(...)`` and C, C1 to C4 are unknown constants; the check then says how large they must be.
     lets : definitions, in order, of further symbols or of hyper-parameters (for example the step size).
     when : conditions; a parameter point that violates one is not part of the claim.  With ``check`` they are about its
         arguments, such as ``"k <= d"`` or ``"d % n == 0"``, and limit the attack.
@@ -188,15 +188,15 @@ class Claim(Typeset):
     partial : the worst cases of ``grid`` cover only a part of the claim, so they do not prove it.
     runs : parameter points of the simulations; the keys problem, compressor, topology, seeds, x0 choose what is run.
         A problem is a text as for ``simulate``, or a dict.
-        For a text alone, or a run without letters, the letters are chosen.
+        For a text alone, or a run without parameters, the parameters are chosen.
     families : instance families searched for a violation.
     check : a check that is not a bound, as a function or its dotted path ``module:function``.  It gets each point of
         ``grid`` and returns ``theory.protocols.evidence.Found``.  :func:`claim` declares such a claim as a decorator.
     tight : the bound is the exact worst case.
     expect : "holds", or "fails" for a claim that is known to be false.
     not_checkable : the reason why nothing can be checked.
-    domain : the ranges that an attack searches, by letter or by argument of ``check``.  A range is a pair (least,
-        largest) or a list of choices; whole ends mean whole numbers.
+    domain : the ranges that an attack searches, by parameter or by argument of ``check``.  A range is a pair (least,
+        largest) or a list of choices; whole limits mean whole numbers.
         Letters have natural ranges without it, but the arguments of a check do not.
     printed : what the source says, in its own letters.  ``statement`` is our reading of it.
     covers : says that ``check`` needs no domain.  "numbers": the statement is about given numbers.  "symbols":
@@ -312,7 +312,7 @@ class Claim(Typeset):
             self.take == "run" or self.measure == CONTRACTION or letters_in(self.measure) or letters_in(self.initial)
         ):
             raise UsageError(
-                f"claim {self.id}: runs cannot read take='run', a contraction, or a measure with letters; "
+                f"claim {self.id}: runs cannot read take='run', a contraction, or a measure with parameters; "
                 "give a grid only."
             )
         if not self.source:

@@ -74,8 +74,8 @@ def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
     options : further arguments of the analysis that have one value, as ``steps=5``.
 
     The columns are the keys, then ``value``, ``lower``, ``upper`` and ``status``.
-    For an exact analysis, ``value`` is the upper end.
-    For runs, it is the median over the seeds at the last step, and the ends are their range.
+    For an exact analysis, ``value`` is the upper bound.
+    For runs, it is the median over the seeds at the last step, and the bounds are their range.
     A refused point gets NaN and the reason.
     For a rate, it is the floor; with ``rounds`` the bound there, and with ``target`` the steps to it.
     The bound's numbers follow.

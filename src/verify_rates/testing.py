@@ -108,7 +108,7 @@ def cases(claim: str | Claim) -> st.SearchStrategy[Case]:
     name = claim.id
     ways = arenas(claim)
     if not ways:
-        raise UsageError(f"claim {name} has no letter that could vary; give it a bound, or a domain.")
+        raise UsageError(f"claim {name} has no parameter that could vary; give it a bound, or a domain.")
 
     def within(arena: Arena) -> st.SearchStrategy[Case]:
         domain = arena.domain

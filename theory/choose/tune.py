@@ -157,7 +157,7 @@ def tune(
     hyper : parameters that stay as they are.
     over : the parameters to choose, by name or with their ranges ``{"gamma": (low, high)}``;
         ``gamma`` on a logarithmic scale.
-        The default ranges of ``gamma`` and ``eta`` grow while their upper end is best.
+        The default ranges of ``gamma`` and ``eta`` grow while their top is best.
     by : "contraction" (:func:`contraction`), "worst_case" (:func:`worst_case`), or "quadratic": the largest squared
         spectral radius on quadratics with curvatures from mu to L, nothing lost in compression.  Default: "worst_case"
         with ``steps``, else "contraction".

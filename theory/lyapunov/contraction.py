@@ -108,7 +108,7 @@ class Contraction(LyapunovAnswer):
 
     def _lines(self) -> Iterator[str]:
         yield from self._assumptions()
-        yield f"{'verified' if self.rigorous else 'upper end verified'}: {self.why}"
+        yield f"{'verified' if self.rigorous else 'upper bound verified'}: {self.why}"
 
     def latex(self) -> Latex:
         """The update rule, the assumptions and the factor, as a theorem.  A notebook shows it typeset."""
@@ -230,9 +230,11 @@ def _of_long_round(search: LongContraction) -> Contraction:
             why = f"none can contract, because on quadratics the state's square grows by the factor {lower:.6g}."
         return replace(_without_ends(Status.NO_V, why), statement=statement)
     upper = at_least(search.proof.factor)
-    why = "a chain of storages proves the upper end in fractions, and V bounds ||x - x*||^2; quadratics reach the lower"
+    why = (
+        "a chain of storages proves the upper bound in fractions, and V bounds ||x - x*||^2; quadratics reach the lower"
+    )
     if lower < 1 <= upper:
-        why += "; an upper end above 1 does not show divergence"
+        why += "; an upper bound above 1 does not show divergence"
     return Contraction(lower, upper, True, Status.SOLVED, why, search.lyapunov(search.proof), None, 0.0, statement)
 
 
@@ -302,7 +304,7 @@ def _candidates(posed: Posed, on_quadratics: float) -> Iterator[tuple[Posed, Can
 
 
 def _verified(one_round: Round, posed: Posed, candidate: Candidate | None, on_quadratics: float) -> Contraction:
-    """Verify a candidate, and find the lower end."""
+    """Verify a candidate, and find the lower bound."""
     if candidate is None:
         return _why_none(posed, on_quadratics)
     V = posed.lyapunov(candidate.P)
@@ -326,11 +328,11 @@ def _lower_end(posed: Posed, candidate: Candidate, upper: float, on_quadratics: 
     has_room = upper - on_quadratics > closest * upper and not posed.conic.mixed
     on_instance = from_instance(posed, candidate.P, upper) if has_room else -math.inf
     if max(on_instance, on_quadratics) == -math.inf:
-        return -math.inf, "no lower end is known"
+        return -math.inf, "no lower bound is known"
     if on_instance >= on_quadratics:
-        return on_instance, "no V of these vectors beats the lower end"
+        return on_instance, "no V of these vectors beats the lower bound"
     divergence = ", so the method's state diverges on it" if on_quadratics > 1 else ""
-    return on_quadratics, f"a quadratic reaches the lower end{divergence}"
+    return on_quadratics, f"a quadratic reaches the lower bound{divergence}"
 
 
 def _workers(one_round: Round, posed: Posed) -> str:

@@ -109,7 +109,7 @@ def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: An
     Errors
     ------
     As for :func:`contraction`.  Unsupported also for a class that is defined by its minimiser,
-    and for a sum unless the method rests at x*.
+    and for a sum unless its fixed point is x*.
 
     Example
     -------

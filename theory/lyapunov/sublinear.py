@@ -87,8 +87,8 @@ def sublinear(
     Guarantee
     ---------
     The sum over any N rounds from the start is at most ``upper * growth^N * D``, and ``growth`` is at most 1 + 1e-6.  D
-    is ``||x_0 - x*||^2``.  If the state rests beside x*, as in many splitting methods,
-    D is its squared distance to the state at rest.
+    is ``||x_0 - x*||^2``.  If the fixed point lies beside x*, as in many splitting methods,
+    D is the squared distance of the first state to it.
 
     Parameters
     ----------

@@ -137,7 +137,7 @@ def _workers(setting: Setting, world: PepWorld) -> str:
         clauses.append(f"n = {setting.n}, in expectation over independent draws")
     elif len(setting.eigenvalues) > 1:
         fewest = 2 * len(setting.eigenvalues)
-        clauses.append(f"every n >= {fewest}, as in the instance; the upper end also holds for fewer workers")
+        clauses.append(f"every n >= {fewest}, as in the instance; the upper bound also holds for fewer workers")
     else:
         clauses.append("every n >= 2")
     if setting.sampled:

@@ -1,4 +1,4 @@
-"""The result of a worst case: two ends, their reasons, and the instance that reaches the lower end."""
+"""The result of a worst case: two bounds, their reasons, and the instance that reaches the lower bound."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ WITHOUT_VALUE: dict[str, str] = {
     Status.UNBOUNDED: "no finite bound follows",
     Status.UNCONTROLLED: "no finite bound follows",
     Status.INFEASIBLE: "there is no instance",
-    Status.FAILED: "no upper end was verified",
+    Status.FAILED: "no upper bound was verified",
 }
 
 
@@ -40,13 +40,13 @@ class WorstCase(Told):
 
     Attributes
     ----------
-    lower, upper : ends, in the measure's own unit; ``-inf`` and ``inf`` where nothing is known.
-    rigorous : the upper end was verified after the solve, and so was the lower end unless the result is an upper bound
-        only.  An end that was not verified is never shown.  Verification is numerical, with named allowances (see
+    lower, upper : bounds, in the measure's own unit; ``-inf`` and ``inf`` where nothing is known.
+    rigorous : the upper bound was verified after the solve, and so was the lower one unless the result is an upper
+        bound only.  One that was not verified is never shown.  Verification is numerical, with named allowances (see
         ``theory.sdp``); a certificate is exact.
     exact : the semidefinite program is the worst case itself; False: its value is an upper bound on it.
     why : the reason for either.
-    status : "solved", "inaccurate" (an upper end alone), "unbounded", "uncontrolled" (unbounded too, but the value
+    status : "solved", "inaccurate" (an upper bound alone), "unbounded", "uncontrolled" (unbounded too, but the value
         grows more slowly than the squared size of an instance), "infeasible" or "failed".
     gap : ``upper - lower``; without an instance it is ``program_gap``.
     program_gap : the distance between the verified ends of the semidefinite program.
@@ -54,7 +54,7 @@ class WorstCase(Told):
     size : orders of the Gram matrices, number of inequalities, of points.
     statement : the problem in plain data.
     multipliers : of the named inequalities, in the problem's own units;
-        none where a chain of potentials proves the upper end.
+        none where a chain of potentials proves the upper bound.
     instance : points, gradients, function values and answers that reach ``lower``; None where there is none.
     growing : where the worst case is infinite, instances of growing size whose values grow;
         ``instance`` is the last one.
@@ -91,7 +91,7 @@ class WorstCase(Told):
 
     @property
     def relaxation(self) -> tuple[float, float] | None:
-        """Both ends of the program, where it allows more than the question does.  Its lower end refutes nothing."""
+        """Both bounds of the program, where it allows more than the question does.  Its lower bound refutes nothing."""
         return (self.upper - self.program_gap, self.upper) if self.ok and not self.exact else None
 
     @property

@@ -119,7 +119,7 @@ def sweep(
         click.echo(answer_first(_least(rows, list(varied))))
         print_rows([{k: f"{v:.9g}" if isinstance(v, float) else v for k, v in row.items()} for row in rows])
     if not as_json:
-        value = "the measure after the last step" if measure == "simulate" else "the upper end"
+        value = "the measure after the last step" if measure == "simulate" else "the upper bound"
         if measure == "rate":
             value = "the steps to the target" if "target" in axes else "the bound" if "rounds" in axes else "the floor"
         shared = (

@@ -193,7 +193,7 @@ def _draw_worst_cases(axes: Axes, proved: Guarantee, recorded: np.ndarray) -> No
     steps, lower, upper = np.array(proved.worst_cases).T
     places = np.interp(steps, proved.history.steps, recorded)
     exact = np.allclose(lower, upper, rtol=ENDS_MEET_RTOL, atol=0)
-    label = "exact worst case" if exact else "worst case, upper end"
+    label = "exact worst case" if exact else "worst case, upper bound"
     axes.plot(places, upper, "o", color=figures.BLACK, markersize=3, zorder=4, label=label)
 
 

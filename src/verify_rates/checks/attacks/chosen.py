@@ -151,7 +151,7 @@ def _completed(claim: Claim, bare: Point) -> Point:
     point = _admitted(domain, hyper._field_defaults | USUAL | usual) or next(candidates(domain, Front("", ""), 0), None)
     if point is None:
         raise UsageError(
-            f"claim {claim.id}: no letters were found that meet its conditions on {problem.name}; give them in the run."
+            f"claim {claim.id}: no values were found that meet its conditions on {problem.name}; give them in the run."
         )
     letters = {name: point[name] for name in sorted(free)}
     return run | (letters or {"n": problem.n})  # without any letter it would stay bare

@@ -12,15 +12,15 @@ from verify_rates.checks.base.verdicts import PART, Check
 class Direction(enum.Enum):
     """How the solved problem lies to the claim's."""
 
-    WIDER = "it has more instances, so only its upper end counts"
-    NARROWER = "it has fewer instances, so only its lower end counts"
+    WIDER = "it has more instances, so only its upper bound counts"
+    NARROWER = "it has fewer instances, so only its lower bound counts"
 
 
 class Reduction(enum.Enum):
     """A question that stands in for the claim's.  A sample of instances is narrower: it gives at most "consistent"."""
 
     RELAXED = Direction.WIDER, "the program's conditions are necessary only, and no instance is known"
-    IGNORED_LETTER = Direction.WIDER, "the claim limits a letter that the program does not have"
+    IGNORED_LETTER = Direction.WIDER, "the claim limits a parameter that the program does not have"
     LINEAR_RELATIONS = Direction.WIDER, "all states with the linear relations of a run, for those that runs reach"
     ANY_STATE = Direction.WIDER, "all states, for those that runs reach"
     DECLARED_PART = Direction.NARROWER, "the claim says that its grid covers a part"
@@ -44,7 +44,7 @@ def reduced(check: Check, reduction: Reduction, remark: str = "") -> Check:
     check = check.with_remark(remark)
     if reduction.direction is Direction.WIDER:
         return replace(check, lower=-math.inf, witness=None)
-    # An upper end below a value that the claim says is reached refutes it only for the whole class,
+    # An upper bound below a value that the claim says is reached refutes it only for the whole class,
     # or for the point's own workers.
     keeps_upper = check.relation == "<=" or reduction is Reduction.LISTED_WORKERS
     return replace(check, kind=PART, proves=False, upper=check.upper if keeps_upper else math.inf)

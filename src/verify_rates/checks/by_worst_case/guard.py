@@ -1,6 +1,6 @@
 """Quick runs that guard a verdict.  They call the user's own Python on a few members of the class.
 
-A verified upper end covers all of them.  So a run that passes it shows that the analysis has misread the step or the
+A verified upper bound covers all of them.  So a run that passes it shows that the analysis has misread the step or the
 question.
 """
 
@@ -44,7 +44,7 @@ class Run(NamedTuple):
 
 
 def guarded(check: Check, question: Question, hyper: Point) -> Check:
-    """The check of a worst case, disputed if a run passes its upper end."""
+    """The check of a worst case, disputed if a run passes its upper bound."""
     return _compared(check, partial(_reached, question, question.method.hypers(**hyper)), "reaches")
 
 
@@ -73,7 +73,7 @@ def _beside(worst_case: Check, certain_runs: list[Check]) -> Check:
         share = run.lower / run.bound
         most = worst_case.upper / worst_case.bound
         if min(run.bound, worst_case.bound) > 0 and share > most + RTOL_SDP:
-            reason = f"a run reaches {share:.9g} times the bound, and the upper end is {most:.9g} times the bound"
+            reason = f"a run reaches {share:.9g} times the bound, and the upper bound is {most:.9g} times the bound"
             return disputed(worst_case, reason)
     return worst_case
 
@@ -97,7 +97,9 @@ def _compared(check: Check, run: Callable[[Shape], float], verb: str) -> Check:
         return check.with_remark(UNGUARDED)
     if reached <= check.upper + RTOL_SDP * abs(check.upper):
         return check
-    return disputed(check, f"a run of the step as written {verb} {reached:.9g}, above the upper end {check.upper:.9g}")
+    return disputed(
+        check, f"a run of the step as written {verb} {reached:.9g}, above the upper bound {check.upper:.9g}"
+    )
 
 
 def _tried(run: Callable[[Shape], float], shape: Shape) -> float:

@@ -24,7 +24,7 @@ OPTIONS = (
         "--latex", type=OUTPUT, metavar="FILE", help="Write the theorem as a page of LaTeX; that of rate has its proof."
     ),
     click.option("--proof", is_flag=True, help="The page must have a proof. Without --latex it is printed."),
-    click.option("--formula", is_flag=True, help="Find the answer in letters, and the region in which it holds."),
+    click.option("--formula", is_flag=True, help="Find the answer as a formula, and the region in which it holds."),
     click.option("--formula-seconds", type=NUMBER, metavar="S", help="CPU time for --formula (default: 30, noisy 60)."),
 )
 

@@ -15,7 +15,7 @@ with later():
 
 WIDE = 0.01  # share of the proved progress by which the ends of a factor may differ without a remark
 MEANINGS = {
-    "gap": "upper end minus lower end",
+    "gap": "upper bound minus lower bound",
     "steps": "calls of the step function; each local step counts",
     "L": "the default of --L is 1",
     "mu": "the default of --mu is 0",
@@ -27,7 +27,7 @@ MEANINGS = {
     "omega": "every unbiased compressor with E||C(v) - v||^2 <= omega ||v||^2",
     Key.WARM_UP_ROUNDS: "the rate holds from this round on; 0 is the start",
     "slowest quadratic": (
-        "it reaches the lower end; the class allows it, but a particular problem or compressor may do better"
+        "it reaches the lower bound; the class allows it, but a particular problem or compressor may do better"
     ),
     "take": "the iterate that is measured",
     "apart": "each worker is modelled separately",
@@ -61,10 +61,10 @@ def explained(found: Any, with_V: bool = True) -> dict[str, str]:
         rows["gradients"] = "without noise"
     if getattr(found, "contracts", False):
         span = "a step, in expectation" if found.statement.get("coins") else "a round"
-        rows["factor"] = f"V is multiplied by at most the upper end in {span}; V scales like a squared distance"
+        rows["factor"] = f"V is multiplied by at most the upper bound in {span}; V scales like a squared distance"
         if found.upper - found.lower > WIDE * (1 - found.upper):
             rows["wide interval"] = (
-                "the upper end is the best V that was found, and the method may be faster; "
+                "the upper bound is the best V that was found, and the method may be faster; "
                 "a larger --ahead (at most 4) gives V more gradients, and often lowers it"
             )
     if getattr(found, "distance", None) is not None and found.ok:
@@ -85,7 +85,7 @@ def _meanings(found: Any) -> dict[str, str]:
     if asked.get("mixing") and not asked.get("apart"):
         meanings["mixing"] = (
             "range of the gossip matrix's eigenvalues, apart from the eigenvalue 1. "
-            "A topology only sets this range: the upper end holds for it, and the lower end may need another matrix"
+            "A topology only sets this range: the upper bound holds for it, and the lower bound may need another matrix"
         )
     if isinstance(asked.get("initial"), str):
         meanings["initial"] = (
