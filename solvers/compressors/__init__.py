@@ -24,6 +24,7 @@ from verify_rates.solvers.compressors import common as common  # registers them
 from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay, two_way
 from verify_rates.solvers.compressors.base import REGISTRY, BaseCompressor
 from verify_rates.solvers.method import home
+from verify_rates.solvers.oracle import Compressor
 from verify_rates.solvers.own import called, reads, vectors
 from verify_rates.solvers.specs import read_value, split_spec, type_of_option
 from verify_rates.solvers.traced.outside import fingerprint
@@ -228,10 +229,12 @@ def get_compressor(spec: Any, d: int | None = None) -> Any:
     return spec
 
 
-def _of_each_link(spec: object, d: int | None) -> TwoWay[BaseCompressor] | None:
+def _of_each_link(spec: object, d: int | None) -> TwoWay[Compressor] | None:
     """The two compressors, if one is given for each link."""
     links = two_way(spec)
-    return links and TwoWay(get_compressor(links.uplink, d), get_compressor(links.downlink, d))
+    if links is None:
+        return None
+    return TwoWay(get_compressor(links.uplink, d), get_compressor(links.downlink, d))
 
 
 def _parsed(text: str, d: int | None) -> BaseCompressor:

@@ -456,7 +456,6 @@ def sampled_bound(
 def _of_the_class(mixed: list[tuple[float, np.ndarray]], values: Mapping[str, float]) -> float:
     """A bound on the mean squared gradient norm for all functions with these constants; inf if none is found."""
     chances, matrices = zip(*mixed, strict=True)
-    constants = {name: values[name] for name in ("L", "sigma2", "zeta2_sup")}
     try:
         answer = rate(
             "gossip_sgd",
@@ -465,7 +464,9 @@ def _of_the_class(mixed: list[tuple[float, np.ndarray]], values: Mapping[str, fl
             mixing=switching(matrices, np.array(chances) / sum(chances)),
             rounds=int(values["N"]),
             initial_value=values["F0"],
-            **constants,
+            L=values["L"],
+            sigma2=values["sigma2"],
+            zeta2_sup=values["zeta2_sup"],
         )
     except (UsageError, Unsupported):
         return math.inf

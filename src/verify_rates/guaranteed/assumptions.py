@@ -45,7 +45,7 @@ class Arguments(TypedDict, total=False):
     zeta2_sup: float | None
     compressor: dict[str, float] | TwoWay[dict[str, float]]
     mixing: tuple[float, float]
-    sampled: object
+    sampled: int
     delays: str
 
 
@@ -89,7 +89,7 @@ def class_of(setup: Setup) -> ClassOfRun:
     if "gossip" in words:
         arguments["mixing"] = _spectrum(setup)
     if setup.options.get("sampled") is not None:
-        arguments["sampled"] = setup.options["sampled"]
+        arguments["sampled"] = whole(setup.options["sampled"], "sampled", 1)
     if setup.options.get("delays") is not None:
         arguments["delays"] = "any"
     strongly_convex = any(mu > 0 for _, _, mu in functions.values())

@@ -331,7 +331,7 @@ class ScriptedRound:
         def keeps(steps: Sequence[Script], k: int) -> bool:
             return all(step.vectors[k].mean == {k + 1: ONE} for step in steps)
 
-        renewals = (sum(p for p, steps in self.outcomes if not keeps(steps, k)) for k in self.heard)
+        renewals = (sum((p for p, steps in self.outcomes if not keeps(steps, k)), Fraction(0)) for k in self.heard)
         return min(filter(None, renewals), default=ONE)
 
     @property

@@ -167,6 +167,10 @@ class CheckedRecord(Unpacked):
         if max(settled_part, variance - limit, correlation) > REPLAY_RTOL * max(variance, limit):
             raise violation("the variance or the independence of what is random")
 
+    def class_of_compressor(self, shared: bool) -> dict[str, float]:
+        """The constants of the compressor of such a vector."""
+        return (shared and self.statement.get("downlink")) or self.statement["compressor"] or {}
+
     def _verify_message(self, message: RecordedMessage) -> None:
         error = message.m - message.v
         groups = self.statement.get("groups")

@@ -217,10 +217,6 @@ class ReplayWorld(CheckedRecord):
     def spread(self, v: np.ndarray) -> np.ndarray:
         return self._rows(v)
 
-    def class_of_compressor(self, shared: bool) -> dict[str, float]:
-        """The constants of the compressor of such a vector."""
-        return (shared and self.statement.get("downlink")) or self.statement["compressor"] or {}
-
     def compress(self, v: np.ndarray) -> np.ndarray:
         if self.sent < len(self.answers):
             recorded = self.answers[self.sent]
