@@ -11,6 +11,7 @@ from typing import TypedDict
 import numpy as np
 
 from verify_rates.checks.base.trust import Broken, vouch
+from verify_rates.errors import whole
 from verify_rates.problems.sums import Sum, as_term
 from verify_rates.problems.terms import Term
 from verify_rates.solvers.compressors._two_way import TwoWay
