@@ -1,5 +1,7 @@
 """A condition that forgets a parameter admits divergent runs, and the check finds them."""
 
+from dataclasses import replace
+
 import pytest
 
 import verify_rates as vr
@@ -102,3 +104,11 @@ def test_an_open_step_size_gets_a_warning():
 def test_the_statement_of_lupa_has_no_condition_of_ours():
     assert claims()["lupa.2"].when == ("zeta2_sup == 0", "n*H**3 <= N**2")
     assert claims()["lupa.2.long"].provenance == "derived"
+
+
+@pytest.mark.slow
+def test_no_small_constant_mends_a_wrong_power():
+    bound = "O(F0/(gamma*N) + L*gamma*sigma2/n + L**2*gamma**2*(sigma2 + zeta2_sup)/delta)"
+    result = checked(replace(delayed("gamma <= O(delta/L)", bound=bound), method="ef_sgd"))["mine.1"]
+    assert result.verdict is Verdict.REFUTED
+    assert result.replay().reproduced

@@ -90,7 +90,7 @@ def _searched_order(claim: Claim, seed: int, evidence: Evidence, furthest: bool 
         if not turn.ratio:
             continue
         terms = merged(terms, turn.terms)
-        growing = _without_constant(climb, turn.point, seed)
+        growing = _without_constant(climb, turn.point, seed, furthest)
         if growing and outcome(growing[0]) is Verdict.REFUTED:
             return growing
         doubts += growing
@@ -164,11 +164,14 @@ def _growing_ray(climb: Climb, point: Numbers) -> Ray | None:
     return climb.ray(inner, RAY_WORK) if grows else None
 
 
-def _without_constant(climb: Climb, point: Numbers, seed: int) -> list[Check]:
-    """The refutation and its answer, or an open answer if the growth is only estimated; empty without growth."""
+def _without_constant(climb: Climb, point: Numbers, seed: int, furthest: bool = False) -> list[Check]:
+    """The refutation and its answer, or an open answer if the growth is only estimated; empty without growth.
+
+    With ``furthest`` a ray may start at the point itself: the strictest conditions leave little of the inner ranges.
+    """
     face = climb.face
     family: Json
-    if ray := _growing_ray(climb, point):
+    if ray := _growing_ray(climb, point) or (climb.ray(point, RAY_WORK) if furthest else None):
         far_points = _far_points(climb, ray)
         growth = _growth(ray)
         family = {"powers": ray.powers, "exponent": ray.exponent, "missing": monomial(face, climb.along(ray, 3))}
