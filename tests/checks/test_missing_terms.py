@@ -101,7 +101,7 @@ def test_halves_with_coins_agree_with_a_sample():
 
 def test_the_missing_sampling_term_is_found_and_replays():
     found = attack(FEDAVG, points=30, explain=False)
-    assert "zeta2_star*L*gamma*H" in found.sentence
+    assert "zeta2_sup*L*gamma*H" in found.sentence
     assert replay(stored(FEDAVG.id, found.check.witness), FEDAVG).reproduced
 
 

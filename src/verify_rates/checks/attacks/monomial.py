@@ -31,6 +31,10 @@ def monomial(face: Face, point: Numbers) -> str:
         return ""
     sizes = case.values | {curvature: case.problem.high}
     factor = value / math.prod(sizes[name] ** power for name, power in powers.items())
+    if (
+        "zeta2_sup" in face.used and "zeta2_star" not in face.used
+    ):  # the claim's own measure, which is at least as large
+        powers = {"zeta2_sup" if name == "zeta2_star" else name: power for name, power in powers.items()}
     return _product(factor, powers) if SMALLEST_FACTOR < factor < LARGEST_FACTOR else ""
 
 
