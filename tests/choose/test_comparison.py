@@ -4,6 +4,7 @@ import json
 import math
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -13,10 +14,11 @@ from hard_runs import hard_run
 import verify_rates as vr
 from verify_rates.arguments.userfile import forget
 from verify_rates.cli import main
+from verify_rates.plots.decision import decision_figure
 from verify_rates.theory.choose import decision, rows
 from verify_rates.theory.choose._utilisation import utilisation
 from verify_rates.theory.choose.decision import Task
-from verify_rates.theory.choose.options import COLUMNS
+from verify_rates.theory.choose.options import COLUMNS, Option
 from verify_rates.theory.choose.pace import Network
 from verify_rates.theory.choose.rows import Compression, baseline, built_in, joining
 
@@ -304,3 +306,11 @@ def test_bad_input_is_one_sentence(wrong):
     done = CliRunner().invoke(main, [*PLAN, "--network", f"{REGIONS}:Frankfurt,London", *wrong.split()])
     assert done.exit_code == 2
     assert done.stderr.count("\n") == 1
+
+
+def test_a_long_name_of_the_winner_stays_inside_the_picture():
+    winner = Option("diloco", 256, 1.0, 0.8, "top 10%", 1, 1.0, run=600.0, guarantee=900.0, alike=None)
+    shares = SimpleNamespace(lengths=[1], exchanges=[SimpleNamespace(message="8 bits", shares=[0.5], overlaps=True)])
+    figure = decision_figure(SimpleNamespace(options=[winner], to_try=[], utilisation=shares, inputs={}))
+    figure.draw_without_rendering()
+    assert figure.axes[-1].title.get_window_extent().x1 <= figure.bbox.x1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import textwrap
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -19,6 +20,7 @@ MAX_NAMED = 5  # kinds in the legend; the others are grey
 MARKERS = "os^vD"
 GREY = "0.75"
 SHOWN_RANGE = 8  # times the winner's time; slower rows would squeeze the good ones
+TITLE_WIDTH = 34  # characters that fit above a panel
 MARGIN = 1.15  # above and below the times
 MULTIPLES = (1, 1.2, 1.5, 2, 3, 4, 6, 8)  # the ticks
 MESSAGE_COLOURS = ("0.1", "#8c510a", "#01665e", "#762a83", "#c51b7d")
@@ -99,4 +101,4 @@ def _panel(axes: Axes, decision: Decision, named: Sequence[str], seconds: Second
     axes.set_yticks([multiple * least for multiple in MULTIPLES if multiple * least < axes.get_ylim()[1]])
     axes.yaxis.set_major_formatter(lambda time, _: f"{time / least:.3g}x")
     axes.set_yticks([], minor=True)
-    axes.set_title(f"\N{BLACK STAR} {title}:\n{no_formula(winner.label)}", fontsize=10)
+    axes.set_title(f"\N{BLACK STAR} {title}:\n{no_formula(textwrap.fill(winner.label, TITLE_WIDTH))}", fontsize=10)
