@@ -10,6 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates.checks.reports._counterexamples import written
 from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.cli import main
 from verify_rates.solvers.method import REGISTRY
@@ -181,3 +182,15 @@ def test_a_changed_claim_in_a_witness_is_refused(witness_of_a_notebook, old, new
     assert old in text
     witness_of_a_notebook.write_text(text.replace(old, new))
     assert CliRunner().invoke(main, ["replay", str(witness_of_a_notebook)]).exit_code == 2
+
+
+def test_a_script_that_cannot_be_written_is_named(tmp_path):
+    done = CliRunner().invoke(main, ["check", "zen.4", "--jobs", "1", "--witness-dir", str(tmp_path)])
+    assert "Not written: a script for zen.4: its witness is no run" in done.output
+
+
+def test_a_long_script_says_so_before_it_runs(monkeypatch, tmp_path):
+    result = refuted(CLAIMS["a worst case"])
+    assert "Running" not in result.script()
+    monkeypatch.setattr(written, "LONG_RUN", 2)
+    assert ran(result.script(), tmp_path).stderr.startswith("Running 2 steps")

@@ -10,7 +10,6 @@ import shutil
 import sys
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -192,23 +191,25 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> No
             made = witness.stored_with_claim(r.claim, r.witness, source)
             try:
                 write_atomically(path, json.dumps(plain(made), indent=1) + "\n")
-                if folder:
-                    _keep_script(r, path.with_suffix(".counterexample.py"))
+                remark = _keep_script(r, path.with_suffix(".counterexample.py")) if folder else ""
             except OSError as e:
                 raise UsageError(f"cannot write the witness {str(path)!r}: {e.strerror or e}.") from None
             given = f" --from {source}" if source else ""
-            told.append(
-                f"{r.claim.id} is refuted; replay it with: verify-rates replay {path if folder else r.claim.id}{given}"
-            )
+            command = f"verify-rates replay {path if folder else r.claim.id}{given}"
+            told.append(f"{remark}{r.claim.id} is refuted; replay it with: {command}")
     for line in told[:REPLAYS_SHOWN]:
         say(line)
     if len(told) > REPLAYS_SHOWN:
         say(f"{len(told) - REPLAYS_SHOWN} more are refuted; each replays by its id.")
 
 
-def _keep_script(result: Result, path: Path) -> None:
-    with suppress(Unsupported):  # the witness is no run, or too large
+def _keep_script(result: Result, path: Path) -> str:
+    """Write the counterexample's script.  Returns a sentence with the reason if there is none."""
+    try:
         write_atomically(path, result.script())
+    except Unsupported as reason:
+        return f"Not written: {reason}. "
+    return ""
 
 
 def _kept(claim_id: str) -> Path:

@@ -19,6 +19,7 @@ from verify_rates.solvers.words import Kind
 from verify_rates.theory.claims import Claim
 
 MOST_STEPS, MOST_NUMBERS = 3e7, 3e9  # of a script: its steps, and these times its workers; about ten minutes
+LONG_RUN = 1e5  # steps from which a script says that it will take a while
 SHOWN_OF_SCHEDULE = 3
 
 HEAD = """\
@@ -46,6 +47,7 @@ TAKEN = {
         "[measure(State(*(field / STEPS for field in total)), h)]",
     ),
 }
+NOTICE = 'print(f"Running {STEPS:,} steps; this may take minutes.", file=sys.stderr)'
 SAMPLE = """\
 values = np.column_stack([np.array(run()) for _ in range({runs})])
 sample = values[np.argmin(values.mean(axis=1))]
@@ -118,7 +120,8 @@ def script_of(claim: Claim, witness: Json) -> str:
     words = words_in(steps) | {"full_grad" if word == "grad" else word for word in words_in(measures)}
     problem = example.text(words - COMMON.keys())
     workers = witness["point"].get("problem", {}).get("n", 1)
-    if example.steps * max(problem.runs, 1) > min(MOST_STEPS, MOST_NUMBERS / workers):
+    steps_in_all = example.steps * max(problem.runs, 1)
+    if steps_in_all > min(MOST_STEPS, MOST_NUMBERS / workers):
         raise Unsupported(f"a script of {example.steps:,} steps with {workers:,} workers: it would take too long")
     usual = "\n".join(f"{name} = {text}" for name, text in USUAL.items() if f"\n{name} =" not in problem.code)
     about = [f"A counterexample to {claim.id}: {claim.statement}", in_words(claim, witness)]
@@ -128,7 +131,7 @@ def script_of(claim: Claim, witness: Json) -> str:
         _section("the problem", problem.code),
         _section("the operations of the method", usual, *defined(COMMON, words)),
         _section("the method and the left side", *_method(example, steps, measures)),
-        _section("the run", _run(example, "START =" in problem.code)),
+        _section("the run", _run(example, "START =" in problem.code), NOTICE if steps_in_all >= LONG_RUN else ""),
         (SAMPLE.format(runs=problem.runs) if problem.runs else ENUMERATION)
         + "\n"
         + VERDICT.format(errors=STANDARD_ERRORS, **numbers),
