@@ -20,3 +20,4 @@ def test_no_command_is_left_as_text(method):
 
 def test_a_floor_has_its_brackets():
     assert "\N{LEFT FLOOR}" in mathml.inline(r"\bigl\lfloor \tfrac{t}{H} \bigr\rfloor")
+    assert "\\" not in mathml.inline(r"\min\bigl\{a, b\bigr\}")

@@ -39,7 +39,7 @@ def _row(latex: str) -> str:
     if not latex.strip():
         return ""
     braced = re.sub(r"\\(mathbb|mathcal) (\w)", r"\\\1{\2}", latex)  # only then are they letters of Unicode
-    sized = re.sub(r"\\[bB]igg?[lr](?=\\[a-z])", "", braced)  # it would keep a command after \bigl as text
+    sized = re.sub(r"\\[bB]igg?[lr](?=\\[a-z{}])", "", braced)  # it would keep a command after \bigl as text
     (row,) = convert_to_element(sized)
     for element in row.iter():
         element.text = element.text and html.unescape(element.text)
