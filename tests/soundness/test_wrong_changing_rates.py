@@ -153,7 +153,7 @@ def test_a_sample_in_any_round_makes_the_bound_an_expectation(method):
 
 
 @dataclass(frozen=True)
-class Attacked(vr.Operator):
+class CopiedSample(vr.Operator):
     """An attacker adds a vector of at most this length."""
 
     size: float
@@ -172,7 +172,7 @@ class Attacked(vr.Operator):
 @vr.method(state=Central, hyper=Hyper)
 def half_attacked(s, w, h, t):
     g = vr.grad(w, s.x)
-    return Central(s.x - h.gamma * (vr.mean(w, vr.sample(w, g, 0.5)) + Attacked(0.5)(w, vr.mean(w, g) / 2)))
+    return Central(s.x - h.gamma * (vr.mean(w, vr.sample(w, g, 0.5)) + CopiedSample(0.5)(w, vr.mean(w, g) / 2)))
 
 
 def test_an_attacker_may_see_the_sample():

@@ -867,6 +867,8 @@ def test_a_server_side_compressor():
 
 def test_every_word_has_a_meaning_or_a_reason():
     for word in ("sign", "clip"):
+        assert getattr(PepWorld, word) is not getattr(World, word)
+    for word in ("log", "dct"):
         assert getattr(PepWorld, word) is getattr(World, word)
 
 
