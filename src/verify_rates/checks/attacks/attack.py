@@ -62,7 +62,7 @@ def attack(
     claim = at_its_strictest(claim)
     places = arenas(claim)
     faces = testable_faces(claim) if has_errors(claim) or claim.unknown_constants else []
-    record = so_far or _begun(claim, places, faces, seed)
+    record = so_far or _begun(places, faces)
     timed = math.isfinite(seconds)
     until = time.perf_counter() + seconds
     searches: list[_InArena | _ByTerms] = [
@@ -73,6 +73,8 @@ def attack(
     while not record.over and points > 0 and time.perf_counter() < until:
         going = (search for search in searches if not search.front.over)
         points -= min(going, key=lambda search: search.effort(timed)).advance(record)
+    if so_far is None and places and not record.beaten:  # a nearer counterexample would come with its border
+        _test_stability(claim, record, seed)
     record.tested = largest_terms(claim, record.terms) if record.terms else ""
     return record
 
@@ -82,20 +84,21 @@ def can_be_attacked(claim: Claim) -> bool:
     return bool(claim.unknown_constants or arenas(claim))
 
 
-def _begun(claim: Claim, places: list[Arena], faces: list[Face], seed: int) -> Attack:
-    """The record after the test of stability.  The check of an order has made that test."""
+def _begun(places: list[Arena], faces: list[Face]) -> Attack:
     fronts = [Front(arena.name, str(arena.domain)) for arena in places]
     if faces:
         fronts.append(Front(NAME, domain_of(faces)))
-    record = Attack(fronts)
-    if claim.unknown_constants or not places or claim.check or claim.free:
-        return record
-    stability = tested_stability(faces or testable_faces(claim), seed)
+    return Attack(fronts)
+
+
+def _test_stability(claim: Claim, record: Attack, seed: int) -> None:
+    if claim.check or claim.free:
+        return
+    stability = tested_stability(testable_faces(claim), seed)
     if stability.refutation and stability.refutation.witness:
         record.check = stability.refutation
         record.beaten = stability.refutation.witness["point"]
         record.border = stability.sentence
-    return record
 
 
 class _InArena:

@@ -96,7 +96,7 @@ def _in_words(instance: Instance) -> str:
         return f"{count} with {functions}, from x = {' and '.join(dict.fromkeys(f'{x:.6g}' for x in x0[:, 0]))}"
     listed = ["gradients", *["noise"] * bool(instance.draws), *["compressed messages"] * bool(instance.answers)]
     return (
-        f"{count} in dimension {x0.shape[1]}, with the start, the {' and the '.join(listed)} that the witness lists "
+        f"{count} in dimension {x0.shape[1]}, with the start and the {' and the '.join(listed)} that the witness lists "
         f"at {len(instance.points)} points; functions of the claim's class pass through them"
     )
 
