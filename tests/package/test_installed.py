@@ -57,7 +57,7 @@ def test_a_wheel_from_a_checkout_without_symlinks_is_complete(tmp_path):
     for folder in FOLDERS:  # git then writes a link as a file with its target
         (package / folder).unlink()
         (package / folder).write_text(f"../../{folder}")
-    wanted |= {f"verify_rates/{file.relative_to(package)}" for file in package.rglob("*.*")}
+    wanted |= {f"verify_rates/{file.relative_to(package)}" for file in package.rglob("*.*") if file.is_file()}
     assert wanted - files_of_wheel(checkout, tmp_path) == set()
 
 

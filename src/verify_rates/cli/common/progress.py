@@ -14,8 +14,6 @@ from verify_rates.support._progress import has_bar
 from verify_rates.support.later import later
 
 with later():
-    from rich.console import Console
-
     from verify_rates.checks.reports._events import in_words
 
 PLAIN_EVERY = 10.0  # seconds between two plain lines
@@ -25,7 +23,6 @@ class Progress:
     """A context manager that is called with events; ``quiet`` shows nothing."""
 
     def __init__(self, quiet: bool = False) -> None:
-        self._console = Console(stderr=True, highlight=False)
         self._quiet = quiet or has_bar()
         self._last = 0.0
 
@@ -41,4 +38,4 @@ class Progress:
         is_due = is_last or time.monotonic() - self._last >= PLAIN_EVERY
         if is_due and event["event"] != "started" and not self._quiet:
             self._last = time.monotonic()
-            self._console.print(in_words(event), soft_wrap=True, markup=False)
+            say(in_words(event))
