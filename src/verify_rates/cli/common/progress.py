@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 from typing import Any, Self
 
+from verify_rates.cli.common.output import say
 from verify_rates.support._progress import has_bar
 from verify_rates.support.later import later
 
