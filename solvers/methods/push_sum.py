@@ -19,6 +19,6 @@ def push_sum(s, w, h, t):
 
     A weight is one number, which time lines and traffic do not count.
     """
-    total = push(w, times(w, s.u + 1, s.x) - h.gamma * grad(w, s.x))
+    total = push(w, s.x + times(w, s.u, s.x) - h.gamma * grad(w, s.x))
     weight = push(w, s.u + 1)
     return State(x=divide(w, total, weight), u=weight - 1)

@@ -82,7 +82,11 @@ def test_loose_bounds_are_refuted_below_what_was_measured(results, claim_id):
     """
     result = results[claim_id]
     assert result.verdict in PASSED
-    assert mutated(result, 0.5 * result.tightness).verdict is Verdict.REFUTED
+    if result.tightness is None:  # only upper bounds are known, so a smaller bound is undecided
+        proved = max(c.upper / c.bound for c in result.checks if c.proves)
+        assert mutated(result, 0.5 * proved).verdict is Verdict.INCONCLUSIVE
+    else:
+        assert mutated(result, 0.5 * result.tightness).verdict is Verdict.REFUTED
     assert mutated(result, 10.0).verdict in PASSED
 
 
@@ -94,7 +98,10 @@ def test_other_statements_break_below_what_was_found(results, claim_id):
         c.bound == 0 for c in results[claim_id].checks
     )  # counts violations; broken on purpose in the papers' tests
     for c in compared:
-        assert outcome(c, 0.99 * c.lower / c.bound) is Verdict.REFUTED
+        if c.lower == 0 < c.upper:  # a proved rate has no instance, so a smaller bound is undecided
+            assert outcome(c, 0.99 * c.upper / c.bound) is Verdict.INCONCLUSIVE
+        else:
+            assert outcome(c, 0.99 * c.lower / c.bound) is Verdict.REFUTED
 
 
 @pytest.mark.slow

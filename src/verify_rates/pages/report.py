@@ -270,8 +270,8 @@ def _link(text: str, file: str, media_type: str, content: str) -> str:
 def _script(r: Result) -> str:
     try:
         link = _link("Save the script", "counterexample.py", "text/x-python", r.script())
-    except (Unsupported, UsageError):
-        return ""
+    except (Unsupported, UsageError) as reason:
+        return f"<p>There is no script; {escape(str(reason).rstrip('.'))}.</p>" if r.counterexample else ""
     return f"<p>{link} and run <code>python counterexample.py</code>. It needs NumPy alone.</p>"
 
 
