@@ -124,10 +124,25 @@ WHY = {
 CHANGING = {"outer_accelerated"}  # its momentum grows, so that no round repeats
 
 
+ONLY_IN_RATE = {  # these have a worst case, but contraction refuses a word
+    **dict.fromkeys(("ef21_pp", "feddyn", "scaffold_sampled", "tamuna"), "sample"),
+    **dict.fromkeys(("demo_sign", "signsgd_mv"), "sign"),
+    **dict.fromkeys(("muloco", "muon"), "newton_schulz"),
+    "demo_muon": "orthogonalise",
+}
+
+
 def readable():
+    left_out = {*CHANGING, *ONLY_IN_RATE}
     return [
-        name for name, method in shipped().items() if name not in CHANGING and reading_of(_worst_case, method).applies
+        name for name, method in shipped().items() if name not in left_out and reading_of(_worst_case, method).applies
     ]
+
+
+@pytest.mark.parametrize("name", ONLY_IN_RATE)
+def test_a_contraction_names_the_word_that_it_refuses(name):
+    with pytest.raises(Unsupported, match=f"'{ONLY_IN_RATE[name]}'"):
+        asked(name)
 
 
 @cache
