@@ -13,10 +13,10 @@ from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal, semidefinite
 from verify_rates.proofs_check.rates import certificate_of
 from verify_rates.theory.lyapunov.rounds import scripted_round
-from verify_rates.theory.sdp.arrows import shortened
+from verify_rates.theory.sdp._arrows import shortened
 from verify_rates.theory.sdp.cones import Cones, smat, triangle
+from verify_rates.theory.sdp.precise._in_doubles import in_doubles
 from verify_rates.theory.sdp.precise.high_precision import Program
-from verify_rates.theory.sdp.precise.in_doubles import in_doubles
 from verify_rates.theory.sdp.status import SolveStatus
 
 PROBLEM = {"mu": 0.01, "delta": 0.05, "sigma2": 1, "n": 16}
