@@ -15,7 +15,8 @@ import numpy as np
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._operators.built_in import robust_mean
 from verify_rates.theory.lyapunov.rounds._nonlinear_writer import NonlinearWriter
-from verify_rates.theory.lyapunov.rounds.random_round import RandomRound, _as_condition
+from verify_rates.theory.lyapunov.rounds._points import _as_condition
+from verify_rates.theory.lyapunov.rounds.random_round import RandomRound
 from verify_rates.theory.lyapunov.rounds.script import Word
 from verify_rates.theory.symbolic.assumptions.inputs import setting_of
 

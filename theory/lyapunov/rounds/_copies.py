@@ -6,7 +6,7 @@ import itertools
 from collections.abc import Collection
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING
+from verify_rates.theory.lyapunov.rounds._products import NOTHING
 from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Vec

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING
+from verify_rates.theory.lyapunov.rounds._products import NOTHING
 from verify_rates.theory.lyapunov.rounds.script import GRADIENTS, OWN, Call, Oracle, Word
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, combination
 

@@ -1,0 +1,181 @@
+"""The states that runs of a round reach, and the *virtual model* in them.
+
+That is the combination of the fields that only gradients move, such as ``x - mean e`` for error feedback.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cached_property
+
+from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.theory.lyapunov.rounds._offsets import held_offsets
+from verify_rates.theory.lyapunov.rounds._written import WrittenRound
+from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, RandomRound
+from verify_rates.theory.lyapunov.rounds.script import (
+    COMPRESSIONS,
+    GRADIENTS,
+    SAMPLES,
+    Call,
+    Oracle,
+    Word,
+    means,
+)
+from verify_rates.theory.symbolic.interpreters._operator_calls import near
+from verify_rates.theory.symbolic.vectors.algebra import (
+    ONE,
+    Coefficients,
+    Vec,
+    combination,
+    echelon,
+    transposed,
+)
+
+Spans = tuple[list[Coefficients], list[Coefficients]]  # directions of the means and of the deviations, over the places
+
+
+@dataclass(frozen=True)
+class ReachedRound(WrittenRound):
+    """A round, and the directions in which it can move a first state."""
+
+    def first_state(self, x: Vec) -> list[Vec]:
+        """The state of a run that starts at x."""
+        return [x if starts else NOTHING for starts in self.start]
+
+    def _moved(self, world: RandomRound, spans: Spans, x: Vec) -> list[Vec]:
+        """The first state at x, moved by any combination of the directions."""
+        places = self.first_state(x)
+        for of_means, span in zip((True, False), spans, strict=True):
+            for direction in span:
+                move = world.unknown(mean=of_means, deviation=not of_means)
+                for k, c in direction.items():
+                    places[k] += c * move
+        return places
+
+    def _less_start(self, places: Sequence[Vec], x: Vec) -> list[Vec]:
+        return [v - at_start for v, at_start in zip(places, self.first_state(x), strict=True)]
+
+    @cached_property
+    def spans(self) -> Spans:
+        """The directions in which a state of a run can differ from a first state at its own mean model."""
+        spans: Spans = ([], [])
+        for _, steps in self.first_outcomes:
+            world = self.world()
+            places = self.first_state(world.unknown(deviation=False))
+            for step in steps:
+                places = world.run(step, places)
+            spans = self._widened(spans, [places])
+        while True:
+            wider = self._after_a_round(spans)
+            if wider == spans:
+                return spans
+            spans = wider
+
+    def _after_a_round(self, spans: Spans) -> Spans:
+        world = self.world()
+        places = self._moved(world, spans, world.unknown(deviation=False))
+        return self._widened(spans, self.ends(world.origin, places, world.answer))
+
+    def _widened(self, spans: Spans, ends: Iterable[Sequence[Vec]]) -> Spans:
+        of_means, of_deviations = map(list, spans)
+        for end in ends:
+            moves = self._less_start(end, means(end[self.model]))
+            of_means += transposed([v.mean for v in moves])
+            of_deviations += transposed([v.dev for v in moves])
+        return list(echelon(of_means).values()), list(echelon(of_deviations).values())
+
+    @cached_property
+    def virtual(self) -> Coefficients:
+        """Weights of the places' means whose sum moves by gradients alone.
+
+        It is the mean model if there is no such sum.
+        """
+        world = self.world()
+
+        def without_gradients(call: Call, v: Vec) -> Vec:
+            if call.word in (*GRADIENTS, *SAMPLES):
+                return NOTHING
+            if call.operator:
+                return near(call.operator, v)
+            link = self.setting.compressing(shared=call.word is Word.COMPRESS_SHARED)
+            is_unbiased = call.word in COMPRESSIONS and link.omega is not None
+            return v if is_unbiased or call.word is Word.PROX else world.answer(call, v)
+
+        before = self._moved(world, self.spans, world.unknown(deviation=False))
+        total = (-1, -1)  # the key of the equation that makes the sum a position
+        rows = [{total: Fraction(starts)} for starts in self.start]
+        for outcome, after in enumerate(self.ends(world.origin, before, without_gradients)):
+            for row, old, new in zip(rows, before, after, strict=True):
+                row.update({(outcome, k): c for k, c in (new - old).mean.items()})
+        return combination({total: ONE}, rows) or {self.model: ONE}
+
+    @cached_property
+    def steady(self) -> Coefficients | None:
+        """The multiple of a huge, constant gradient that each place holds, if operators keep it from moving the model.
+
+        The descent is then linear in that gradient, so all products with it must cancel.  It only guides the search.
+        """
+        if Word.OPERATE not in self.words or self.setting.minimiser or self.setting.G2 is not None:
+            return None
+        return self._held_on_a_slope
+
+    @cached_property
+    def suited_measure(self) -> str:
+        """The size of the gradient that the round's last word of bounded length makes small; empty without one."""
+        slope = Vec({0: ONE}, shared=False)
+        measures = [""]
+
+        def answer(call: Call, v: Vec) -> Vec:
+            if isinstance(call.operator, BuiltIn):
+                measures.append(call.operator.measure(float(abs(v.mean.get(0, 0)) or 1)) or measures[-1])
+            return _on_a_slope(slope)(call, v)
+
+        held = self._held_on_a_slope or {}
+        self.ends(NOTHING, [held.get(k, 0) * slope for k in range(len(self.names))], answer)
+        return measures[-1]
+
+    @cached_property
+    def _held_on_a_slope(self) -> Coefficients | None:
+        directions = self.spans[0]
+        before = [
+            Vec({j: direction[k] for j, direction in enumerate(directions) if k in direction}, shared=False)
+            for k in range(len(self.names))
+        ]
+        ends = self.ends(NOTHING, before, _on_a_slope(Vec({len(directions): ONE}, shared=False)))
+        moves = [new - old for end in ends for old, new in zip(before, end, strict=True)]
+        *rows, pull = ({k: v.mean[j] for k, v in enumerate(moves) if j in v.mean} for j in range(len(directions) + 1))
+        shares = combination({k: -c for k, c in pull.items()}, rows)
+        if shares is None:
+            return None
+        return {k: sum((c * v.mean.get(j, 0) for j, c in shares.items()), 0 * ONE) for k, v in enumerate(before)}
+
+    @cached_property
+    def offsets(self) -> Coefficients:
+        """The multiple of a worker's own gradient that each place holds, where nothing bounds how the gradients differ.
+
+        A first step that fills these places makes the bound free of the heterogeneity.  It only guides the search.
+        """
+        if not self.workers_differ_freely or self.setting.minimiser or self.setting.G2 is not None:
+            return {}
+        held = held_offsets(self.spans[1], len(self.names), self.ends)
+        return {k: c for k, c in held.items() if k in self.heard}
+
+    @property
+    def _cancels_offsets(self) -> bool:
+        return bool(self.first_steps and self.offsets)
+
+    def _centre(self, places: Sequence[Vec]) -> Vec:
+        return sum((c * means(places[k]) for k, c in self.virtual.items()), NOTHING)
+
+
+def _on_a_slope(slope: Vec) -> Oracle:
+    """The calls where the gradient is huge and constant, so that bounded results count as 0."""
+
+    def answer(call: Call, v: Vec) -> Vec:
+        if call.word in SAMPLES:
+            return NOTHING
+        return slope if call.word in GRADIENTS else near(call.operator, v) if call.operator else v
+
+    return answer
