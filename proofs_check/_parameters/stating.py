@@ -37,8 +37,8 @@ from verify_rates.theory.lyapunov._letters.statement import (
     symbol,
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.vectors.algebra import exact
 from verify_rates.theory.worst_case.question import Question
 

@@ -15,8 +15,8 @@ from verify_rates.theory.lyapunov._letters.scalars import sign, variables
 from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, Range, RateStatement, symbol
 from verify_rates.theory.lyapunov._letters.system import Form, System
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 gamma, delta, omega, beta, p, mu, n, A, B, C, E = map(symbol, "gamma delta omega beta p mu n A B C E".split())  # noqa: SIM905
 ONE = sp.S.One

@@ -14,10 +14,10 @@ import numpy as np
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._operators.built_in import robust_mean
-from verify_rates.theory.lyapunov.rounds._nonlinear_writer import NonlinearWriter
-from verify_rates.theory.lyapunov.rounds._points import _as_condition
-from verify_rates.theory.lyapunov.rounds.random_round import RandomRound
-from verify_rates.theory.lyapunov.rounds.script import Word
+from verify_rates.theory.symbolic._scripts._nonlinear_writer import NonlinearWriter
+from verify_rates.theory.symbolic._scripts._points import _as_condition
+from verify_rates.theory.symbolic._scripts.random_round import RandomRound
+from verify_rates.theory.symbolic._scripts.script import Word
 from verify_rates.theory.symbolic.assumptions.inputs import setting_of
 
 DRAWS, DIMENSION = 4, 4

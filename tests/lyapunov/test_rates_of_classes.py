@@ -16,7 +16,7 @@ from verify_rates.proofs_check.checker import NO_MU, Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.proofs_check.rates import _checkers_relation, certificate_of
 from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
-from verify_rates.theory.lyapunov.rounds import _classes as of_prover
+from verify_rates.theory.symbolic._scripts import _classes as of_prover
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.assumptions.setting import Term
 

@@ -15,8 +15,8 @@ from verify_rates.theory.lyapunov.numerical.programs import Round, named_feature
 from verify_rates.theory.lyapunov.proof.rate_choice import WIDE_BAND, Bounds
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, Shape, Take
 from verify_rates.theory.lyapunov.rounds._fixed_point import CentredRound
-from verify_rates.theory.lyapunov.rounds.random_round import coordinates
-from verify_rates.theory.lyapunov.rounds.script import Call, Script, Word, Writer
+from verify_rates.theory.symbolic._scripts.random_round import coordinates
+from verify_rates.theory.symbolic._scripts.script import Call, Script, Word, Writer
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov, Names
 from verify_rates.theory.symbolic.vectors.algebra import Form, Vec, echelon, transposed

@@ -28,9 +28,9 @@ from verify_rates.theory.lyapunov.proof.rate_choice import FACTOR_DIGITS, LEAST_
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rate_answer import rate_of
 from verify_rates.theory.lyapunov.rate_result import Rate
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
 from verify_rates.theory.lyapunov.rounds.rounding import at_least, printed, printed_factor
 from verify_rates.theory.sdp.search import Inequality
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.interpreters.world import PepWorld

@@ -107,6 +107,7 @@ RENAMED = {
     **{f"retired.{name}": f"compat.retired.{name}" for name in _RETIRED_FILES},
     **{f"theory.worst_case.{name}": f"theory.symbolic.{name}" for name in _SYMBOLIC},
     **{f"proofs_check.{name}": f"proofs_check.scripts.{name}" for name in _SCRIPTS},
+    **{f"theory.lyapunov.rounds.{name}": f"theory.symbolic._scripts.{name}" for name in ("script", "random_round")},
     "theory.worst_case.cones": "theory.sdp.cones",
     "theory.worst_case.backends": "theory.sdp.backends",
     "theory.worst_case.bounds": "theory.sdp.verify",

@@ -33,9 +33,9 @@ from verify_rates.theory.lyapunov._letters.scalars import (
 )
 from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, RateStatement
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds._classes import Relation, relations_of
-from verify_rates.theory.lyapunov.rounds.random_round import Condition, Point, Products, RandomRound
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
+from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
+from verify_rates.theory.symbolic._scripts.random_round import Condition, Point, Products, RandomRound
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
 from verify_rates.theory.symbolic.interpreters.steps import at_exact

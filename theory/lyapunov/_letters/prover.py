@@ -23,7 +23,7 @@ from verify_rates.theory.lyapunov._letters.statement import NoProof, NoProofAtPo
 from verify_rates.theory.lyapunov._letters.system import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form, System
 from verify_rates.theory.lyapunov._letters.tidying import tidied
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 MAX_SECONDS = 60.0  # of CPU time
 MAX_NEEDED_CUTS = 4  # in a row, for the limits of the step size

@@ -11,7 +11,7 @@ from typing import NamedTuple, TypeVar
 import sympy as sp
 
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.worst_case.question import Question
 
 STEP_SIZE = "gamma"

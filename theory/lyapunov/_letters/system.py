@@ -24,7 +24,7 @@ from verify_rates.theory.lyapunov._letters.scalars import (
 from verify_rates.theory.lyapunov._letters.statement import substituted
 from verify_rates.theory.lyapunov.proof.rate_inequality import EVERY_BLOCK, RateInequality
 from verify_rates.theory.lyapunov.proof.rate_program import RateProgram, Shape, Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.interpreters.blocks import ABSENT, Block, gram_blocks
 from verify_rates.theory.symbolic.vectors.algebra import DEVIATION, MEAN, ONE, ZERO
 

@@ -23,8 +23,8 @@ from verify_rates.theory.lyapunov._theorems.sketch import Sketch
 from verify_rates.theory.lyapunov._theorems.tightness import remarks
 from verify_rates.theory.lyapunov._theorems.wording import Wording
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
-from verify_rates.theory.lyapunov.rounds.script import Word
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import Word
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.vectors.algebra import ONE

@@ -12,7 +12,7 @@ from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, symbol
 from verify_rates.theory.lyapunov._theorems.monomials import LAST, Monomial, factor, monomials_of
 from verify_rates.theory.lyapunov._theorems.search import Finding
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 Writer = Callable[[Monomial, bool], str]
 

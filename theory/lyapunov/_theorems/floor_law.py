@@ -31,7 +31,7 @@ from verify_rates.theory.lyapunov._theorems.step_law import (
     floor_unit,
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 SPREAD = 5  # by this factor a further term must narrow the ratios of a sum to the data
 MAX_TERMS = 4

@@ -15,8 +15,8 @@ from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, NoProof, 
 from verify_rates.theory.lyapunov._theorems.monomials import FIRST, LAST
 from verify_rates.theory.lyapunov._theorems.sketch import Sketch, Values
 from verify_rates.theory.lyapunov._theorems.step_law import Steps
-from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, MIXINGS
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, MIXINGS
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 
 MAX_OWN = 3  # parameters besides the step size, mu and n

@@ -22,8 +22,8 @@ from verify_rates.theory.lyapunov._theorems.parameters import with_parameters
 from verify_rates.theory.lyapunov._theorems.sketch import Sketch
 from verify_rates.theory.lyapunov._theorems.step_law import StepLaw, Steps
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.script import Word
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import Word
 
 DIVISORS = (1, 2, 4, 8)  # of the conjectured limit
 SHARE_OF_PROOF = 0.6  # of the time that is left; another sketch may need the rest

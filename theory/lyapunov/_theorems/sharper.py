@@ -16,7 +16,7 @@ from verify_rates.theory.lyapunov._theorems.floor_law import conjecture
 from verify_rates.theory.lyapunov._theorems.search import Clock, Finding, decided, with_roots
 from verify_rates.theory.lyapunov._theorems.step_law import HETEROGENEITY, Steps, in_halves, rays
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.script import SAMPLES
+from verify_rates.theory.symbolic._scripts.script import SAMPLES
 
 SHARE_OF_TIME = 0.4  # of what is left
 MOST_VARIABLES = 3  # besides the step size

@@ -22,9 +22,9 @@ from verify_rates.theory.lyapunov._letters.statement import (
     symbol,
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Letter
-from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call, Script, Word
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Letter
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call, Script, Word
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, combination
 from verify_rates.theory.worst_case.question import Question
 

@@ -19,7 +19,7 @@ from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, 
 from verify_rates.theory.lyapunov._letters.system import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form, System
 from verify_rates.theory.lyapunov._theorems.sketch import GAMMA, MU, Sketch
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 START = 8  # the first term may be so many times D q^k, or D/(pace k)
 GENEROUS = 2**10  # a floor over its constant, where all parameters are moderate

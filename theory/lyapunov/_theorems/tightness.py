@@ -16,9 +16,9 @@ from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter
 from verify_rates.theory.lyapunov._theorems.bound import LetterBound
 from verify_rates.theory.lyapunov._theorems.monomials import Monomial, monomials_of
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import MEASURES, Quadratics
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Letter
-from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, MIXINGS, Call, Word, combined
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Letter
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, MIXINGS, Call, Word, combined
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 

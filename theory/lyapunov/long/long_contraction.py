@@ -16,8 +16,8 @@ from verify_rates.theory.lyapunov.long.long_quadratics import LongQuadratics
 from verify_rates.theory.lyapunov.long.long_round import ChainedRound
 from verify_rates.theory.lyapunov.numerical.programs import MAX_ROUND_STEPS
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, Shape, Take
-from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, Word
 from verify_rates.theory.sdp.margin_choice import Pencil
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, Word
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
 from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, combination

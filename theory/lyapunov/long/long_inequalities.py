@@ -22,7 +22,7 @@ from typing import NamedTuple
 from verify_rates.theory.lyapunov.long.long_phases import LEAD_STEPS
 from verify_rates.theory.lyapunov.long.long_round import ChainedRound, power_of_two
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Condition, Products, RandomRound, product
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Condition, Products, RandomRound, product
 from verify_rates.theory.symbolic.vectors.algebra import Vec
 
 SETTLED_BLOCKS = (0, 1)  # of the means and of the deviations

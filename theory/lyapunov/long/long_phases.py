@@ -13,7 +13,8 @@ from typing import ClassVar, NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
     GRADIENTS,
     SAMPLES,
@@ -23,7 +24,6 @@ from verify_rates.theory.lyapunov.rounds.script import (
     means,
     substituted,
 )
-from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, ScriptedRound
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, echelon
 from verify_rates.theory.symbolic.vectors.records import State
 

@@ -25,10 +25,10 @@ from verify_rates.theory.lyapunov.long.long_phases import LEAD_STEPS
 from verify_rates.theory.lyapunov.long.long_round import ChainedRound, power_of_two
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, RateProgram, Shape, Take
-from verify_rates.theory.lyapunov.rounds.random_round import Condition, Letter, Name
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.margin_choice import Pencil, margin_choice
 from verify_rates.theory.sdp.search import Inequality, Search
+from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Name
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO
 
 Names = dict[Name, Fraction]

@@ -19,7 +19,7 @@ import scipy.linalg
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import MAX_DOUBLINGS, ROUNDING, QuadraticRound, Quadratics
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.script import GRADIENTS, SAMPLES, Script, Word
+from verify_rates.theory.symbolic._scripts.script import GRADIENTS, SAMPLES, Script, Word
 from verify_rates.theory.symbolic.vectors.algebra import Vec
 
 LEAST_RESIDUE = 1e-7  # a mode counts if the model holds so much of it after a start at the distance 1

@@ -10,9 +10,9 @@ from functools import cached_property
 
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
 from verify_rates.theory.lyapunov.long.long_quadratics import place_sizes
-from verify_rates.theory.lyapunov.rounds.random_round import RandomRound
-from verify_rates.theory.lyapunov.rounds.script import Call, Word, means
 from verify_rates.theory.lyapunov.rounds.scripted_round import Spans
+from verify_rates.theory.symbolic._scripts.random_round import RandomRound
+from verify_rates.theory.symbolic._scripts.script import Call, Word, means
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interpreters.past import MEAN
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, echelon, transposed

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, OWN, SAMPLES, Call, Script, Word
 from verify_rates.theory.lyapunov.rounds.scripted_round import Outcome, ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, OWN, SAMPLES, Call, Script, Word
 from verify_rates.theory.symbolic.vectors.algebra import Vec
 
 WORDS = frozenset({Word.GRAD, Word.FULL_GRAD, Word.PROX, *COMPRESSIONS, *SAMPLES})

@@ -13,12 +13,12 @@ import numpy as np
 import scipy.sparse as sp
 from flint import fmpq, fmpq_mat, fmpz_mat
 
-from verify_rates.theory.lyapunov.rounds._classes import linear_map_of
 from verify_rates.theory.lyapunov.rounds._copies import ORIGIN_MATTERS, OriginMatters
-from verify_rates.theory.lyapunov.rounds.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
 from verify_rates.theory.sdp.cones import products, smat, triangle
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.search import Inequality
+from verify_rates.theory.symbolic._scripts._classes import linear_map_of
+from verify_rates.theory.symbolic._scripts.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
 from verify_rates.theory.symbolic.interpreters.blocks import ABSENT, Block, gram_blocks, with_twins
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, echelon
 

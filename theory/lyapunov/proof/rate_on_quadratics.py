@@ -20,9 +20,10 @@ from flint import acb, fmpq, fmpq_mat, fmpq_poly
 
 from verify_rates.theory.lyapunov.proof._sampled_floor import SampledQuadratic
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds._classes import holds_quadratics
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, Outcome, ScriptedRound
+from verify_rates.theory.symbolic._scripts._classes import holds_quadratics
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING
+from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
     GRADIENTS,
     MIXINGS,
@@ -33,7 +34,6 @@ from verify_rates.theory.lyapunov.rounds.script import (
     Word,
     curvatures_of,
 )
-from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, Outcome, ScriptedRound
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 
 CURVATURE_COUNT = 5  # tried from mu to L

@@ -27,8 +27,11 @@ import numpy as np
 
 from verify_rates.theory.lyapunov.proof._forced import with_forced_flats
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
-from verify_rates.theory.lyapunov.rounds._classes import is_smooth
-from verify_rates.theory.lyapunov.rounds.random_round import (
+from verify_rates.theory.lyapunov.rounds.scripted_round import Outcome, ScriptedRound
+from verify_rates.theory.sdp.interior_choice import interior_choice
+from verify_rates.theory.sdp.search import Search
+from verify_rates.theory.symbolic._scripts._classes import is_smooth
+from verify_rates.theory.symbolic._scripts.random_round import (
     Condition,
     Letter,
     Name,
@@ -36,10 +39,7 @@ from verify_rates.theory.lyapunov.rounds.random_round import (
     RandomRound,
     product,
 )
-from verify_rates.theory.lyapunov.rounds.script import Script
-from verify_rates.theory.lyapunov.rounds.scripted_round import Outcome, ScriptedRound
-from verify_rates.theory.sdp.interior_choice import interior_choice
-from verify_rates.theory.sdp.search import Search
+from verify_rates.theory.symbolic._scripts.script import Script
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, echelon, transposed
 
 ACCURACY = 1e-6  # relative, of what a search minimises

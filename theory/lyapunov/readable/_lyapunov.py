@@ -9,8 +9,8 @@ from typing import NamedTuple, TypeVar
 
 from verify_rates.solvers.traced.latex import PER_WORKER, field_symbol, symbol
 from verify_rates.solvers.words import of_each_worker
-from verify_rates.theory.lyapunov.rounds.script import OWN, Call, Script, Word
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import OWN, Call, Script, Word
 from verify_rates.theory.symbolic.vectors.algebra import Vec
 from verify_rates.theory.typeset.numbers import exactly
 from verify_rates.theory.typeset.setting import Setting

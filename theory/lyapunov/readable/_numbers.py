@@ -11,7 +11,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov.long.long_program import LongProof
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory.lyapunov.readable._lyapunov import lyapunov_blocks
-from verify_rates.theory.lyapunov.rounds.random_round import Condition, Letter, Name
+from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Name
 from verify_rates.theory.symbolic.vectors.algebra import ZERO
 from verify_rates.theory.typeset import _page
 from verify_rates.theory.typeset.numbers import DIGITS, MAX_DECIMAL_DIGITS, exactly, rounded

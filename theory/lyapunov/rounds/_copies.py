@@ -6,9 +6,9 @@ import itertools
 from collections.abc import Collection
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.lyapunov.rounds._products import NOTHING
-from verify_rates.theory.lyapunov.rounds.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts._products import NOTHING
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Vec
 
 MOST_COPIES = 3

@@ -14,9 +14,10 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
-from verify_rates.theory.lyapunov.rounds._classes import is_cocoercive, terms_of
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Products, RandomRound
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts._classes import is_cocoercive, terms_of
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Products, RandomRound
+from verify_rates.theory.symbolic._scripts.script import (
     GRADIENTS,
     MIXINGS,
     OWN,
@@ -28,7 +29,6 @@ from verify_rates.theory.lyapunov.rounds.script import (
     means,
     substituted,
 )
-from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic.vectors.algebra import (
     ONE,
     Coefficients,

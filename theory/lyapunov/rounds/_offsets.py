@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from verify_rates.theory.lyapunov.rounds._products import NOTHING
-from verify_rates.theory.lyapunov.rounds.script import GRADIENTS, OWN, Call, Oracle, Word
+from verify_rates.theory.symbolic._scripts._products import NOTHING
+from verify_rates.theory.symbolic._scripts.script import GRADIENTS, OWN, Call, Oracle, Word
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, combination
 
 Ends = Callable[[Vec, Sequence[Vec], Oracle], list[list[Vec]]]  # the places after a round, for each outcome

@@ -9,8 +9,8 @@ from functools import cached_property
 from typing import ClassVar
 
 from verify_rates.theory.lyapunov.rounds._states import ReachedRound, Spans
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING
+from verify_rates.theory.symbolic._scripts.script import (
     deviations,
     means,
 )

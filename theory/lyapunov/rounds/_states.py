@@ -13,8 +13,8 @@ from functools import cached_property
 from verify_rates.solvers._operators.declared import BuiltIn
 from verify_rates.theory.lyapunov.rounds._offsets import held_offsets
 from verify_rates.theory.lyapunov.rounds._written import WrittenRound
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, RandomRound
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, RandomRound
+from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
     GRADIENTS,
     SAMPLES,

@@ -18,10 +18,10 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.lyapunov._adam.moments import with_moments
-from verify_rates.theory.lyapunov.rounds._classes import is_smooth, terms_of, why_not_covered
-from verify_rates.theory.lyapunov.rounds._nonlinear_writer import NonlinearWriter
-from verify_rates.theory.lyapunov.rounds.random_round import RandomRound
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.symbolic._scripts._classes import is_smooth, terms_of, why_not_covered
+from verify_rates.theory.symbolic._scripts._nonlinear_writer import NonlinearWriter
+from verify_rates.theory.symbolic._scripts.random_round import RandomRound
+from verify_rates.theory.symbolic._scripts.script import (
     GRADIENTS,
     OWN,
     SAMPLES,

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from verify_rates.solvers._operators.declared import use_of
-from verify_rates.theory.lyapunov.rounds._classes import terms_of
 from verify_rates.theory.lyapunov.rounds._queues import QueuedRound
 from verify_rates.theory.lyapunov.rounds._states import Spans
 from verify_rates.theory.lyapunov.rounds._written import (
@@ -23,8 +22,9 @@ from verify_rates.theory.lyapunov.rounds._written import (
     Outcome,
     only_reads,
 )
-from verify_rates.theory.lyapunov.rounds.random_round import NOTHING, Products, RandomRound, coordinates, square
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.symbolic._scripts._classes import terms_of
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Products, RandomRound, coordinates, square
+from verify_rates.theory.symbolic._scripts.script import (
     GRADIENTS,
     OWN,
     SAMPLES,

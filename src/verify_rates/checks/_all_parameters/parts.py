@@ -29,7 +29,7 @@ from verify_rates.theory.lyapunov._letters.statement import (
     substituted,
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 Terms = Mapping[Letter, sp.Expr]
 NEVER_HALVED = ("n", "mu")

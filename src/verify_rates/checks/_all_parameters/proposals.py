@@ -18,7 +18,7 @@ from verify_rates.checks._all_parameters.parts import Bound, Part
 from verify_rates.checks._all_parameters.signs import GAMMA, Signs, is_rational, value_at
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, symbol
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 TINY = Fraction(1, 2**24)
 SHARES = (TINY, Fraction(1, 16), Fraction(1, 4), Fraction(1, 2), Fraction(3, 4), Fraction(1))  # where limits are read

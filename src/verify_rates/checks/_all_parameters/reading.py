@@ -21,7 +21,7 @@ from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, letters_
 from verify_rates.theory.letters.symbols import parse, parse_condition
 from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, NoProof, Parameter, Range, substituted, symbol
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.reachable.reach import period
 from verify_rates.theory.theorems._means import MEANS_AFTER_STEPS
 

@@ -35,7 +35,7 @@ from verify_rates.proofs_check.checker import read as read_certificate
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.lyapunov._letters.prover import prove
 from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, NoProof, Range, substituted, symbol
-from verify_rates.theory.lyapunov.rounds.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 KEPT = Path(__file__).with_name("kept")
 MAX_HALVINGS = 5  # of a part

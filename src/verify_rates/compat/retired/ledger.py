@@ -16,9 +16,9 @@ from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.latex import symbol
-from verify_rates.theory.lyapunov.rounds.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
-from verify_rates.theory.lyapunov.rounds.script import combined, deviations, means
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
+from verify_rates.theory.symbolic._scripts.script import combined, deviations, means
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Coefficients, Vec, combination, echelon, transposed
 
 

@@ -10,8 +10,8 @@ from fractions import Fraction
 from functools import cached_property
 
 from verify_rates.compat.retired.ledger import Column, Ledger, Side, Term, stage_of
-from verify_rates.theory.lyapunov.rounds.random_round import Condition, Products
-from verify_rates.theory.lyapunov.rounds.script import combined
+from verify_rates.theory.symbolic._scripts.random_round import Condition, Products
+from verify_rates.theory.symbolic._scripts.script import combined
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.typeset.numbers import rounded
 

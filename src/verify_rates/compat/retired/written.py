@@ -14,8 +14,8 @@ from verify_rates.compat.retired.squares import Identity
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.latex import NOISY_GRADIENT, PER_WORKER, symbol
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, RateProgram, Take
-from verify_rates.theory.lyapunov.rounds.random_round import Condition, Letter, Products
-from verify_rates.theory.lyapunov.rounds.script import OWN
+from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Products
+from verify_rates.theory.symbolic._scripts.script import OWN
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.typeset.numbers import exactly

@@ -12,9 +12,9 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.theory.lyapunov.rounds._mixing import MixedPoints, Mixing
-from verify_rates.theory.lyapunov.rounds._points import Point
-from verify_rates.theory.lyapunov.rounds._products import (
+from verify_rates.theory.symbolic._scripts._mixing import MixedPoints, Mixing
+from verify_rates.theory.symbolic._scripts._points import Point
+from verify_rates.theory.symbolic._scripts._products import (
     NOTHING,
     SETTLED_DEVIATIONS,
     Condition,
@@ -25,7 +25,7 @@ from verify_rates.theory.lyapunov.rounds._products import (
     product,
     square,
 )
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
     GRADIENTS,
     MIXINGS,

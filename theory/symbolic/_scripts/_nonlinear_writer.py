@@ -8,7 +8,7 @@ from fractions import Fraction
 from verify_rates.solvers._operators.built_in import Sign, Vote, Within
 from verify_rates.solvers._operators.declared import BuiltIn, Operator, ThroughOperate
 from verify_rates.solvers.words import excess
-from verify_rates.theory.lyapunov.rounds.script import SAMPLES, Call, Script, Word, Writer
+from verify_rates.theory.symbolic._scripts.script import SAMPLES, Call, Script, Word, Writer
 from verify_rates.theory.symbolic.interpreters._operator_calls import for_proofs, is_function
 from verify_rates.theory.symbolic.vectors.algebra import ZERO, Form, Vec
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.words import World, of_each_worker
-from verify_rates.theory.lyapunov.rounds._classes import has_corners, has_one_proximal_point, terms_of
+from verify_rates.theory.symbolic._scripts._classes import has_corners, has_one_proximal_point, terms_of
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.vectors.algebra import (
     ONE,

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.words import of_each_worker
-from verify_rates.theory.lyapunov.rounds._classes import LinearMap, Relation, linear_map_of, relations_of, terms_of
-from verify_rates.theory.lyapunov.rounds._products import (
+from verify_rates.theory.symbolic._scripts._classes import LinearMap, Relation, linear_map_of, relations_of, terms_of
+from verify_rates.theory.symbolic._scripts._products import (
     NOTHING,
     Condition,
     Letter,
@@ -20,7 +20,7 @@ from verify_rates.theory.lyapunov.rounds._products import (
     product,
     square,
 )
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.symbolic._scripts.script import (
     OWN,
     curvatures_of,
     deviations,

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
-from verify_rates.theory.lyapunov.rounds._points import AskedPoints
-from verify_rates.theory.lyapunov.rounds._products import (
+from verify_rates.theory.symbolic._scripts._points import AskedPoints
+from verify_rates.theory.symbolic._scripts._products import (
     NOTHING,
     SETTLED_DEVIATIONS,
     Condition,
@@ -16,7 +16,7 @@ from verify_rates.theory.lyapunov.rounds._products import (
     Products,
     product,
 )
-from verify_rates.theory.lyapunov.rounds.script import (
+from verify_rates.theory.symbolic._scripts.script import (
     deviations,
     means,
 )

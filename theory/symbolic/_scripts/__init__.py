@@ -1,0 +1,1 @@
+"""A step as a script, and scripts on unknown random vectors.  Rates and formulas read a round through them."""
