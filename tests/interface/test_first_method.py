@@ -25,6 +25,7 @@ from verify_rates.solvers import inferred
 from verify_rates.solvers.engine import choice as engine
 from verify_rates.solvers.engine.run import simulate as on_an_engine
 from verify_rates.solvers.method import get_method
+from verify_rates.theory.choose import local
 
 ROUNDING = 1e-12  # of a few steps in doubles
 SMALL = "quadratic(n=4, d=6)"
@@ -276,12 +277,17 @@ def test_what_does_not_compile_runs_on_arrays(write, monkeypatch):
 
 
 def test_a_slow_command_says_what_it_is_doing(monkeypatch):
-    heard, tune = threading.Event(), vr.tune
+    heard, doing = threading.Event(), local.doing
     monkeypatch.delenv("VERIFY_RATES_PROGRESS")
     monkeypatch.setattr(waiting, "FIRST", 0)
     monkeypatch.setattr(waiting, "EVERY", 0.01)
     monkeypatch.setattr(waiting, "say", lambda line: "settings tried" in line and heard.set())
-    monkeypatch.setattr(vr, "tune", lambda *a, **k: (tune(*a, **k), heard.wait(60))[0])
+
+    def until_heard(what):
+        doing(what)
+        assert heard.wait(60)
+
+    monkeypatch.setattr(local, "doing", until_heard)
     run("tune gd --mu 0.1 --by quadratic")
     assert heard.is_set()
 
