@@ -5,12 +5,15 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import math
+import numbers
 import time
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import NamedTuple, TypeVar
 
 from flint import fmpq, fmpq_mpoly, fmpq_mpoly_ctx
+
+from verify_rates.theory.symbolic.vectors.rationals import _InParameters
 
 HYPER_LETTERS = ("h0", "h1", "h2")  # for hyper-parameters besides the step size
 SPARE_LETTERS = ("t0", "t1", "t2", "t3")
@@ -51,7 +54,7 @@ def near(value: float) -> fmpq:
     return fmpq(round(value * 10**POINT_DIGITS), 10**POINT_DIGITS)
 
 
-class Quotient:
+class Quotient(_InParameters):
     """A quotient of polynomials in lowest terms.  A number is a constant one.
 
     >>> gamma = Quotient.of("gamma")
@@ -85,7 +88,7 @@ class Quotient:
         return Quotient(numerator, self.denominator * other.denominator)
 
     def __mul__(self, value: Scalar) -> Quotient:
-        if isinstance(value, Combination):
+        if not isinstance(value, (Quotient, numbers.Rational, fmpq)):  # a vector or a form
             return NotImplemented
         other = Quotient.of(value)
         return Quotient(self.numerator * other.numerator, self.denominator * other.denominator)
@@ -114,6 +117,19 @@ class Quotient:
 
     def __bool__(self) -> bool:
         return not self.numerator.is_zero()
+
+    def __eq__(self, value: object) -> bool:
+        return isinstance(value, (Quotient, Fraction, int)) and not self - value
+
+    def __hash__(self) -> int:
+        return hash(self.as_integer_ratio())
+
+    def as_integer_ratio(self) -> tuple[int, int] | tuple[str, str]:
+        """Equal for equal functions, and that of a fraction for a constant.  Vectors make their keys of it."""
+        if self.numerator.is_constant() and self.denominator.is_one():
+            number = self.numerator.leading_coefficient()
+            return int(number.p), int(number.q)
+        return str(self.numerator), str(self.denominator)
 
     def __repr__(self) -> str:
         return f"({self.numerator})/({self.denominator})"

@@ -11,20 +11,27 @@ import itertools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
-from functools import cached_property
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.traced.graph import Graph, Hyper, State, interpret
-from verify_rates.solvers.words import World
+from verify_rates.solvers.traced.graph import Graph, Hyper, Path
+from verify_rates.theory.formulas._scripted import (
+    MINIMISER,
+    Answer,
+    Fact,
+    NamedWorld,
+    Sample,
+    Steps,
+    setting_in_letters,
+)
 from verify_rates.theory.formulas.field import ONE, Combination, Quotient, combine, nullspace, total
 from verify_rates.theory.formulas.forms import Atom, Form, Part, Source, Vector, inner, part_of
-from verify_rates.theory.symbolic.vectors.algebra import exact, literal
+from verify_rates.theory.symbolic._scripts._places import state_of
 
-MINIMISER = -1  # the number of the point x*
+__all__ = ["MINIMISER", "MODEL", "Answer", "Fact", "LetterRound", "Problem", "Role", "Sample", "Unknown", "unchanged"]
+
 MODEL = Atom(Part.MEAN, Source.FIELD, "x")
-ROUNDS_FOR_LAWS = 3  # besides the delay
 
 
 @dataclass(frozen=True)
@@ -48,108 +55,13 @@ class Problem:
     one_worker: bool
 
     @property
+    def paths(self) -> list[Sequence[Path]]:
+        """Those of each step."""
+        return [self.method.program.exact_paths(self.hyper, t) for t in range(self.steps)]
+
+    @property
     def graphs(self) -> list[Graph]:
-        return [path.graph for t in range(self.steps) for path in self.method.program.exact_paths(self.hyper, t)]
-
-
-class Answer(NamedTuple):
-    """A call: the mean of what it returned, and its argument."""
-
-    atom: Atom
-    argument: Vector
-
-
-class Sample(NamedTuple):
-    """A point, with its gradient and its value."""
-
-    x: Vector
-    g: Vector
-    f: Form
-
-
-class Fact(NamedTuple):
-    """The name of a form that is never negative.  Its letter is I or M for two points, and C or W for a call."""
-
-    letter: str
-    numbers: tuple[int, ...]
-
-
-class LetterWorld(World):
-    """The words on exact vectors.  Every answer of an oracle is a new vector."""
-
-    reading = "a formula"
-
-    def __init__(self, problem: Problem, constants: Mapping[str, Quotient], origin: Vector | None = None) -> None:
-        self.parts = (Part.MEAN,) if problem.one_worker else (Part.MEAN, Part.DEVIATION)
-        self.L = problem.L
-        self.constants = constants
-        self.answers: list[Answer] = []
-        self.facts: dict[Fact, Form] = {}
-        self.points = {MINIMISER: Sample(origin or Combination(), Combination(), Combination())}
-
-    @staticmethod
-    def literal(number: float) -> Quotient:
-        return Quotient.of(exact(literal(number)))
-
-    def _answer(self, source: Source, argument: Vector, parts: Sequence[Part]) -> tuple[int, Vector]:
-        atom = Atom(Part.MEAN, source, number=sum(answer.atom.source is source for answer in self.answers))
-        self.answers.append(Answer(atom, argument))
-        return atom.number, Combination({atom._replace(part=part): ONE for part in parts})
-
-    def point(self, x: Vector) -> int:
-        """The number of a point."""
-        for number, known in self.points.items():
-            if not known.x - x:
-                return number
-        number, g = self._answer(Source.GRADIENT, x, self.parts)
-        value = Atom(Part.VALUE, Source.GRADIENT, number=number)
-        self.points[number] = Sample(x, g, Combination({(value, value): ONE}))
-        return number
-
-    def grad(self, x: Vector) -> Vector:
-        return self.points[self.point(x)].g * self.L
-
-    full_grad = grad
-
-    def mean(self, v: Vector) -> Vector:
-        return part_of(v, Part.MEAN)
-
-    def spread(self, v: Vector) -> Vector:
-        return v
-
-    def delay(self, q: tuple[Vector, ...], v: Vector) -> tuple[tuple[Vector, ...], Vector]:
-        return ((*q[1:], v), q[0]) if q else (q, v)
-
-    def compress(self, v: Vector) -> Vector:
-        epsilon = self.constants["epsilon"]
-        if not (epsilon and v):
-            return v
-        number, message = self._answer(Source.MESSAGE, v, self.parts)
-        self.facts[Fact("C", (number,))] = inner(v, v) * epsilon**2 - inner(message - v, message - v)
-        return message
-
-    def gossip(self, v: Vector) -> Vector:
-        deviation = part_of(v, Part.DEVIATION)
-        if not (deviation and self.constants["s"]):
-            return self.mean(v)
-        number, mixture = self._answer(Source.MIXTURE, deviation, (Part.DEVIATION,))
-        room = inner(deviation, deviation) * self.constants["s"] ** 2 - inner(mixture, mixture)
-        self.facts[Fact("W", (number,))] = room
-        return self.mean(v) + mixture
-
-    def between(self, j: int, k: int) -> Form:
-        """The inequality of two points (Taylor, Hendrickx and Glineur 2017, Theorem 4)."""
-        p, q, mu = self.points[j], self.points[k], self.constants["mu"]
-        move = p.x - q.x
-        excess = p.g - q.g - move * mu
-        return p.f - q.f - inner(q.g, move) - inner(move, move) * mu / 2 - inner(excess, excess) / (2 - 2 * mu)
-
-    def all_facts(self) -> dict[Fact, Form]:
-        """Those of the calls, and those of all pairs of points."""
-        facts = dict(self.facts)
-        for k, j in itertools.combinations(self.points, 2):
-            facts[Fact("M", (j, k))] = (self.between(j, k) + self.between(k, j)) * (1 - self.constants["mu"])
-        return facts | {Fact("I", pair): self.between(*pair) for pair in itertools.permutations(self.points, 2)}
+        return [path.graph for of_step in self.paths for path in of_step]
 
 
 class Role(enum.Enum):
@@ -185,65 +97,45 @@ class LetterRound:
         if "gamma" in letters:
             letters["gamma"] /= problem.L
         self.hyper = problem.hyper._replace(**numbers | letters)
-        self.world = LetterWorld(problem, self.constants)
+        setting = setting_in_letters(self.constants, problem.one_worker)
+        self._steps = steps = Steps(problem.method, self.hyper, problem.paths, setting)
+        self._means = [
+            MODEL._replace(name=name, number=k - steps.names.index(name)) for k, name in enumerate(steps.names)
+        ]
+        self.world = NamedWorld(setting, problem.L)
         self.laws = {} if problem.is_worst_case else self._laws()
-        self.first = self._start(self.world) if problem.is_worst_case else self._state(self._lawful)
-        self.last = self._run(self.first, self.world)
-        self.moved = self._flat(self.last)
+        first = self._start() if problem.is_worst_case else list(map(self._lawful, self._means))
+        last = self.world.run(steps, first)
+        self._states = self._flat(first), self._flat(last)
+        self.first, self.last = (state_of(problem.method, steps.names, places) for places in (first, last))
+        self.moved = self._states[1]
         self.kept = [MODEL] if problem.is_worst_case else [atom for atom in self.moved if atom not in self.laws]
         if any(combine(law, self.moved) for law in self.laws.values()):
             raise Unsupported("a formula for this method: a later round leaves the states of its first rounds")
-        models = (self.first.x, self.world.mean(self.last.x) if problem.is_worst_case else self.last.x)
+        models = (self.first.x, self.moved[MODEL] if problem.is_worst_case else self.last.x)
         self.ends = [self.world.point(model) for model in models]
         self.unknowns = list(self._unknowns())
 
     # --- states ------------------------------------------------------------------------------------------------------
 
-    @cached_property
-    def _tau(self) -> int:
-        return int(getattr(self.problem.hyper, "tau", 0))
+    def _flat(self, places: Sequence[Vector]) -> dict[Atom, Vector]:
+        """The mean and the deviation of every place.  The model goes first, so that no law removes it."""
+        named = sorted(zip(self._means, places, strict=True), key=lambda pair: not pair[0].is_model)
+        return {mean._replace(part=part): part_of(v, part) for mean, v in named for part in self.world.parts}
 
-    def _state(self, vector: Callable[[Atom], Vector]) -> State:
-        """A state whose vectors are made from the atoms of their means."""
-        fields = []
-        for name, kind in self.problem.method.kinds.items():
-            items = tuple(vector(MODEL._replace(name=name, number=k)) for k in range(self._tau if kind.is_queue else 1))
-            fields.append(items if kind.is_queue else items[0])
-        return self.problem.method.state(*fields)
-
-    def _flat(self, state: State) -> dict[Atom, Vector]:
-        """The mean and the deviation of every vector of a state.  The model goes first, so that no law removes it."""
-        fields = sorted(state._asdict().items(), key=lambda pair: pair[0] != MODEL.name)
-        return {
-            Atom(part, Source.FIELD, name, k): part_of(v, part)
-            for name, field in fields
-            for k, v in enumerate(field if isinstance(field, tuple) else [field])
-            for part in self.world.parts
-        }
-
-    def _start(self, world: LetterWorld) -> State:
-        model = Combination({MODEL: ONE})
-        return self._state(lambda atom: model if atom.name in self.problem.method.start else Combination())
-
-    def _run(self, state: State, world: LetterWorld) -> State:
-        method = self.problem.method
-        for t in range(self.problem.steps):
-            paths = method.program.exact_paths(self.problem.hyper, t)
-            state = method.state(*interpret(paths, state, world, self.hyper, t))
-        return state
+    def _start(self) -> list[Vector]:
+        return [Combination({MODEL: ONE}) * starts for starts in self._steps.start]
 
     def _laws(self) -> dict[Atom, Vector]:
-        """The linear relations of all states in the first rounds, each by an atom that it fixes."""
-        world = LetterWorld(self.problem, self.constants)
-        states = [self._start(world)]
-        for _ in range(ROUNDS_FOR_LAWS + self._tau):
-            states.append(self._run(states[-1], world))
+        """The linear relations of all states that runs reach, each by an atom that it fixes."""
+        of_means, of_deviations = self._steps.spans
+        spans = {Part.MEAN: [dict(enumerate(self._steps.start)), *of_means], Part.DEVIATION: of_deviations}
         directions = [
-            Combination.of({atom: v[source] for atom, v in flat.items()})
-            for flat in map(self._flat, states)
-            for source in sorted({source for v in flat.values() for source in v})
+            Combination.of({self._means[k]._replace(part=part): Quotient.of(c) for k, c in direction.items()})
+            for part, span in spans.items()
+            for direction in span
         ]
-        return nullspace(directions, list(self._flat(states[0]))[::-1])
+        return nullspace(directions, list(self._flat(self._start()))[::-1])
 
     def _lawful(self, mean: Atom) -> Vector:
         atoms = [mean._replace(part=part) for part in self.world.parts]
@@ -252,22 +144,20 @@ class LetterRound:
     @property
     def rests_anywhere(self) -> bool:
         """Whether a run that starts at x* stays there, wherever x* is.  Only then may positions count from x*."""
-        world = LetterWorld(self.problem, self.constants, origin=Combination({MODEL: ONE}))
-        first = self._start(world)
-        before, after = self._flat(first), self._flat(self._run(first, world))
-        return not world.answers and not any(before[atom] - after[atom] for atom in before)
+        return self._steps.rests_anywhere
 
     # --- the identity ------------------------------------------------------------------------------------------------
 
     def features(self, end: int) -> dict[Atom, Vector]:
         """What V may read before the round (0) or after it (1): the state, and the gradient at the model."""
-        state = self._flat((self.first, self.last)[end])
+        state = self._states[end]
         g = self.world.points[self.ends[end]].g
         gradient = {Atom(part, Source.GRADIENT, "x"): part_of(g, part) for part in self.world.parts}
         return {atom: state[atom] for atom in self.kept} | gradient
 
     def _unknowns(self) -> Iterator[Unknown]:
         world = self.world
+        facts = world.all_facts()
         if self.problem.is_worst_case:
             yield Unknown(Role.PRODUCT, inner(self.first.x, self.first.x), world.points[self.ends[1]].f, (MODEL, MODEL))
         else:
@@ -275,10 +165,10 @@ class LetterRound:
             for a, b in itertools.combinations_with_replacement(old, 2):
                 if a.part is b.part:
                     yield Unknown(Role.PRODUCT, inner(old[a], old[b]), inner(new[a], new[b]), (min(a, b), max(a, b)))
-            for order in (1, -1):
-                before, after = (world.between(*(point, MINIMISER)[::order]) for point in self.ends)
-                yield Unknown(Role.GAP, before, after, fact=Fact("I", (self.ends[0], MINIMISER)[::order]))
-        for fact, form in world.all_facts().items():
+            for pairs in ([(k, MINIMISER) for k in self.ends], [(MINIMISER, k) for k in self.ends]):
+                before, after = (facts.get(Fact("I", pair), Combination()) for pair in pairs)
+                yield Unknown(Role.GAP, before, after, fact=Fact("I", pairs[0]))
+        for fact, form in facts.items():
             yield Unknown(Role.FACT, Combination(), form, fact=fact)
 
     def remainders(self, factor: Quotient) -> dict[int, Form]:

@@ -58,6 +58,7 @@ FORMER_CONSTANTS: dict[str, dict[str, object]] = {
         "ROW_BY_ROW": "sign clip rescale sqrt log times divide outside coordinate_mean dct idct part newton_schulz",
     },
     "solvers.engine.threads": {"REPORT": 0.2},
+    "theory.formulas.reading": {"ROUNDS_FOR_LAWS": 3},
     "theory.lyapunov.contraction": {"FIRM": 0.01, "ROUGH": 0.001, "MET": 2e-07},
     "theory.lyapunov.descent": {
         "MOST_TURNS": 40,
