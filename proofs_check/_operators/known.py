@@ -172,17 +172,6 @@ def _robust_mean(_: Callable[[], int], kappa: Fraction) -> Known:
     return Known(lambda a: [_within_spread(kappa, a.v, less(a.u, (a.v[0], {})))], repeats=False, pools=True)
 
 
-def _within(_: Callable[[], int], kappa: Fraction, c: Fraction) -> Known:
-    _need(kappa >= 0 and c >= 0, "within has a negative number")
-
-    def each(a: Slots) -> list[Inequality]:
-        v, y = a.arguments
-        error = less(a.u, (v[0], {}))
-        return [(c, [(kappa, y, y), (-1, error, error)])]
-
-    return Known(each, arguments=2, repeats=False, pools=True)
-
-
 def _vote(d: Callable[[], int]) -> Known:
     def median(a: Slots) -> Vector:
         return linear((1, (a.v[0], {})), (1, a.hidden[0]))
@@ -237,7 +226,6 @@ BUILT_IN: dict[str, Callable[..., Known]] = {
     "orthogonalise": _orthogonalise,
     "newton_schulz": _newton_schulz,
     "robust_mean": _robust_mean,
-    "within": _within,
     "vote": _vote,
     "add_noise": lambda d, std: Known(lambda a: [_at_most(d() * std**2, less(a.u, a.v))], mean=(1, 1)),
     "running_spread": _running_spread,

@@ -32,7 +32,8 @@ class FunctionClass:
         _need(least * inverse < 1 and (name not in LINEAR or mu <= L), "it needs 0 <= mu < L")
         self.curvatures = (Fraction(least), 1 / Fraction(inverse) if inverse else None)
         self.relations = [relation[:4] for relation in RELATIONS[self.name](L, mu)] if name in RELATIONS else []
-        self.of_minimiser = name in OF_MINIMISER  # its relations hold only where point i is x*
+        self.of_minimiser = name in OF_MINIMISER  # its relations hold only where point i is the function's minimiser
+        self.bounds_all_values = name == "smooth_lojasiewicz"  # or any point, since none has a lower value
         self.ends = (mu if name == "quadratic" else -L, L) if name in LINEAR else None
         self.symmetry = LINEAR.get(self.name, 0)
 

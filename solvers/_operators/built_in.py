@@ -428,31 +428,6 @@ class Vote(BuiltIn):
 
 
 @dataclass(frozen=True)
-class Within(BuiltIn):
-    """``free`` with one ``require``: any shared u with ``||u - mean v||^2 <= kappa mean ||y||^2 + c``."""
-
-    kappa: Number
-    c: Number
-    name = "within"
-    repeats = False
-    pools = True
-
-    @property
-    def assumed(self) -> str:
-        return "a free vector is any that meets its condition; it may depend on all that was drawn before it"
-
-    def apply(self, v: ndarray, *more: ndarray) -> ndarray:
-        return v.mean(axis=0) + np.sqrt((self.kappa * (more[0] ** 2).sum(axis=1).mean() + self.c) / v.shape[1])
-
-    def near(self, v: Symbol) -> Symbol:
-        return v.mean
-
-    def each(self, a: Use) -> Inequalities:
-        (y,) = a.more
-        yield self.c + self.kappa * (y @ y) - (a.u - a.v.mean) @ (a.u - a.v.mean)
-
-
-@dataclass(frozen=True)
 class RunningSpread(BuiltIn):
     """``sqrt(theta z^2 + theta (1 - theta) y^2)``, entry by entry: the next standard deviation of a running mean."""
 

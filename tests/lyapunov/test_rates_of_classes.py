@@ -232,7 +232,7 @@ def asks_for_a_gradient(certificate):
         ("operator", add("spectrum", 1, 1, "0"), "one linear map"),
         ("one operator", stating(zeta2_sup="1"), "need not have one function"),
         ("secant", add("relation", 1, 2, 0, "0"), "needs x\\*"),
-        ("secant", stating(n="2", zeta2_star="1"), "all workers share"),
+        ("secant", stating(n="2", zeta2_star="1"), "own minimisers"),
         ("quadratic", stating(functions=SMOOTH), "one linear map"),
         ("quadratic", stating(functions="symmetric_operator"), "no values"),
         ("quadratic", add("spectrum", 1, 2, "100"), "not positive semidefinite"),

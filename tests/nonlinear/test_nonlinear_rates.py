@@ -237,20 +237,6 @@ def test_a_robust_mean_may_be_stated_with_free_and_require():
     assert confirm_rate(certificate_of(answer), method)
 
 
-@pytest.mark.parametrize(
-    "condition",
-    [
-        lambda w, error, spread: None,
-        lambda w, error, spread: vr.require(w, vr.sqnorm(w, error), ">=", 1),
-        lambda w, error, spread: vr.require(w, vr.sqnorm(w, spread), "<=", 1),
-        lambda w, error, spread: vr.require(w, vr.sqnorm(w, error), "<=", vr.sqnorm(w, spread + vr.spread(w, error))),
-    ],
-)
-def test_other_conditions_are_refused(condition):
-    with pytest.raises(vr.Unsupported, match="one condition on a shared free vector"):
-        rate(stated(condition), {"gamma": 0.01}, **APART)
-
-
 def test_a_vote_with_a_minus_is_no_majority_vote():
     against = steps.of_gradients(lambda w, g, h: vr.sign(w, -1 * vr.mean(w, vr.sign(w, g))))
     assert not rate(against, {"gamma": 1e-3}, d=1, **ALIKE).ok

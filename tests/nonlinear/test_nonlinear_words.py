@@ -24,7 +24,6 @@ BUILT_IN = [
     (ours.NewtonSchulz(2), 1),
     (ours.RobustMean(0.3), 1),
     (ours.Vote(), 1),
-    (ours.Within(0.3, 1), 2),
     (ours.AddNoise(0.5), 1),
     (ours.RunningSpread(0.9), 2),
     (ours.AdamQuotient(0.1, 1.17), 3),

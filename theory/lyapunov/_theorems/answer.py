@@ -165,6 +165,8 @@ def _obstacles(question: Question) -> Iterator[str]:
         yield "pl, consensus, or any delays or coins"
     if not ScriptedRound(question).words.isdisjoint((Word.OPERATE, Word.SAME_GRAD)):
         yield "nonlinear operators, or two gradients on one sample"
+    if ScriptedRound(question).states_conditions:
+        yield "inexact or implicit steps, line searches or stated conditions"
 
 
 def _unit_question(question: Question) -> Question:

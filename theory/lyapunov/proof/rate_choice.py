@@ -25,6 +25,7 @@ PROGRESS_SHARES = (1 - 1e-6, 0.99, 0.9, 0.75, 0.6, 0.45, 0.3, 0.15, 0.05, 0.01)
 CLAIM_SHARES = (0.2, 0.5, 0.9)  # are tried for a claim with a slower factor
 MUCH_SLOWER = 0.8  # below this share, a factor that is asked for may be proved by a faster one
 MAX_BISECTIONS = 10
+ROUGH_PROGRESSES = tuple(Fraction(1, 4**k) for k in range(13))  # are tried where no quadratic gives a guess
 FACTOR_RESOLUTION = 5e-7  # of a bisection where the factor is all that counts
 FACTOR_DIGITS = 9  # of 1 - q there
 WIDE_BAND = 8  # neighbours of a point there, in rounds of up to so many steps
@@ -142,24 +143,43 @@ class Bounds:
         return Quadratics(self.round)
 
     @cached_property
+    def likely_factor(self) -> float:
+        """A factor that no bound will beat.  Quadratics know nothing of free vectors, so there a rough search tells."""
+        if not self.round.states_conditions:
+            return self.quadratics.likely_factor
+        for refuted, progress in itertools.pairwise(ROUGH_PROGRESSES):
+            shape = Shape(Take.LAST, (1 - progress,), self._lag, self._band)
+            if self._hasty(shape).least_start(TUNING_ACCURACY):
+                return float(1 - refuted)
+        return 1.0
+
+    @cached_property
     def floor_lower(self) -> float | None:
         """A floor that a quadratic reaches."""
         if not self.quadratics.give_lower_ends:
             return None
         return max(self.quadratics.floor(self.take), self.quadratics.sampled_floor(self.take))
 
-    def shape(self, factor: Fraction) -> Shape:
-        """A second function is never worse than none, and a lag suits a delay."""
+    @property
+    def _band(self) -> int:
+        return WIDE_BAND if self.round.is_thorough and self.round.period <= WIDE_BAND else 1
+
+    @property
+    def _lag(self) -> int:
+        """A lag suits a delay."""
         least_lag = int(self.round.measure_needs_a_step)
-        band = WIDE_BAND if self.round.is_thorough and self.round.period <= WIDE_BAND else 1
         if self.take is not Take.LAST:
-            return Shape(self.take, (factor,), least_lag, band)
-        faster = self._settling_before(min(factor, Fraction(min(1.0, self.quadratics.likely_factor))))
+            return least_lag
         outlasts_delay = (self.goal.rounds or math.inf) >= self.round.delay
         lag = max(least_lag, self.round.delay if outlasts_delay else 0)
-        if self.round.setting.consensus:  # the matrices of a second round may depend on the draws of the first
-            lag = min(lag, 1)
-        return Shape(self.take, (factor, *faster), lag, band)
+        return min(lag, 1) if self.round.setting.consensus else lag  # later matrices may depend on the first draws
+
+    def shape(self, factor: Fraction) -> Shape:
+        """A second function is never worse than none."""
+        if self.take is not Take.LAST:
+            return Shape(self.take, (factor,), self._lag, self._band)
+        faster = self._settling_before(min(factor, Fraction(min(1.0, self.likely_factor))))
+        return Shape(self.take, (factor, *faster), self._lag, self._band)
 
     def _settling_before(self, factor: Fraction) -> tuple[Fraction, ...]:
         """The slowest of the fields that settle sooner than this, if there is one.  It only lowers a floor."""
@@ -205,7 +225,7 @@ class Bounds:
         return replace(self._first_program, shape=shape, patient=False)
 
     def _hastily(self, share: float, near: Proof | None) -> Proof | None:
-        if self.quadratics.likely_factor >= 1:
+        if self.likely_factor >= 1:
             return None
         factor = self._factor_at(share)
         has_won = near is not None and near.factor > factor and near.program.shape == self.shape(near.factor)
@@ -235,19 +255,19 @@ class Bounds:
                 yield faster
 
     def _has_faster(self, factor: Fraction) -> bool:
-        return self.take is Take.LAST and 1 - factor < MUCH_SLOWER * (1 - self.quadratics.likely_factor)
+        return self.take is Take.LAST and 1 - factor < MUCH_SLOWER * (1 - self.likely_factor)
 
     def at_share(self, share: float, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
         """The best bound that makes this share of the progress of the slowest quadratic."""
         if self.take is not Take.LAST:
             return self.at(ONE, near, accuracy)
-        if self.quadratics.likely_factor >= 1:
+        if self.likely_factor >= 1:
             return None
         return self.at(self._factor_at(share), near, accuracy)
 
     def _factor_at(self, share: float) -> Fraction:
         digits = 2 + math.ceil(-math.log10(1 - share))
-        return 1 - _rounded_down(share * (1 - self.quadratics.likely_factor), digits)
+        return 1 - _rounded_down(share * (1 - self.likely_factor), digits)
 
     def candidates(self) -> list[Proof]:
         """Bounds with different factors, the best first.
@@ -268,7 +288,7 @@ class Bounds:
             proof = self._hasty(self.shape(factor)).least_start(accuracy)
             return proof if proof and proof.holds else None
 
-        if self.quadratics.likely_factor >= 1:
+        if self.likely_factor >= 1:
             return []
         refuted = self._factor_at(PROGRESS_SHARES[0])
         first = proved(refuted) or proved(self._factor_at(PROGRESS_SHARES[-1]))

@@ -250,7 +250,7 @@ class Quadratics:
         """Whether they belong to the problems, and the measure is a known multiple of the squared distance on them."""
         setting = self.round.setting
         measure = self.round.question.measure
-        if Word.OPERATE in self.round.words or not holds_quadratics(setting):
+        if Word.OPERATE in self.round.words or self.round.states_conditions or not holds_quadratics(setting):
             return False
         return setting.G2 is None and measure in MEASURES and not (setting.others and measure == "grad_norm")
 
@@ -273,7 +273,7 @@ class Quadratics:
             is_known = len(scripted.heard) <= MAX_COIN_PLACES
         else:
             is_known = scripted.period <= MAX_STEPS and bool(self._mixing)
-        if not (is_known and scripted.spans[1]) or Word.OPERATE in scripted.words:
+        if not (is_known and scripted.spans[1]) or Word.OPERATE in scripted.words or scripted.states_conditions:
             return None
         instances = itertools.product(self._members, dict.fromkeys(self._mixing or [ZERO]))
         candidates = [Disagreement(member.deviation_factor(end), member, end) for member, end in instances]

@@ -90,13 +90,16 @@ class CentredRound(ScriptedRound):
     def _is_noisy(self) -> bool:
         """Whether a constant other than the heterogeneity at x* may enter the floor."""
         setting = self.setting
-        calls = (call for step in (*self.first_steps, *self.all_steps) for call in step.calls)
+        calls = [call for step in (*self.first_steps, *self.all_steps) for call in step.calls]
         has_noise = setting.sigma2 and any(call.word in (Word.GRAD, Word.SAME_GRAD) for call in calls)
-        return bool(has_noise or setting.Delta2 or setting.zeta2_sup or setting.G2 is not None or self.operators)
+        has_constants = self.operators or any(call.stated and call.stated.bound for call in calls)
+        return bool(has_noise or setting.Delta2 or setting.zeta2_sup or setting.G2 is not None or has_constants)
 
     @property
     def _may_shift(self) -> bool:
         """Whether the workers' differences at x* should cancel, if they can."""
+        if self.setting.functions.at_minimiser:  # a function less a tangent may leave such a class
+            return False
         if self.workers_differ_freely:
             return self.setting.G2 is None
         return not (self._is_noisy or self.pays_heterogeneity)
@@ -111,6 +114,7 @@ class CentredRound(ScriptedRound):
                 vanishing.append(deviations(v))
                 return means(v)
             vanishing.append(v - call.step_size * slope)
+            vanishing.extend(u - slope if call.word is Word.HAS_GRADIENT else u for u in call.more)
             return slope if call.word in GRADIENTS else NOTHING
 
         for end in self.ends(NOTHING, places, at_minimiser):
@@ -266,10 +270,10 @@ class CentredRound(ScriptedRound):
         offsets = self._fixed_point.offsets
         if all(offset.is_zero for offset in offsets):
             return list(places)
-        _, *further = slopes = self._slopes(writer)
+        slopes = self._slopes(writer)
         world = self.world()
-        by_unknown = dict(zip((k for slope in world.slopes for k in slope.mean), further, strict=True))
-        by_unknown |= dict.fromkeys(world.heterogeneity.dev, sum(slopes, NOTHING))
+        by_unknown = {min(slope.mean): slopes[k] for k, slope in zip(world.sloped, world.slopes, strict=True)}
+        by_unknown |= dict.fromkeys(world.heterogeneity.dev, sum((slopes[k] for k in world.objective), NOTHING))
         written = [by_unknown.get(k, NOTHING) for k in range(next(world.unknowns))]
         return [v - substituted(offset, written) for v, offset in zip(places, offsets, strict=True)]
 
@@ -316,7 +320,9 @@ class CentredRound(ScriptedRound):
     def _further_features(self, writer: Writer) -> tuple[list[Vec], list[Form]]:
         """The state of a splitting method is often no point of any function, so V reads the coming calls instead."""
         is_splitting = bool(self.setting.others) or Word.PROX in self.words
-        if not (self.starts_beside or self._may_be_infinite(OWN) or (is_splitting and self.has_no_floor)):
+        has_mirror_map = len(self.setting.objective) < len(self.setting.terms)
+        needs_calls = has_mirror_map or (is_splitting and self.has_no_floor)
+        if not (self.starts_beside or self._may_be_infinite(OWN) or needs_calls):
             return [], []
         results, values = self._coming_calls(writer)
         return [*self._slopes(writer), *results], values

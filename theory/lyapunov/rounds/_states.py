@@ -18,6 +18,7 @@ from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
     GRADIENTS,
     SAMPLES,
+    STATING,
     Call,
     Oracle,
     Word,
@@ -95,7 +96,7 @@ class ReachedRound(WrittenRound):
         world = self.world()
 
         def without_gradients(call: Call, v: Vec) -> Vec:
-            if call.word in (*GRADIENTS, *SAMPLES):
+            if call.word in (*GRADIENTS, *SAMPLES, *STATING):
                 return NOTHING
             if call.operator:
                 return near(call.operator, v)

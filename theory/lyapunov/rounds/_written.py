@@ -25,6 +25,7 @@ from verify_rates.theory.symbolic._scripts.script import (
     GRADIENTS,
     OWN,
     SAMPLES,
+    STATING,
     Call,
     Oracle,
     Script,
@@ -56,6 +57,7 @@ AS_CALLED = {
     Word.SAMPLE: "sampled workers",
     Word.SAME_SAMPLE: "sampled workers",
     Word.OPERATE: "signs, clipping or other operators",
+    **dict.fromkeys(STATING, "inexact or implicit steps, line searches or stated conditions"),
 }
 
 
@@ -162,7 +164,7 @@ class WrittenRound:
         """Whether the round has one smooth function, no proximal step and no coin, and V does not read the matrix."""
         if self.setting.others or Word.PROX in self.words or self.has_coins or self.one_matrix:
             return False
-        return is_smooth(self.setting) and not (self.setting.consensus or self.first_steps)
+        return is_smooth(self.setting) and not (self.setting.consensus or self.first_steps or self.states_conditions)
 
     @property
     def changes(self) -> bool:
@@ -182,7 +184,7 @@ class WrittenRound:
             return False
         words = {call.word for step in (*self.first_steps, *self.all_steps) for call in step.calls if not call.function}
         is_asked = not words.isdisjoint(GRADIENTS)
-        if is_asked and (Word.PROX in words or self.setting.functions.indicator):
+        if is_asked and (words & {Word.PROX, Word.HAS_GRADIENT} or self.setting.functions.indicator):
             raise Unsupported(f"{SCRIPTED} takes subgradients of a finite function, or proximal steps, and not both")
         return is_asked
 
@@ -337,6 +339,11 @@ class WrittenRound:
     def words(self) -> set[Word]:
         """The words that a round uses."""
         return {call.word for step in self.all_steps for call in step.calls}
+
+    @cached_property
+    def states_conditions(self) -> bool:
+        """Whether some step has a free vector or a condition of its own."""
+        return any(call.word in STATING for step in (*self.first_steps, *self.all_steps) for call in step.calls)
 
     def require_words(self, taken: Collection[Word], analysis: str) -> None:
         """Every analysis of scripts lists the words that it takes, so that it inherits no new one."""

@@ -112,7 +112,8 @@ class ScriptedRound(QueuedRound):
         if Word.SAME_GRAD in self.words or self._cancels_offsets:  # a field estimates the gradient at such a point
             self.ends(NOTHING, places, at_rest)
         steps = self.outcomes[0].steps
-        for t in range(self.ahead + 1 if self.ahead else 0):
+        looks_ahead = self.ahead and Word.HAS_GRADIENT not in self.words  # no sum gives the end of an implicit step
+        for t in range(self.ahead + 1 if looks_ahead else 0):
             places = steps[t % self.period].run(NOTHING, places, at_rest)
         return points
 

@@ -127,9 +127,10 @@ def has_one_proximal_point(term: Term, step_size: Fraction) -> bool:
 def _widened(term: Term) -> Term:
     """A rate holds at every scale, so it has no use for a bound on gradients or on a set.
 
-    A class with ``mu = L`` has no interior, which a search needs.
+    It uses inequalities of two points alone.  A class with ``mu = L`` has no interior, which a search needs.
     """
-    functions = term.functions
+    functions = get_class(term.functions.inside or term.functions.name)
+    term = term._replace(functions=functions)
     if functions.indicator or functions.lipschitz:
         return term._replace(functions=get_class("convex"))
     return term._replace(mu=term.L * (1 - NARROWEST)) if functions.takes_L and term.mu == term.L else term
@@ -137,7 +138,13 @@ def _widened(term: Term) -> Term:
 
 def terms_of(setting: Setting) -> list[Term]:
     """All functions by their numbers, each with the class for which its rate is proved."""
-    return list(map(_widened, setting.terms))
+    own, *others = setting.terms
+    return list(map(_widened, [own._replace(L=sum(setting.block_L) or own.L), *others]))
+
+
+def objective_of(setting: Setting) -> list[int]:
+    """The numbers of the functions whose sum x* minimises."""
+    return [k for k, term in enumerate(setting.terms) if term.name in setting.objective]
 
 
 def is_smooth(setting: Setting) -> bool:
@@ -150,26 +157,23 @@ def holds_quadratics(setting: Setting) -> bool:
     own = setting.functions
     if own.indicator or own.lipschitz or own.linear is Linear.SKEW or (setting.L > 1 and not own.scales):
         return False
-    return not any(term.functions.bounded for term in setting.others)
+    return len(setting.objective) == len(setting.terms) and not any(term.functions.bounded for term in setting.others)
 
 
 def why_not_covered(setting: Setting) -> str | None:
     """What a rate in fractions needs, and this setting lacks."""
     own, *others = terms = terms_of(setting)
+
+    def may_be_summed(k: int) -> bool:
+        is_beside = k != 0 and k not in objective_of(setting)
+        return terms[k].functions.minimiser or (is_beside and terms[k].functions.name == "smooth")
+
     if setting.groups:
         return "needs workers that are alike"
     if not setting.minimiser and own.functions.name != "smooth":
         return "needs a class with minimisers, or smooth functions"
-    if others and not all(term.functions.minimiser for term in terms):
+    if others and not all(map(may_be_summed, range(len(terms)))):
         return "takes a sum of convex functions or of operators"
-    if others and len(setting.objective) < len(terms):
-        return "needs all functions in the objective"
-    for term in terms:
-        if term.functions.further:
-            return f"knows only inequalities of two points, and not the class {term.functions.name}"
-    has_own_minimisers = setting.n != 1 and setting.zeta2_star != 0
-    if own.functions.at_minimiser and has_own_minimisers:
-        return f"needs a minimiser that all workers share, for the class {own.functions.name}"
     if setting.zeta2_sup is not None and any(of_each_worker(term.name) for term in others):
         return "takes zeta2_sup only if the first function alone differs by worker"
     return None

@@ -11,7 +11,14 @@ from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.words import of_each_worker
-from verify_rates.theory.symbolic._scripts._classes import LinearMap, Relation, linear_map_of, relations_of, terms_of
+from verify_rates.theory.symbolic._scripts._classes import (
+    LinearMap,
+    Relation,
+    linear_map_of,
+    objective_of,
+    relations_of,
+    terms_of,
+)
 from verify_rates.theory.symbolic._scripts._products import (
     NOTHING,
     Condition,
@@ -73,18 +80,32 @@ class AskedPoints:
         self.matrix_conditions: list[Condition] = []  # of one matrix; their multipliers have no sign
         self.operator_calls = OperatorCalls()
         self._numbers: dict[tuple[int, Hashable], int] = {}
-        self.slopes = [self.unknown(deviation=of_each_worker(name)) for name, *_ in setting.others]  # at x*
+        self.objective = objective_of(setting)
+        self._balancing = min(self.objective, key=lambda k: not self._differs(k), default=OWN)
+        self.sloped = [k for k in range(len(self.terms)) if k != self._balancing]  # their gradients at x* are free
+        self.slopes = [self.unknown(deviation=self._differs(k)) for k in self.sloped]
         self.heterogeneity = NOTHING  # the sum of each worker's gradients at x*
+        self.own_minimiser = OWN  # the point of which a class speaks that is defined by a minimiser
         if setting.minimiser:
             self._place_minimiser()
 
     def _place_minimiser(self) -> None:
-        """Point k is x* for function k.  The mean gradients there add up to 0."""
-        is_common = self.alike or self.setting.zeta2_star == 0
+        """Point k is x* for function k.  The mean gradients of the objective add up to 0 there."""
+        is_common = self.alike or self.setting.zeta2_star == 0 or not self._differs(self._balancing)
         self.heterogeneity = NOTHING if is_common else self.unknown(mean=False)
-        own_gradient = self.heterogeneity - sum(self.slopes, NOTHING)
-        for function, g in enumerate([own_gradient, *self.slopes]):
-            self.anchors.add(self._store(self.origin, g, function))
+        gradients = dict(zip(self.sloped, self.slopes, strict=True))
+        others = sum((g for function, g in gradients.items() if function in self.objective), NOTHING)
+        gradients[self._balancing] = self.heterogeneity - others
+        for function in sorted(gradients):
+            self.anchors.add(self._store(self.origin, gradients[function], function))
+        functions = self.terms[OWN].functions
+        if functions.at_minimiser and not (functions.at_any_point or self.heterogeneity.is_zero):
+            self.own_minimiser = self._store(self.origin + self.unknown(), NOTHING)
+            self.anchors.add(self.own_minimiser)
+
+    def _differs(self, function: int) -> bool:
+        """Whether every worker has a function of its own under this number."""
+        return function == OWN or of_each_worker(self.terms[function].name)
 
     def unknown(self, *after: Vec, mean: bool = True, deviation: bool = True) -> Vec:
         """An arbitrary vector that depends on the same draws as those given."""
@@ -183,9 +204,12 @@ class AskedPoints:
         """The inequalities of two points of one function."""
         for function, relations in enumerate(self.relations):
             for (i, j), (number, relation) in itertools.product(self._compared(function, band), enumerate(relations)):
-                if self._are_apart(i, j) or (relation.is_symmetric and i > j) or (relation.at_minimiser and i != OWN):
+                is_elsewhere = relation.at_minimiser and i != self.own_minimiser
+                if self._are_apart(i, j) or (relation.is_symmetric and i > j) or is_elsewhere:
                     continue
                 p, q = self.points[i], self.points[j]
+                if relation.at_minimiser:  # it reads no gradient there, even where x* stands in for a minimiser
+                    p = p._replace(g=NOTHING, excess=p.excess - p.g)
                 fall = relation.sign * (self.value(j) - self.value(i))
                 own, across = ("pair", "across") if relation.tangent else ("relation", "relation across")
                 numbers = (i, j) if relation.tangent else (i, j, function, number)
@@ -214,7 +238,7 @@ class AskedPoints:
     def gradient_bounds(self) -> Iterator[Condition]:
         """The bounds on the heterogeneity and on the gradients along the run."""
         setting = self.setting
-        at_minimiser = deviations(sum((point.g for point in self.points[: len(self.terms)]), NOTHING))
+        at_minimiser = deviations(sum((point.g for k, point in enumerate(self.points) if k in self.objective), NOTHING))
         if setting.zeta2_star and at_minimiser.dev:
             yield Condition(("at minimiser",), square(at_minimiser), Letter.ZETA2_STAR)
         for k, point in enumerate(self.points):

@@ -31,6 +31,7 @@ from verify_rates.theory.symbolic._scripts.script import (
     MIXINGS,
     OWN,
     SAMPLES,
+    STATING,
     Call,
     Script,
     Word,
@@ -127,6 +128,8 @@ class RandomRound(MixedPoints):
             if call.word is Word.SAMPLE:
                 self.sample = self._new_sample(call.p)
             return self._sampled(number, v)
+        if call.word in STATING:
+            return self._stated(number, call, v)
         if call.operator:
             return self._operated(number, call, v)
         if call.word in COMPRESSIONS:
@@ -145,6 +148,22 @@ class RandomRound(MixedPoints):
             self._noise = _Noise(noise, self.point(v), len(self.past.draws) - 1)
         self.conditions.append(Condition(("noise", number), square(noise), Letter.SIGMA2))
         return g + noise
+
+    def _stated(self, number: int, call: Call, v: Vec) -> Vec:
+        if call.word is Word.FREE:
+            with self.past.knowing_all():
+                return self.unknown()
+        if call.stated is None:
+            self._store(v, call.more[0], call.function)
+            return NOTHING
+        squares = tuple((c, u, u) for c, u in call.stated.squares(call.more))
+        values = tuple((c, self.point(x, function)) for c, function, x in call.stated.values(call.more))
+        form, bound = Products(squares, values), call.stated.bound
+        if call.stated.is_equation:
+            self.matrix_conditions.append(Condition(("stated equal", number), form, signed=False))
+        else:
+            self.conditions.append(Condition(("stated", number), form, Letter.UNIT if bound else None, size=bound))
+        return NOTHING
 
     def _same_noise(self, call: int, point: int) -> Vec:
         """The noise of the latest draw at a second point.  A convex sample ties both to its gradient at x* too."""

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.words import World, of_each_worker
-from verify_rates.theory.symbolic._scripts._classes import has_corners, has_one_proximal_point, terms_of
+from verify_rates.theory.symbolic._scripts._classes import has_corners, has_one_proximal_point, objective_of, terms_of
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.vectors.algebra import (
     ONE,
@@ -48,12 +48,33 @@ class Word(enum.StrEnum):
     SAMPLE = "sample"  # ``(b_i - p) v_i``, where b_i is 1 with probability p, and else 0
     SAME_SAMPLE = "same_sample"  # with the b of the last sample
     OPERATE = "operate"
+    FREE = "free"  # any vector; it may depend on all draws so far
+    REQUIRE = "require"  # states a condition on its further arguments; its register holds 0
+    HAS_GRADIENT = "has_gradient"  # states that its further argument is a gradient at the first one
 
 
 GRADIENTS = (Word.GRAD, Word.SAME_GRAD, Word.FULL_GRAD)
 COMPRESSIONS = (Word.COMPRESS, Word.COMPRESS_SHARED)
 MIXINGS = (Word.GOSSIP, Word.NEW_GOSSIP)
 SAMPLES = (Word.SAMPLE, Word.SAME_SAMPLE)
+STATING = (Word.FREE, Word.REQUIRE, Word.HAS_GRADIENT)
+
+
+class Stated(NamedTuple):
+    """``sum c ||v||^2 + sum c f(v) <= bound``, or ``==``.  The vectors are a call's, the squared ones first."""
+
+    of_squares: tuple[Fraction, ...]
+    of_values: tuple[tuple[Fraction, int], ...]  # each with the number of its function
+    bound: Fraction
+    is_equation: bool
+
+    def squares(self, vectors: Sequence[Vec]) -> list[tuple[Fraction, Vec]]:
+        """Each factor with its vector."""
+        return list(zip(self.of_squares, vectors, strict=False))
+
+    def values(self, vectors: Sequence[Vec]) -> list[tuple[Fraction, int, Vec]]:
+        """Each factor with its function and its point."""
+        return [(c, k, x) for (c, k), x in zip(self.of_values, vectors[len(self.of_squares) :], strict=True)]
 
 
 class Call(NamedTuple):
@@ -66,6 +87,7 @@ class Call(NamedTuple):
     p: Fraction = ZERO
     operator: Operator | None = None
     more: tuple[Vec, ...] = ()  # its further arguments
+    stated: Stated | None = None
 
 
 Oracle = Callable[[Call, Vec], Vec]  # the result of a call, from the value of its argument
@@ -97,8 +119,8 @@ class Script(NamedTuple):
     def key(self) -> list[object]:
         """Equal for scripts that are written alike."""
         calls = [(call.word, call.argument.key, call.function, call.step_size, call.p) for call in self.calls]
-        operators = [(call.operator, [v.key for v in call.more]) for call in self.calls if call.operator]
-        return [calls, operators, [v.key for v in self.vectors]]
+        details = [(call.operator, call.stated, [v.key for v in call.more]) for call in self.calls]
+        return [calls, details, [v.key for v in self.vectors]]
 
     def registers(self, minimiser: Vec, places: Sequence[Vec], answer: Oracle) -> list[Vec]:
         """Make the calls."""
@@ -221,7 +243,7 @@ class Writer(World):
         if step_size <= 0:
             raise UsageError("a proximal step needs a positive step size.")
         if error:
-            self.refuse("prox", "with noise or a certificate it must be exact")
+            self.refuse("prox", "here it must be exact")
         if (function == OWN or of_each_worker(of)) and v.shared and self.setting.n != 1:
             self.refuse("prox", "the workers' functions need a per-worker vector")
         if not has_one_proximal_point(terms_of(self.setting)[function], step_size):
@@ -334,14 +356,15 @@ class Writer(World):
         return _register(0, True)
 
     def gap(self, x: Vec) -> Form:
-        for _, functions, *_ in terms_of(self.setting):
-            if not functions.values:
-                self.refuse("gap", f"the class {functions.name!r} says nothing of function values")
-        word = Word.FULL_GRAD if curvatures_of(self.setting)[OWN].L else Word.VALUE
-        gap = Form(f=self._result(Call(word, x)).mean)
-        for function, _ in enumerate(self.setting.others, 1):
-            gap += Form(f=self._result(Call(Word.VALUE, x, function)).mean)
-        return gap
+        return sum((self._value(x, function) for function in objective_of(self.setting)), Form())
+
+    def _value(self, x: Vec, function: int) -> Form:
+        """That of one function, less its value at x*."""
+        functions = terms_of(self.setting)[function].functions
+        if not functions.values:
+            self.refuse("gap", f"the class {functions.name!r} says nothing of function values")
+        word = Word.FULL_GRAD if function == OWN and curvatures_of(self.setting)[OWN].L else Word.VALUE
+        return Form(f=self._result(Call(word, x, function)).mean)
 
     def sqnorm(self, v: Vec) -> Form:
         return sqnorm(v)

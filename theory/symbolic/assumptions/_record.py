@@ -19,6 +19,7 @@ class Key:
     MEAN_OVER: Final = "mean over"
     RESIDUAL_OF: Final = "residual of"
     EXACT_CALLS: Final = "exact calls"
+    STATED: Final = "stated conditions"
     OWN_SAMPLE: Final = "own sample"
     BOUNDS_X: Final = "bounds x"
     RANDOM_COMPRESSOR: Final = "random_compressor"

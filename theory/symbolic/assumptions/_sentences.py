@@ -319,6 +319,14 @@ def smooth_samples(record: Record) -> Iterator[Sentence]:
     )
 
 
+def stated_conditions(record: Record) -> Iterator[Sentence]:
+    """The freedom of inexact steps, line searches and free vectors."""
+    if record.data.get(Key.STATED):
+        yield Sentence(
+            "what the step leaves open may depend on all earlier draws, and its conditions hold in every run"
+        )
+
+
 def operators(record: Record) -> Iterator[Sentence]:
     """The nonlinear maps of the step."""
     return map(Sentence, record.data.get("operators", ()))

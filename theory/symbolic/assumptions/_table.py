@@ -288,6 +288,7 @@ TABLE = (
     Declared("operators", says=say.operators, field="drawing", draws=Draw.OPERATORS),
     Declared("laws", says=say.laws),
     Declared(Key.EXACT_CALLS, says=say.exact_calls),
+    Declared(Key.STATED, says=say.stated_conditions),
     Declared(
         "G2",
         Analysis.WITH_NOISE,

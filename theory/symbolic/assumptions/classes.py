@@ -71,6 +71,7 @@ class FunctionClass:
         If its inequalities are necessary only, these give the lower ends.
     exact_points : up to so many points, such inequalities are also sufficient.
     further : more conditions, which only worst cases use.
+    inside : a class without further conditions that holds this one.  Rates are proved for it.
     meaning : the definition in one line; dx and dg are differences between two points.
     """
 
@@ -99,6 +100,7 @@ class FunctionClass:
     meaning: str = ""
     at_any_point: bool = False
     at_own_minimiser: Rule | None = None
+    inside: str = ""
 
     @cached_property
     def with_own_minimisers(self) -> FunctionClass:
@@ -351,6 +353,7 @@ _CLASSES = {
             meaning="convex, and L[k]-smooth along block k of the coordinates",
             pairs=rules.none,
             further=Further.BLOCKS,
+            inside="smooth_strongly_convex",  # whose L is the sum of those of the blocks (Nesterov 2012, Lemma 2)
             contains=("smooth_strongly_convex",),
             necessary=True,
         ),
@@ -362,6 +365,7 @@ _LOJASIEWICZ = replace(
     _CLASSES["smooth_lojasiewicz"],
     at_minimiser=rules.lojasiewicz_and_descent,
     at_any_point=False,
+    inside="smooth_lojasiewicz",
     source=f"{_STRONGER}, Proposition 3.4",
 )
 _CLASSES |= {
@@ -383,6 +387,7 @@ _CLASSES |= {
             _CLASSES["lipschitz_monotone"],
             name="lipschitz_monotone_refined",
             further=Further.TRIPLES,
+            inside="lipschitz_monotone",
             meaning="lipschitz_monotone, with inequalities for each three points",
             source=f"the idea of {_STRONGER}",
         ),

@@ -1,0 +1,128 @@
+"""Steps that state conditions of their own.  Inexact and implicit steps and line searches are written so too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from fractions import Fraction
+
+from verify_rates.errors import UsageError
+from verify_rates.solvers.words import excess, of_each_worker
+from verify_rates.theory.symbolic._scripts._classes import has_one_proximal_point, terms_of
+from verify_rates.theory.symbolic._scripts._products import NOTHING
+from verify_rates.theory.symbolic._scripts.script import (
+    COMPRESSIONS,
+    OWN,
+    SAMPLES,
+    Call,
+    Stated,
+    Word,
+    Writer,
+    curvatures_of,
+)
+from verify_rates.theory.symbolic.interpreters.oracles import factor_and_error, items_of, positive_step
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Form, Vec, sqnorm, unshared
+
+
+class StatingWriter(Writer):
+    """Writes down free vectors, and the conditions that they meet."""
+
+    def _call_of(self, register: int) -> Call | None:
+        return self.calls[register - len(self.places) - 1] if register > len(self.places) else None
+
+    def _any(self, shared: bool) -> Vec:
+        u = self._result(Call(Word.FREE, NOTHING))
+        return Vec(u.mean) if shared else u
+
+    def free(self, v: Vec) -> Vec:
+        return v + self._any(v.shared)
+
+    def require(self, a: Form | Vec, relation: str, b: Form | Vec) -> None:
+        form, is_equation = excess(a, relation, b), relation == "=="  # type: ignore[type-var]  # both are of one kind
+        if isinstance(form, Vec) and is_equation:
+            form, is_equation = sqnorm(form), False
+        if not isinstance(form, Form):
+            raise UsageError("require compares numbers made of gap, sqnorm and inner; two vectors can only be equal.")
+        if form.const > 0 or (form.const and is_equation):
+            self.refuse("require", "a rate holds at every scale, so a constant may only widen an inequality")
+        asked = [self.calls[register - len(self.places) - 1] for register in form.f]
+        vectors = (*(v for _, v in form.squares), *(call.argument for call in asked))
+        if self._foresees(vectors):
+            self.refuse("require", "it reads a draw; make a free vector after that draw, or a rate would be biased")
+        values = tuple((c, call.function) for c, call in zip(form.f.values(), asked, strict=True))
+        stated = Stated(tuple(c for c, _ in form.squares), values, -form.const, is_equation)
+        self._result(Call(Word.REQUIRE, NOTHING, more=vectors, stated=stated))
+
+    def _foresees(self, vectors: Iterable[Vec]) -> bool:
+        """Whether the vectors depend on a draw of this step, and on no free vector that could answer it."""
+        read = {k for v in vectors for side in v.sides for k in side}
+        for register, call in reversed(list(enumerate(self.calls, 1 + len(self.places)))):
+            if register not in read:
+                continue
+            if call.word is Word.FREE or self._draws(call):
+                return call.word is not Word.FREE
+            read |= {k for v in (call.argument, *call.more) for side in v.sides for k in side}
+        return False
+
+    def _draws(self, call: Call) -> bool:
+        if call.word in COMPRESSIONS:
+            return self.setting.compressing(call.word is Word.COMPRESS_SHARED).omega is not None
+        return call.word in (Word.GRAD, Word.SAME_GRAD, *SAMPLES) or bool(call.operator and call.operator.draws)
+
+    def prox_of(self, v: Vec, gamma: Fraction, of: str, error: Fraction) -> Vec:
+        """An inexact step is an exact one from another point."""
+        _, tolerance = factor_and_error(ONE, error)
+        if not tolerance:
+            return self._exact_prox(v, gamma, of)
+        miss = self._any(v.shared)
+        x = self._exact_prox(v + miss, gamma, of)
+        self.require(sqnorm(miss), "<=", tolerance**2 * sqnorm(x - v))
+        return x
+
+    def _exact_prox(self, v: Vec, gamma: Fraction, of: str) -> Vec:
+        """Where several points solve its equation, it is any of them."""
+        term = terms_of(self.setting)[self._function(of) if of else OWN]
+        step_size = positive_step(gamma)
+        if has_one_proximal_point(term, step_size) or not self.setting.minimiser:
+            return super().prox_of(v, gamma, of, ZERO)
+        return self._solved(v, ONE, {term.name: step_size})
+
+    def implicit(self, v: Vec, a: Fraction, weights: Mapping[str, Fraction]) -> Vec:
+        if not isinstance(weights, dict) or not weights:
+            raise UsageError("implicit(w, v, a, weights) takes a dictionary from names of functions to numbers.")
+        factor, _ = factor_and_error(a, ZERO)
+        positive = {name: positive_step(weight) for name, weight in weights.items()}
+        (name, weight), *others = positive.items()
+        if factor and not others:
+            return self._exact_prox(v / factor, weight / factor, name)
+        return self._solved(v, factor, positive)
+
+    def _solved(self, v: Vec, factor: Fraction, weights: Mapping[str, Fraction]) -> Vec:
+        """x is free, and the equation gives one gradient there: that of the function with corners, if there is one."""
+        has_corners = {name: curvatures_of(self.setting)[self._function(name)].L is None for name in weights}
+        *smooth, last = sorted(weights, key=has_corners.__getitem__)
+        if any(has_corners[name] for name in smooth):
+            self.refuse("implicit", "a rate takes at most one function with corners in it")
+        if (
+            v.shared
+            and self.setting.n != 1
+            and any(name == self.setting.name or of_each_worker(name) for name in weights)
+        ):
+            self.refuse("implicit", "the workers' functions need a per-worker vector")
+        x = self.optimum() + self._any(shared=True) if v.shared else unshared(self.optimum()) + self._any(shared=False)
+        rest = unshared(v) - factor * unshared(x)
+        for name in smooth:
+            rest -= weights[name] * self._result(Call(Word.FULL_GRAD, x, self._function(name)))
+        self._result(Call(Word.HAS_GRADIENT, x, self._function(last), more=(rest / weights[last],)))
+        return x
+
+    def line_search(self, x: Vec, directions: Sequence[Vec]) -> Vec:
+        """Where it ends, the gradient is orthogonal to the move and to the directions."""
+        is_smooth = terms_of(self.setting)[OWN].functions.values and curvatures_of(self.setting)[OWN].L
+        if self.setting.others or not is_smooth:
+            self.refuse("line_search", "a rate needs one function, which has values and no corners")
+        move = self._any(shared=True)
+        g = Vec(self.full_grad(x + move).mean)
+        spanning = {v.key: v for direction in directions for v in items_of(direction) if not v.is_zero}
+        for v in (move, *spanning.values()):
+            self.require(self.inner(g, v), "==", Form())
+        return x + move
