@@ -92,7 +92,7 @@ def test_a_method_with_a_fixed_point_has_the_floor_zero(job):
 
 def test_the_answer_says_what_D_is():
     assert "D = ||x_0 - x*||^2" in answer("ef21").assumptions
-    assert "D = the squared distance of the first state to the state at rest" in answer("scaffold").assumptions
+    assert "D = the squared distance of the first state to the fixed point" in answer("scaffold").assumptions
     assert "written in it as 'initial'" in confirm(stored("scaffold"))
 
 
