@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 
 import pytest
@@ -19,6 +20,11 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if item.get_closest_marker("exhaustive"):
             item.add_marker("slow")
+
+
+def pytest_collection_finish():
+    """The collected tests and the libraries stay to the end.  Searching them for garbage took a tenth of the time."""
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True, scope="module")

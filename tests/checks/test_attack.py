@@ -42,6 +42,7 @@ def test_a_dropped_condition_is_found_and_its_border_is_told():
     assert "with c <= 1.5 (gamma = c/L) it holds at all 80 points" in found.border
 
 
+@pytest.mark.slow
 def test_a_true_claim_stands_and_says_what_was_searched():
     found = attack(GD, points=60)
     assert not found.beaten and found.points > 40 and 0.999 < found.worst.ratio < 1 + 1e-6
@@ -52,6 +53,7 @@ def test_a_true_claim_stands_and_says_what_was_searched():
     )
 
 
+@pytest.mark.slow
 def test_an_attack_goes_on_where_it_stopped():
     whole, first = attack(GD, points=40), attack(GD, points=25)
     again = attack(GD, points=15, so_far=Attack.from_json(first.to_json(resumable=True)))

@@ -150,6 +150,7 @@ def test_the_short_search_comes_near_the_tuned_rate(method, H, steps):
     assert H * task.guarantee(row).rounds == pytest.approx(steps, rel=0.02)
 
 
+@pytest.mark.slow
 def test_a_slower_link_asks_for_more_local_steps(few_kinds):
     problem = "quadratic(n=2, d=10, mu=0.2, zeta2_star=0.01, common=false)"
     question = {"compute": 1, "size": "1MB", "bandwidth": "1Tbps", "problem": problem, "over": {"H": [4], "tau": [0]}}

@@ -336,6 +336,7 @@ def test_large_sparse_data_stay_off_the_device(device, monkeypatch, batch):
     assert difference(*(simulate("gd", problem, {"gamma": 0.1}, steps=9, engine=e) for e in ("numpy", "numba"))) < AGREE
 
 
+@pytest.mark.slow
 def test_binary_rows_of_an_unrolled_width():
     rng = np.random.default_rng(1)
     rows = (rng.random((300, 255)).argsort(axis=1) < rng.integers(12, 15, (300, 1))).astype(float)

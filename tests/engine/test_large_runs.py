@@ -133,6 +133,7 @@ def test_bits_do_not_depend_on_the_threads():
     assert all(np.array_equal(one[k][0], two[k][0]) for k in one)
 
 
+@pytest.mark.slow
 def test_divergence_shows():
     for compressor in own_compressors():
         assert simulate("ef_sgd", PROBLEM, {"gamma": 1e100}, steps=20, every=20, compressor=compressor).diverged.all()

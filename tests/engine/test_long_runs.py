@@ -122,6 +122,7 @@ def test_a_schedule_fails_only_at_a_step_that_is_run(text):
         value(text).first(6)
 
 
+@pytest.mark.slow
 def test_memory_does_not_grow_with_workers_times_features():
     rows, d, n = 1000, 40_000, 100
     data = sparse.random_array((rows, d), density=3 / d, rng=0), np.arange(rows) % 2

@@ -223,6 +223,7 @@ SAMPLES = [(DATA / c["file"]).read_text() for c in CASES] + [
 ]
 
 
+@pytest.mark.slow
 @QUICK
 @given(st.sampled_from(SAMPLES), st.floats(0, 1), st.integers(0, 30), st.text('09.,;-e"\n <(', max_size=4))
 def test_a_damaged_file_gives_a_result_or_one_sentence(saved, text, where, lost, put):

@@ -147,6 +147,7 @@ def test_the_example_in_worker_processes(theory):
     assert {c["id"]: c["verdict"] for c in told["claims"]} == {"own.1": "consistent", "own.2": "refuted"}
 
 
+@pytest.mark.slow
 def test_every_command_knows_the_names():
     given = ("--from", FILE)
     listed = run("list", "--json", *given)
@@ -600,6 +601,7 @@ def test_a_topology_of_parameters_and_of_a_matrix(theory):
         get_topology("mixed(mixing=best)", 4)
 
 
+@pytest.mark.slow
 def test_a_compressor_is_random_where_it_reads_its_generator(theory):
     load(
         theory(

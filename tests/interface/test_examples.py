@@ -40,6 +40,7 @@ def test_it_is_short():
     assert len(lines) <= 50
 
 
+@pytest.mark.slow
 def test_both_engines_agree(example):
     def run(engine):
         options = dict(steps=100, compressor="topk(k=3)", measures=("function_gap", example.virtual), engine=engine)

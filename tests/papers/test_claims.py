@@ -172,6 +172,7 @@ def test_matchings_are_checked_against_the_graph(monkeypatch):
     assert matcha.matching_square("ring").lower > 0
 
 
+@pytest.mark.slow
 def test_gradient_descent_is_certified(results):
     """Its bounds are proved in fractions at every point of the grid; a certificate that is refused leaves "holds"."""
     for claim_id in ("rates.1", "rates.2", "rates.3", "rates.5", "rates.6", "rates.7"):

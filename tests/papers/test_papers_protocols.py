@@ -188,7 +188,7 @@ def test_a_cache_that_keeps_its_writes_is_noticed(monkeypatch):
 
 
 def test_a_theorem_with_a_step_that_is_far_too_long_fails(monkeypatch):
-    monkeypatch.setattr(het.np, "ceil", lambda v: 2)
+    monkeypatch.setattr(np, "ceil", lambda v: 2)
     assert broken(het.theorem(0, 1, 0))
 
 

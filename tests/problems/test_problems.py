@@ -740,6 +740,7 @@ def test_a_users_wrong_functions_and_names_are_refused():
         make_problem("own_wrong", 2, 3, own_value, own_grads, {"L": 2.0, "f_star": 2.0})
 
 
+@pytest.mark.slow
 def test_a_users_kernel_is_compared_with_the_array_code():
     from numba import njit
 

@@ -100,6 +100,7 @@ def test_a_wrong_constant_is_found_with_its_witness(inner, constants, found):
     assert violations[0].vector.shape == (11,) and inner.name in str(violations[0])
 
 
+@pytest.mark.slow
 def test_the_check_is_sound_for_rare_large_errors():
     """Mean ratio exactly 1, by a rare large error: must not be accused (a normal interval would
     accuse it half of the time).

@@ -79,6 +79,7 @@ def cut(s, w, h, t):
 METHODS = [Method(f.__name__, f, State, Hyper, start=("x", "y")) for f in (nonlinear, chancy, cut)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", METHODS, ids=lambda m: m.name)
 def test_engines_agree(method):
     problem = get_problem("quadratic", n=3, d=6, sigma2=0.1, zeta2_star=0.5)

@@ -107,6 +107,7 @@ def test_a_forgotten_edge_is_seen(monkeypatch):
     assert replay.run(*arguments) != right
 
 
+@pytest.mark.slow
 def test_both_engines_agree():
     rng, seen = np.random.default_rng(1), 0
     for m, hyper, given, line in lines([*shipped().values(), *RANDOM[:12]], rng):

@@ -51,6 +51,7 @@ def test_local_steps_wait_for_the_slowest_sum(H):
     assert close(found, mean_of_largest(stats.gamma(H), 4) / H)
 
 
+@pytest.mark.slow
 def test_staleness_hides_what_varies_and_no_more():
     given = {"compute": "exponential(mean=1s)", "n": 4, **FREE, **RUNS}
     paces = [stragglers("dd_ef_sgd", {"tau": tau}, **given).seconds_per_step for tau in (0, 1, 4, 16)]
