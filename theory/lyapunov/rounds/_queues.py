@@ -8,7 +8,8 @@ from fractions import Fraction
 from functools import cached_property
 from typing import ClassVar
 
-from verify_rates.theory.lyapunov.rounds._states import ReachedRound, Spans
+from verify_rates.theory.lyapunov.rounds._states import ReachedRound
+from verify_rates.theory.symbolic._scripts._places import Spans
 from verify_rates.theory.symbolic._scripts.random_round import NOTHING
 from verify_rates.theory.symbolic._scripts.script import (
     deviations,

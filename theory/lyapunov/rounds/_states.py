@@ -1,11 +1,11 @@
-"""The states that runs of a round reach, and the *virtual model* in them.
+"""The *virtual model* in the states that runs of a round reach, and what these states hold of the gradients.
 
-That is the combination of the fields that only gradients move, such as ``x - mean e`` for error feedback.
+The virtual model is the combination of the fields that only gradients move, such as ``x - mean e`` for error feedback.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
@@ -13,7 +13,7 @@ from functools import cached_property
 from verify_rates.solvers._operators.declared import BuiltIn
 from verify_rates.theory.lyapunov.rounds._offsets import held_offsets
 from verify_rates.theory.lyapunov.rounds._written import WrittenRound
-from verify_rates.theory.symbolic._scripts.random_round import NOTHING, RandomRound
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING
 from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
     GRADIENTS,
@@ -30,62 +30,12 @@ from verify_rates.theory.symbolic.vectors.algebra import (
     Coefficients,
     Vec,
     combination,
-    echelon,
-    transposed,
 )
-
-Spans = tuple[list[Coefficients], list[Coefficients]]  # directions of the means and of the deviations, over the places
 
 
 @dataclass(frozen=True)
 class ReachedRound(WrittenRound):
-    """A round, and the directions in which it can move a first state."""
-
-    def first_state(self, x: Vec) -> list[Vec]:
-        """The state of a run that starts at x."""
-        return [x if starts else NOTHING for starts in self.start]
-
-    def _moved(self, world: RandomRound, spans: Spans, x: Vec) -> list[Vec]:
-        """The first state at x, moved by any combination of the directions."""
-        places = self.first_state(x)
-        for of_means, span in zip((True, False), spans, strict=True):
-            for direction in span:
-                move = world.unknown(mean=of_means, deviation=not of_means)
-                for k, c in direction.items():
-                    places[k] += c * move
-        return places
-
-    def _less_start(self, places: Sequence[Vec], x: Vec) -> list[Vec]:
-        return [v - at_start for v, at_start in zip(places, self.first_state(x), strict=True)]
-
-    @cached_property
-    def spans(self) -> Spans:
-        """The directions in which a state of a run can differ from a first state at its own mean model."""
-        spans: Spans = ([], [])
-        for _, steps in self.first_outcomes:
-            world = self.world()
-            places = self.first_state(world.unknown(deviation=False))
-            for step in steps:
-                places = world.run(step, places)
-            spans = self._widened(spans, [places])
-        while True:
-            wider = self._after_a_round(spans)
-            if wider == spans:
-                return spans
-            spans = wider
-
-    def _after_a_round(self, spans: Spans) -> Spans:
-        world = self.world()
-        places = self._moved(world, spans, world.unknown(deviation=False))
-        return self._widened(spans, self.ends(world.origin, places, world.answer))
-
-    def _widened(self, spans: Spans, ends: Iterable[Sequence[Vec]]) -> Spans:
-        of_means, of_deviations = map(list, spans)
-        for end in ends:
-            moves = self._less_start(end, means(end[self.model]))
-            of_means += transposed([v.mean for v in moves])
-            of_deviations += transposed([v.dev for v in moves])
-        return list(echelon(of_means).values()), list(echelon(of_deviations).values())
+    """A round, and what its reachable states say about it."""
 
     @cached_property
     def virtual(self) -> Coefficients:

@@ -16,10 +16,10 @@ from verify_rates.solvers.kinds import instead_of_repeating, repeats
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.clock import clock_of
-from verify_rates.solvers.words import Kind
 from verify_rates.theory.lyapunov._adam.moments import with_moments
 from verify_rates.theory.symbolic._scripts._classes import is_smooth, terms_of, why_not_covered
 from verify_rates.theory.symbolic._scripts._nonlinear_writer import NonlinearWriter
+from verify_rates.theory.symbolic._scripts._places import Places, are_shared, names_of, state_of
 from verify_rates.theory.symbolic._scripts.random_round import RandomRound
 from verify_rates.theory.symbolic._scripts.script import (
     GRADIENTS,
@@ -81,7 +81,7 @@ class _Branch(NamedTuple):
 
 
 @dataclass(frozen=True)
-class WrittenRound:
+class WrittenRound(Places):
     """A method on its problems.  A state is a list of places: the fields in order, and one for each item of a queue.
 
     Attributes
@@ -120,9 +120,9 @@ class WrittenRound:
         written = self.question.method
 
         def scratch() -> tuple[Writer, State]:
-            places = [name for name, kind in written.kinds.items() for _ in range(self.tau if kind.is_queue else 1)]
-            writer = _writer_of(written, places, self.setting)
-            return writer, _state_of(written, places, writer.places)
+            names = names_of(written, self.tau)
+            writer = NonlinearWriter(self.setting, are_shared(written, names))
+            return writer, state_of(written, names, writer.places)
 
         return with_moments(written, at_exact(self.question.hyper, 0), self.period, scratch)
 
@@ -135,24 +135,6 @@ class WrittenRound:
     def tau(self) -> int:
         """The length of every queue."""
         return int(getattr(self.question.hyper, "tau", 0))
-
-    @cached_property
-    def names(self) -> list[str]:
-        """The field of each place."""
-        names = []
-        for name, kind in self.method.kinds.items():
-            names += [name] * (self.tau if kind.is_queue else 1)
-        return names
-
-    @cached_property
-    def start(self) -> list[int]:
-        """1 for the places that start at x_0, and 0 for those that start at 0."""
-        return [int(name in self.method.start) for name in self.names]
-
-    @property
-    def model(self) -> int:
-        """The place of x."""
-        return self.names.index("x")
 
     @property
     def workers_differ_freely(self) -> bool:
@@ -191,10 +173,10 @@ class WrittenRound:
     # --- scripts -----------------------------------------------------------------------------------------------------
 
     def _writer(self, noisy: bool = False, tosses: Sequence[bool] = ()) -> Writer:
-        return _writer_of(self.method, self.names, self.setting, noisy, tosses)
+        return NonlinearWriter(self.setting, are_shared(self.method, self.names), noisy, tosses)
 
     def _state(self, places: Sequence[Vec]) -> State:
-        return _state_of(self.method, self.names, places)
+        return state_of(self.method, self.names, places)
 
     def _branches(self, t: int) -> list[_Branch]:
         """Step t, for every way in which its coins can fall."""
@@ -262,6 +244,9 @@ class WrittenRound:
             Outcome(math.prod((branch.probability for branch in path), start=ONE), [branch.script for branch in path])
             for path in itertools.product(*by_step)
         ]
+
+    def _beginnings(self) -> list[list[Script]]:
+        return [outcome.steps for outcome in self.first_outcomes]
 
     @property
     def first_steps(self) -> list[Script]:
@@ -431,21 +416,6 @@ class WrittenRound:
             if sources <= heard:
                 return heard
             heard |= sources
-
-
-def _writer_of(
-    method: Method, names: Sequence[str], setting: Setting, noisy: bool = False, tosses: Sequence[bool] = ()
-) -> Writer:
-    shared = [method.kinds[name] in (Kind.SHARED, Kind.SHARED_QUEUE) for name in names]
-    return NonlinearWriter(setting, shared, noisy, tosses)
-
-
-def _state_of(method: Method, names: Sequence[str], places: Sequence[Vec]) -> State:
-    fields = {}
-    for name, kind in method.kinds.items():
-        own = tuple(v for field, v in zip(names, places, strict=True) if field == name)
-        fields[name] = own if kind.is_queue else own[0]
-    return method.state(**fields)
 
 
 def only_reads(call: Call) -> bool:

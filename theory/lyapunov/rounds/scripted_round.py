@@ -13,7 +13,6 @@ from functools import cached_property
 
 from verify_rates.solvers._operators.declared import use_of
 from verify_rates.theory.lyapunov.rounds._queues import QueuedRound
-from verify_rates.theory.lyapunov.rounds._states import Spans
 from verify_rates.theory.lyapunov.rounds._written import (
     MAX_OUTCOMES,
     MAX_STEPS,
@@ -23,6 +22,7 @@ from verify_rates.theory.lyapunov.rounds._written import (
     only_reads,
 )
 from verify_rates.theory.symbolic._scripts._classes import terms_of
+from verify_rates.theory.symbolic._scripts._places import Spans
 from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Products, RandomRound, coordinates, square
 from verify_rates.theory.symbolic._scripts.script import (
     GRADIENTS,
