@@ -125,6 +125,15 @@ def test_a_theorem_holds_and_breaks_below_its_worst_case(name):
     assert replay(stored(name, checks[0].witness), claim).reproduced
 
 
+@pytest.mark.slow
+def test_sampled_fedprox_needs_the_terms_of_the_sample():
+    name = "li_2020b.fedprox.sampled"
+    one_worker = claims()[name].grid[0] | {"sampled": 1}
+    assert judge(*first_point(name, grid=(one_worker,))) in (Verdict.HOLDS, Verdict.CERTIFIED)
+    of_all_workers = "L*gamma**2*(b*sqrt(G0*V0) + b**2*V0/2)/2"
+    assert judge(*first_point(name, grid=(one_worker,), bound=of_all_workers)) is Verdict.INCONCLUSIVE
+
+
 def test_any_start_has_models_that_differ():
     assert judge(*first_point("khaled_2019.lemma1", initial="distance")) is Verdict.REFUTED
 

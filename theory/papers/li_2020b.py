@@ -1,8 +1,9 @@
-"""FedProx: one round with all workers, exact local solutions and convex functions.
+"""FedProx: one round with exact local solutions and convex functions.
 
 Write mean_i ||grad f_i||^2 = b^2*||grad f||^2.
 The claim says that f falls by (gamma - L*gamma^2*(b + b^2/2))*||grad f||^2.
-The theorem has two more terms, for sampled workers. So the ratio of the claim is not the looseness of the paper.
+The theorem has two more terms, for K sampled workers; the second claim has them.
+The paper draws with replacement, and that claim without, which is the same for K = 1.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from verify_rates.solvers.measures import grad_norm
 from verify_rates.solvers.words import gap, grad, sqnorm
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import EVERY
+from verify_rates.theory.theorems.common import EVERY, around
 
 PAPER = Paper("Federated Optimization in Heterogeneous Networks", "arXiv 1812.06127", kind="convergence")
 
@@ -43,5 +44,27 @@ CLAIMS = [
         setting=EVERY,
         grid=product(L=1, b=(2, 1, 10), c=(0.5, 0.1, 1), N=1, G0=1),
         source=Source("a part of Li et al. 2020", "Theorem 4", Reading.DERIVED, "as restated in the docs of fl-sim"),
-    )
+    ),
+    Claim(
+        "li_2020b.fedprox.sampled",
+        "One exact round of FedProx with K workers, drawn without replacement, convex, where ||grad f||^2 <= 1 and "
+        "mean_i||grad f_i||^2 <= b^2: E f(x+) - f(x) + gamma*||grad f||^2 <= "
+        "gamma*b*sqrt(2/K) + L*gamma^2*(b + b^2/2 + b^2*(2*sqrt(2*K) + 2)/K).",
+        method="fedprox",
+        measure=lost_descent,
+        take="run",
+        initial=dissimilarity,
+        bound="(gamma*sqrt(2/sampled) + L*gamma**2)*b*sqrt(G0*V0) + L*gamma**2*b**2*V0*(1/2 + q)",
+        lets={"q": "(2*sqrt(2*sampled) + 2)/sampled", "gamma": "c/(L*(b + b**2/2))"},
+        when=("b >= 1", "N == 1", "sampled <= n", "n >= 2"),
+        setting=EVERY,
+        grid=around(
+            dict(L=1, b=2, c=0.1, n=100, sampled=32, N=1, G0=1),
+            dict(c=0.5),
+            dict(b=1),
+            dict(sampled=1),
+            dict(b=10, n=1000, sampled=500),
+        ),
+        source=Source("Li et al. 2020", "Theorem 4", Reading.DERIVED, "as restated in the docs of fl-sim"),
+    ),
 ]

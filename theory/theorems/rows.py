@@ -48,7 +48,7 @@ FAMILIES = {
         Row("karimireddy_2020.nonconvex.sampled", "SCAFFOLD, sampled", NC, GRADIENT),
         Row("scaffnew.1", "ProxSkip", SC, RATE, "Scaffnew; exact for the theorem's potential"),
         Row("pathak_2020.fedsplit", "FedSplit", SC, RATE, "exact local solutions"),
-        Row("li_2020b.fedprox", "FedProx", C, "lost descent", "convex, all workers, exact local solutions"),
+        Row("li_2020b.fedprox.sampled", "FedProx, sampled", C, "lost descent", "convex, exact local solutions"),
     ),
     "Outer steps (the DiLoCo family)": (
         Row("khaled_2025.thm1", "outer step size", C, GAP, RECALLED_NOISE),
@@ -88,6 +88,7 @@ SPECIAL_CASES = (  # of rows above; the page leaves them out of its bounds
     Row("li_2020.thm3", "FedAvg, sampled", SC, DISTANCE, "first round"),
     Row("karimireddy_2020.convex", "SCAFFOLD", C, GAP, ALL_WORKERS),
     Row("karimireddy_2020.nonconvex", "SCAFFOLD", NC, GRADIENT, ALL_WORKERS),
+    Row("li_2020b.fedprox", "FedProx", C, "lost descent", ALL_WORKERS),
 )
 ROWS = {row.claim: row for rows in (*FAMILIES.values(), SPECIAL_CASES) for row in rows}
 
