@@ -223,7 +223,7 @@ WITH_NOISE: dict[str, Any] = dict(
 )
 def _with_adam(start: float, floor: float) -> Found:
     """Prove a rate, and compare its numbers."""
-    return rate_within("acco_adam", {"gamma": 1e-3}, start, floor, n=8, d=4)
+    return rate_within("acco_adam", {"gamma": 1e-3}, "grad_l1", start, floor, n=8, d=4)
 
 
 CLAIMS = [

@@ -188,7 +188,7 @@ ON_QUADRATICS: dict[str, Any] = dict(
 def _clipped(start: float, floor: float) -> Found:
     """Prove a rate, and compare its numbers."""
     hyper = {"gamma": 1e-3, "H": 2, "beta": 0.5, "limit": 0.004}
-    return rate_within("co2", hyper, start, floor, n=8, zeta2_sup=1, G2=100, d=10)
+    return rate_within("co2", hyper, "grad_clipped_entries(c=2)", start, floor, n=8, zeta2_sup=1, G2=100, d=10)
 
 
 CLAIMS = [

@@ -67,4 +67,6 @@ def adaptive_steps(method: str, start: float, floor: float) -> Found:
         "fedadam": {"eta": 1e-3, "theta": 0.95, "eps": 1e-8},
     }
     hyper = {"gamma": 1e-3, "H": 2, **own.get(method, {})}
-    return rate_within(method, hyper, start, floor, n=8, zeta2_sup=0, d=4, G2=100 if method == "fedadam" else None)
+    measure = "grad_nuclear(rows=2)" if method == "muloco" else "grad_l1"
+    G2 = 100 if method == "fedadam" else None
+    return rate_within(method, hyper, measure, start, floor, n=8, zeta2_sup=0, d=4, G2=G2)

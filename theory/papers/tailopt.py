@@ -184,7 +184,8 @@ def volume(method: str, d: int, H: int, n: int = 4) -> Found:
 )
 def _finite_variance(method: str, start: float, floor: float) -> Found:
     """Prove a rate, and compare its numbers."""
-    return rate_within(method, {"gamma": 1e-3, "H": 4, "high": 4}, start, floor, n=8, zeta2_sup=1, d=10)
+    measure = "grad_clipped(c=4)" if method == "bi2clip_norm" else "grad_clipped_entries(c=4)"
+    return rate_within(method, {"gamma": 1e-3, "H": 4, "high": 4}, measure, start, floor, n=8, zeta2_sup=1, d=10)
 
 
 CLAIMS = [
