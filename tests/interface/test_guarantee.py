@@ -37,6 +37,8 @@ def slow(*case):
         slow("diana", NOISY, {"gamma": 0.1}, {"compressor": "qsgd:4"}),
         slow("dd_ef_sgd", NOISY, {"gamma": 0.05, "tau": 2}, {"compressor": "topk:3"}),
         slow("gossip_sgd", NOISY, {"gamma": 0.1}, {"topology": "ring"}),
+        slow("gossip_sgd", NOISY, {"gamma": 0.1}, {"topology": "one_peer"}),
+        slow("gossip_sgd", NOISY, {"gamma": 0.1}, {"topology": "random_edge"}),
         slow("gd", "quadratic(mu=1, sigma2=1, noise=two_point)", {"gamma": 0.5}, {"measures": "grad_norm"}),
         slow("local_sgd", "quadratic(mu=0, sigma2=1, zeta2_star=1)", {"gamma": 0.1, "H": 4}, {}),
         slow("scaffnew", "quadratic(zeta2_star=1)", {"gamma": 0.5, "p": 0.3}, {}),
@@ -50,6 +52,16 @@ def test_the_mean_of_the_runs_stays_under_the_bound(method, problem, hyper, opti
     assert shown.sum() >= 8
     error = STANDARD_ERRORS * proved.runs.std(axis=0) / np.sqrt(len(proved.runs))
     assert (proved.mean - error <= proved.bound)[shown].all()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("topology", "is_drawn"), [("one_peer", False), ("random_edge", True)])
+def test_a_changing_graph_gives_its_constant_of_consensus(topology, is_drawn):
+    proved = vr.guarantee(run("gossip_sgd", hyper={"gamma": 0.1}, topology=topology), worst_cases=[2])
+    named = vr.rate("gossip_sgd", {"gamma": 0.1}, mu=0.2, n=4, mixing=topology)
+    assert proved.rate.statement["consensus"] == named.statement["consensus"]
+    assert ("drawn at random" in str(proved)) == is_drawn
+    assert "no worst case at step 2" in str(proved)
 
 
 def test_the_bound_is_reached_on_the_slowest_quadratic():
@@ -77,7 +89,6 @@ def test_the_class_has_the_constants_of_each_worker():
         ({"hyper": {"gamma": "1/(t+2)"}}, "gamma follows a schedule"),
         ({"hyper": {"gamma": 2.5}}, "diverges"),
         ({"method": "ef_sgd", "compressor": "sign"}, "not contractive"),
-        ({"method": "gossip_sgd", "topology": "one_peer"}, "changes"),
         ({"method": "adam"}, "give d"),
     ],
 )

@@ -18,6 +18,7 @@ from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.kinds import check_kinds, every_word
 from verify_rates.solvers.oracle import Compressor, Oracle
+from verify_rates.solvers.topologies.switching import Switching
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.assumptions.inputs import CONSTANTS
 
@@ -45,7 +46,7 @@ class Arguments(TypedDict, total=False):
     zeta2_star: float | None
     zeta2_sup: float | None
     compressor: dict[str, float] | TwoWay[dict[str, float]]
-    mixing: tuple[float, float]
+    mixing: tuple[float, float] | Switching
     sampled: int
     delays: str
 
@@ -88,7 +89,7 @@ def class_of(setup: Setup) -> ClassOfRun:
         classes = [_class_of_compressor(compressor, problem.d) for compressor in _compressors_of(setup)]
         arguments["compressor"] = classes[0] if len(classes) == 1 else TwoWay(*classes)
     if "gossip" in words:
-        arguments["mixing"] = _spectrum(setup)
+        arguments["mixing"] = setup.topology if isinstance(setup.topology, Switching) else _spectrum(setup)
     if setup.options.get("sampled") is not None:
         arguments["sampled"] = whole(setup.options["sampled"], "sampled", 1)
     if setup.options.get("delays") is not None:
@@ -170,8 +171,6 @@ def _spectrum(setup: Setup) -> tuple[float, float]:
     """The range of the mixing matrix's eigenvalues on deviations from the mean."""
     topology = setup.topology
     assert topology is not None  # the run has needed it
-    if len(getattr(topology, "members", ())) > 1:
-        raise Unmet(f"a rate needs one mixing matrix for all steps, and {topology.name} changes")
     if np.abs(topology.W - topology.W.T).max() > EIGENVALUE_ERROR / topology.n:
         raise Unmet(f"a rate needs a symmetric mixing matrix, and that of {topology.name} is not")
     if topology.n == 1:

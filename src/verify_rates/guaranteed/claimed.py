@@ -10,7 +10,7 @@ import numpy as np
 from verify_rates.checks.base.letters import NotApplicable, bound_of_run, define
 from verify_rates.checks.by_runs.membership import other_constant, other_letter
 from verify_rates.checks.by_runs.runs import constants_of
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.guaranteed.assumptions import Unmet
 from verify_rates.runs import repeated
 from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay
@@ -41,7 +41,7 @@ def claimed_bounds(claim: Claim, setup: Setup, steps: Iterable[int]) -> np.ndarr
         if isinstance(setup.compressor, TwoWay):
             raise UsageError(ONLY_ONE)
         letters = constants_of(claim, setup.problem, setup.compressor, setup.topology) | _letters_of_start(setup)
-    except (NotApplicable, UsageError) as why:
+    except (NotApplicable, Unsupported, UsageError) as why:
         raise Unmet(str(why).rstrip(".")) from None
     first_step = repeated(setup, steps=1, measure=claim.initial, every=1, seeds=[0])
     (initial_values,) = first_step.values.values()

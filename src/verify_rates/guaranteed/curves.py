@@ -251,6 +251,8 @@ def _remarks(setup: Setup, bound: np.ndarray, runs: np.ndarray, unresolved: np.n
     links = zip(classes, _compressors_of(setup), strict=False)
     if any(kind and "omega" not in kind and getattr(compressor, "random", True) for kind, compressor in links):
         yield "the compressor is random, so its inequality and the bound hold in expectation over its draws"
+    if getattr(setup.topology, "random", False):
+        yield "the graphs are drawn at random, so the bound holds in expectation over them too"
     if bound.min() > runs[:, 0].mean():
         yield "the bound stays above the start of the run; a smaller step size or more steps may change that"
     if unresolved.any():
