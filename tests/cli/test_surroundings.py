@@ -76,6 +76,9 @@ def test_a_closed_pipe_ends_quietly(more):
     assert (done.returncode, done.stderr) == (141, b"")
 
 
+SMALL_PLAN = "plan --latency 1s --bandwidth 1Gbit/s --size 1MB --compute 1s --mu 0.5 --over H=1 --over tau=0"
+
+
 @pytest.mark.parametrize(
     "command",
     [
@@ -83,6 +86,7 @@ def test_a_closed_pipe_ends_quietly(more):
         pytest.param(
             "worst-case gd gamma=1 --steps 2 --certificate proof.json --instance at.json", marks=pytest.mark.slow
         ),
+        pytest.param(f"{SMALL_PLAN} --plot plan.png", marks=pytest.mark.slow),
         pytest.param("check rates.1 --jobs 1 --json report.json --junit report.xml", marks=pytest.mark.slow),
     ],
 )
@@ -94,7 +98,17 @@ def test_files_are_written_although_nobody_reads_the_answer(command, tmp_path):
     done = subprocess.run([*program, *words], stdout=writer, stderr=writer, cwd=tmp_path, timeout=300)
     os.close(writer)
     assert done.returncode == 141
-    assert all((tmp_path / word).stat().st_size for word in words if word.endswith((".json", ".tex", ".xml")))
+    assert all((tmp_path / word).stat().st_size for word in words if word.endswith((".json", ".tex", ".xml", ".png")))
+
+
+@pytest.mark.slow
+def test_the_first_table_of_a_plan_does_not_wait_for_the_picture(tmp_path):
+    command = [sys.executable, "-m", "verify_rates.cli", *SMALL_PLAN.split(), "--plot", "plan.png"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, cwd=tmp_path) as plan:
+        first_line = plan.stdout.readline()
+        is_drawn = (tmp_path / "plan.png").exists()
+        plan.kill()
+    assert first_line.startswith(b"Share of the time") and not is_drawn
 
 
 @pytest.mark.parametrize("pack", [gzip.compress, bz2.compress, lzma.compress])

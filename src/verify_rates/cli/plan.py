@@ -13,7 +13,7 @@ from verify_rates.arguments.userfile import load_all
 from verify_rates.arguments.values import hyper, number, split
 from verify_rates.cli.common.measured import Measured, network, network_with_places
 from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NUMBER, PICTURE, Output
-from verify_rates.cli.common.output import say
+from verify_rates.cli.common.output import _print_at_once, say
 from verify_rates.cli.front import main
 from verify_rates.cli.times import NETWORK
 from verify_rates.errors import UsageError
@@ -96,10 +96,11 @@ def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensit
                 "--letter, --claim, --compressor and --sensitivity are about one method; name it, as in plan dd_ef_sgd."
             )
         options |= network_with_places(measured, latency=latency, bandwidth=bandwidth)
-        leads_early = not (as_json or plot)  # a file is written before any of the answer is printed
-        early = (lambda shares: click.echo(as_text(shares.blocks()))) if leads_early else None
+        early = None if as_json else lambda shares: _print_at_once(as_text(shares.blocks()))
         answer = decide(size=size, methods=_joining(joining, modules), early=early, **options)
-        if leads_early:
+        if early:
+            if plot:
+                answer.plot(plot)
             click.echo(in_shell(as_text(answer._comparison())))
             return
     else:
