@@ -131,7 +131,8 @@ def test_the_page_gives_the_family_and_the_missing_term(tmp_path):
     report = vr.check([replace(CLAIMS["a worst case"], id="mine.0", bound="V0"), wrong], jobs=1)
     page = vr.write_html(report, tmp_path / "report.html").read_text()
     opening = page[page.index("<h1>") : page.index("<nav>")]
-    assert "mine.1: refuted; no C works" in opening and "mine.0" not in opening
+    assert "mine.1: refuted; no C works: the left side outgrows the bound as delta falls." in opening
+    assert "mine.0" not in opening
     for words in ("No constant works: with <math>", "lacks a term of about <math>", "Take two", "counterexample.py"):
         assert words in page
     for dialect in ("kinked", " x1", "derived", "NOT AS"):
@@ -184,9 +185,29 @@ def test_a_changed_claim_in_a_witness_is_refused(witness_of_a_notebook, old, new
     assert CliRunner().invoke(main, ["replay", str(witness_of_a_notebook)]).exit_code == 2
 
 
-def test_a_script_that_cannot_be_written_is_named(tmp_path):
+def test_a_script_that_cannot_be_written_is_named_and_an_earlier_one_goes(tmp_path):
+    (tmp_path / "zen.4.counterexample.py").write_text("print('of an earlier run')")
     done = CliRunner().invoke(main, ["check", "zen.4", "--jobs", "1", "--witness-dir", str(tmp_path)])
     assert "Not written: a script for zen.4: its witness is no run" in done.output
+    assert [path.name for path in tmp_path.iterdir()] == ["zen.4.json"]
+
+
+FALSE_CLAIM = """
+import verify_rates as vr
+
+POINT = {"L": 1, "gamma": 1, "N": 1}
+FALSE = vr.Claim("alone.1", "No.", method="gd", measure="function_gap", bound="V0/100", grid=(POINT,), source="me")
+"""
+
+
+@pytest.mark.slow
+def test_a_witness_that_states_its_claim_is_replayed_without_the_file(tmp_path):
+    (tmp_path / "alone.py").write_text(FALSE_CLAIM)
+    program = [sys.executable, "-m", "verify_rates.cli"]
+    check = [*program, "check", "--from", "alone.py", "--jobs", "1", "--witness-dir", "."]
+    told = subprocess.run(check, cwd=tmp_path, capture_output=True, text=True).stderr
+    assert "replay it with: verify-rates replay alone.1.json\n" in told
+    assert subprocess.run([*program, "replay", "alone.1.json"], cwd=tmp_path, capture_output=True).returncode == 0
 
 
 def test_a_long_script_says_so_before_it_runs(monkeypatch, tmp_path):

@@ -195,7 +195,7 @@ def test_bad_input(change, words):
 
 
 def test_nothing_finite():
-    with pytest.raises(UsageError, match="does not rest at x"):
+    with pytest.raises(UsageError, match="no fixed point of"):
         tune("ef_sgd", mu=MU, compressor={"delta": 0.75}, zeta2_star=None, over={"gamma": (0.3, 0.4)})
 
 

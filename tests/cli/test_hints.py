@@ -118,7 +118,7 @@ def test_a_chain_prints_its_sum():
         ("tune local_sgd H=2 --mu 0.1 --zeta2-star 1", "give --steps"),
         (
             "tune local_sgd H=2 --mu 0.1 --zeta2-star any",
-            "does not rest at x* in this setting, so it has no rate; give --steps",
+            "is no fixed point of local_sgd in this setting, so it has no rate; give --steps",
         ),
         (
             "contraction cgd gamma=1.9 --mu 0.1 --delta 0.75 --workers 1",
@@ -178,3 +178,17 @@ def test_no_v_is_divergence_only_where_a_quadratic_shows_it(monkeypatch):
     diverging, converging = (vr.contraction("gd", {"gamma": gamma}, mu=0.1) for gamma in (3, 1))
     assert diverging.why.endswith("factor 4.") and "diverges" in diverging.why and not diverging.ok
     assert "proves neither" in converging.why
+
+
+@pytest.mark.parametrize("name", ["certify", "certify_rate", "certify_chain", "certify_contraction", "prove", "rate"])
+def test_an_answer_in_the_place_of_a_method(name):
+    answer = vr.rate("gd", {"gamma": 1}, mu=0.5, n=1)
+    with pytest.raises(vr.UsageError, match="give a method, not a Rate"):
+        getattr(vr, name)(answer)
+
+
+def test_a_missing_formula_names_a_next_step():
+    arguments = "rate gd gamma=0.5 --mu 0.1 --sigma2 1 --workers 2 --formula --formula-seconds 0.0001"
+    done = CliRunner().invoke(main, arguments.split())
+    assert done.exit_code == 4 and "no formula" in done.stdout
+    assert "try a larger --formula-seconds" in done.stderr

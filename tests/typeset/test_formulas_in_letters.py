@@ -200,7 +200,7 @@ def test_a_method_that_rests_only_at_these_numbers_has_no_formula():
         return State(2 * h.share * s.x - h.gamma * vr.mean(w, vr.grad(w, s.x)))
 
     answer = vr.contraction(Method("mine", shrinking, State, Hyper), {"gamma": 1, "share": 0.5}, mu=0.1)
-    with pytest.raises(vr.Unsupported, match="does not rest at x"):
+    with pytest.raises(vr.Unsupported, match="not always a fixed point"):
         answer.formula()
 
 

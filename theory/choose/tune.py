@@ -229,7 +229,7 @@ def tune(
     if not math.isfinite(found):
         if by == "contraction" and not round_of(method, fixed | space.point(place), **problem).reached.rests:
             raise UsageError(
-                f"{method.name} does not rest at x* in this setting, so it has no rate; "
+                f"x* is no fixed point of {method.name} in this setting, so it has no rate; "
                 "give steps to tune by the worst case."
             )
         raise UsageError(f"no place of the range has a finite {by.replace('_', ' ')}; give another range or setting.")

@@ -168,7 +168,7 @@ def _improving(nothing: Formula, ends: Ends) -> Iterator[Formula]:
     question = nothing.question
     letter_round = LetterRound(question.problem)
     if not letter_round.rests_anywhere:
-        raise Unsupported("a formula for a method that does not rest at x*, wherever that is")
+        raise Unsupported("a formula for a method for which x* is not always a fixed point")
     modes = modes_of(letter_round)
     factors = [mode.value(question.point) for mode in modes]
     mode = next((mode for mode, factor in zip(modes, factors, strict=True) if factor > max(factors) - TIE), None)

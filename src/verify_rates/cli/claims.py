@@ -194,7 +194,7 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> No
                 remark = _keep_script(r, path.with_suffix(".counterexample.py")) if folder else ""
             except OSError as e:
                 raise UsageError(f"cannot write the witness {str(path)!r}: {e.strerror or e}.") from None
-            given = f" --from {source}" if source else ""
+            given = f" --from {source}" if source and "stated" not in made else ""
             command = f"verify-rates replay {path if folder else r.claim.id}{given}"
             told.append(f"{remark}{r.claim.id} is refuted; replay it with: {command}")
     for line in told[:REPLAYS_SHOWN]:
@@ -204,10 +204,11 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> No
 
 
 def _keep_script(result: Result, path: Path) -> str:
-    """Write the counterexample's script.  Returns a sentence with the reason if there is none."""
+    """Write the counterexample's script.  If there is none, remove an earlier one, and return the reason."""
     try:
         write_atomically(path, result.script())
     except Unsupported as reason:
+        path.unlink(missing_ok=True)
         return f"Not written: {reason}. "
     return ""
 

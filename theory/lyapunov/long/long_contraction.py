@@ -81,10 +81,10 @@ class LongContraction:
         columns = [{j: sum((c * row[k] for k, c in d.items()), ZERO) for j, row in enumerate(changes)} for d in span]
         shares = combination({j: -row[-1] for j, row in enumerate(changes)}, columns)
         if shares is None:
-            raise chained.refusal("every step must rest at x*; rate takes a number for zeta2_star")
+            raise chained.refusal("x* must be a fixed point of every step; rate takes a number for zeta2_star")
         rest = {k: sum((c * span[j].get(k, ZERO) for j, c in shares.items()), ZERO) for k in range(size)}
         if any(c and self.question.method.kinds[chained.names[k]].is_queue for k, c in rest.items()):
-            raise chained.refusal("no queue may rest at the workers' gradients")
+            raise chained.refusal("no queue may hold the workers' gradients at the fixed point")
         return {k: c for k, c in rest.items() if c}
 
     @cached_property

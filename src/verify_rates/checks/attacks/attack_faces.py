@@ -66,6 +66,13 @@ class Shape(enum.StrEnum):
     KINK = "a kink"
 
 
+FUNCTIONS = {
+    Shape.COMMON: "quadratics of equal curvature",
+    Shape.HALVES: "quadratics that are steeper for half of the workers",
+    Shape.KINK: "functions whose curvature jumps at one point",
+}
+
+
 class Estimate(NamedTuple):
     """``ratio`` is measured/bound, or the least constant of an order.  ``term`` is the bound's largest one there."""
 
@@ -131,6 +138,12 @@ class Face:
         sources = " and ".join(SOURCES[source] for source in self.sources)
         alone = " alone" if len(self.sources) == 1 else ""
         return f"{sources}{alone}, with {self.shape}"
+
+    @property
+    def description(self) -> str:
+        """Its problems, for a reader."""
+        sources = " and ".join(SOURCES[source] for source in self.sources)
+        return f"{FUNCTIONS[self.shape]}, where the error comes from {sources} alone"
 
     # --- the letters ---
 

@@ -61,7 +61,7 @@ class Turn:
     @property
     def hint(self) -> str:
         """What a refutation says about its cause."""
-        return f"found with {self.face.name}" + (self.missing and f", where the value is about {self.missing}")
+        return f"found on {self.face.description}" + (self.missing and f"; there the value is about {self.missing}")
 
 
 def testable_faces(claim: Claim) -> list[Face]:

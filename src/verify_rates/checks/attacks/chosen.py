@@ -127,7 +127,7 @@ def _on_faces(claim: Claim, seed: int) -> list[Check]:
     if not points:
         return []
     best = max(turns, key=lambda turn: turn.ratio)
-    searched = f"{points} estimates on parabolas, largest measured/bound {best.ratio:.3g} with {best.face.name}"
+    searched = f"{points} estimates on parabolas, largest measured/bound {best.ratio:.3g} on {best.face.description}"
     tested = largest_terms(claim, merged(*(turn.terms for turn in turns)))
     message = "; ".join(filter(None, (searched, tested, f"searched: {domain_of(faces)}", stability.sentence)))
     status = f"an estimate beats the bound, but the full check does not ({best.doubt})" if best.doubt else State.OK

@@ -177,11 +177,11 @@ def _without_constant(climb: Climb, point: Numbers, seed: int, furthest: bool = 
         family = {"powers": ray.powers, "exponent": ray.exponent, "missing": monomial(face, climb.along(ray, 3))}
     elif face.ratio(point) >= NO_BOUND:
         far_points = [climb.simplest(point, NO_BOUND, SHRINK_WORK)]
-        growth = f"exceeds {NO_BOUND:g}"
+        growth = f"the left side is more than {NO_BOUND:g} times the bound"
         family = {"missing": monomial(face, point)}
     else:
         return []
-    reason = f"with {face.name}, measured/bound {growth}"
+    reason = f"{growth}; this was found on {face.description}"
     if family["missing"]:
         reason += f"; the missing term is about {family['missing']}"
     for far in far_points:
@@ -197,17 +197,19 @@ def _without_constant(climb: Climb, point: Numbers, seed: int, furthest: bool = 
 def _growth(ray: Ray) -> str:
     """How the ratio grows, in the first parameter of the ray.
 
-    >>> _growth(Ray({}, {"delta": -1, "gamma": -2, "N": 1}, 0.96))
-    'grows like delta**-0.96 as delta falls, with gamma ~ delta**2 and N ~ 1/delta'
+    >>> _growth(Ray({}, {"delta": -1, "N": 1}, 0.96))
+    'the left side outgrows the bound as delta falls; their ratio is like 1/delta^0.96, with N ~ 1/delta'
     """
     (first, pace), *others = ray.powers.items()
 
     def power_of_first(power: float) -> str:
-        return {1.0: first, -1.0: f"1/{first}"}.get(float(f"{power:.2g}"), f"{first}**{power:.2g}")
+        size = f"{abs(power):.2g}"
+        return "1/" * (power < 0) + (first if size == "1" else f"{first}^{size}")
 
     tied = " and ".join(f"{name} ~ {power_of_first(power / pace)}" for name, power in others)
     moves = "grows" if pace > 0 else "falls"
-    return f"grows like {power_of_first(ray.exponent / pace)} as {first} {moves}" + (tied and f", with {tied}")
+    law = power_of_first(ray.exponent / pace) + (tied and f", with {tied}")
+    return f"the left side outgrows the bound as {first} {moves}; their ratio is like {law}"
 
 
 def _far_points(climb: Climb, ray: Ray) -> list[Numbers]:

@@ -19,6 +19,11 @@ if TYPE_CHECKING:
     from verify_rates.theory.typeset.text import Latex
 
 Command = TypeVar("Command", bound=Callable[..., object])
+WITHOUT_FORMULA = (
+    "The bound at your numbers holds all the same; without --formula, --latex FILE writes it as a theorem. "
+    "For a formula, try a larger --formula-seconds if the time ran out, and else a simpler case: "
+    "a shorter round or delay, no momentum, or no compression."
+)
 OPTIONS = (
     click.option(
         "--latex", type=OUTPUT, metavar="FILE", help="Write the theorem as a page of LaTeX; that of rate has its proof."
@@ -96,7 +101,9 @@ class PaperOptions:
 
     def write(self, formula: Formula | RateFormula, with_proof: bool) -> bool:
         """The LaTeX of a formula, where it is asked for.  False if the formula or a proof is missing."""
-        if formula.ok and (self.path is not None or self.proof):
+        if not formula.ok:
+            say(WITHOUT_FORMULA)
+        elif self.path is not None or self.proof:
             self._put(formula.latex(with_proof))
         return formula.ok and (formula.theorem is not None or not self.proof)
 

@@ -126,7 +126,7 @@ def _legend(found: Any) -> dict[str, str]:
             "this is no further step, it lets V depend on the graph"
         )
     if V.features.limits:
-        rows["at rest"] = (
+        rows["fixed point"] = (
             "each field enters minus its value at the fixed point; "
             "the number before grad(x*) is for these hyper-parameters"
         )
