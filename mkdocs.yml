@@ -65,6 +65,7 @@ nav:
       - attacks.md
       - rates.md
       - federated.md
+      - schedules.md
       - nonlinear.md
       - letters.md
       - latex.md

@@ -17,6 +17,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.proofs_check._parameters.checker import FORMAT as THEOREM
+from verify_rates.proofs_check._parameters.schedule_checker import FORMAT as SCHEDULE
 from verify_rates.proofs_check.chain_checker import FORMAT as CHAIN
 from verify_rates.proofs_check.checker import FORMAT, Refused, Statement, Sum, read, seal
 from verify_rates.proofs_check.checker import check as check_settled
@@ -49,6 +50,7 @@ from verify_rates.theory.symbolic.vectors.algebra import typed
 
 with later():
     from verify_rates.proofs_check._parameters.certificates import confirm_theorem
+    from verify_rates.proofs_check._parameters.schedule_certificates import confirm_schedule
     from verify_rates.proofs_check.chains import confirm_chain
     from verify_rates.proofs_check.rates import certificate_of_contraction, confirm_rate
     from verify_rates.theory.lyapunov.contraction import ChainedContraction, contraction
@@ -238,6 +240,8 @@ def confirm(made: Mapping[str, Any], method: str | Method | None = None, **probl
         return confirm_rate(made, method, problem.get("measure"))
     if isinstance(made, dict) and made.get("format") == THEOREM:
         return confirm_theorem(made, method, problem.get("measure"))
+    if isinstance(made, dict) and made.get("format") == SCHEDULE:
+        return confirm_schedule(made, method)
     sentence = check(made)
     about = made["about"]
     if not (isinstance(about["steps"], str) and about["steps"].isdecimal() and len(about["steps"]) <= MOST_DIGITS):

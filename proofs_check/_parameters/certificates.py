@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.proofs_check import rates
+from verify_rates.proofs_check import _rate_fields
 from verify_rates.proofs_check._parameters.checker import (
     FORMAT,
     OF_THE_PROBLEM,
@@ -25,8 +25,8 @@ from verify_rates.proofs_check._parameters.stating import (
     without_roots,
 )
 from verify_rates.proofs_check._parameters.units import Units
+from verify_rates.proofs_check._rate_fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import Data, Measure
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.pieces import Division, Exchange
@@ -103,24 +103,35 @@ def _read(fields: Data, certificate: Data) -> Data:
 def _piece(certificate: Data, own: ChartProof) -> Data:
     proof = own.proof
     count = len(proof.weights)
-    above, *others = map(rates._multipliers, proof.multipliers)
+    above, *others = map(_rate_fields._multipliers, proof.multipliers)
     piece: Data = {
         "steps": list(_steps(own.chart)),
-        "spans": [list(map(rates._combination, span)) for span in own.spans],
-        "features": rates._script(proof.program.round.features),
-        "functions": [rates._function(proof, k) for k in range(count)],
+        "spans": [list(map(_rate_fields._combination, span)) for span in own.spans],
+        "features": _rate_fields._script(proof.program.round.features),
+        "functions": [_rate_fields._function(proof, k) for k in range(count)],
         "multipliers": {"above": above, "start": others[:count], "descent": others[count:]},
     }
     _, sums = sums_of(certificate, piece)
-    piece["bases"] = []
-    for number, (_, forms) in enumerate(sums.forms):
+    return piece | {"bases": bases_of(sums.forms, own.matrices, sums.problem.convex, own.chart.count, own.plain)}
+
+
+def bases_of(
+    sums: Sequence[tuple[str, dict[int, dict]]],
+    matrices: Mapping[tuple[int, int], Evidence],
+    has_minimiser: bool,
+    count: int,
+    plain: int,
+) -> list[list[object]]:
+    """The search's bases for the checker's forms.  The last ``plain`` of the ``count`` variables are expanded first."""
+    bases: list[list[object]] = []
+    for number, (_, forms) in enumerate(sums):
         for block, form in forms.items():
             unknowns, _ = matrix_of(form)
-            if len(unknowns) > 1 and (number, block) in own.matrices:
-                evidence = own.matrices[number, block]
-                rows = _rows(evidence, unknowns, block, has_minimiser=sums.problem.convex)
-                piece["bases"].append([number, block, _way(evidence, rows, own)])
-    return piece
+            if len(unknowns) > 1 and (number, block) in matrices:
+                evidence = matrices[number, block]
+                rows = _rows(evidence, unknowns, block, has_minimiser)
+                bases.append([number, block, _way(evidence, rows, count, plain)])
+    return bases
 
 
 def _steps(chart: Chart) -> Iterator[list[str]]:
@@ -152,9 +163,7 @@ def _rows(evidence: Evidence, unknowns: list, block: int, has_minimiser: bool) -
     return list(map(order.index, columns))
 
 
-def _way(evidence: Evidence, rows: Sequence[int], own: ChartProof) -> Data:
-    count = own.chart.count
-
+def _way(evidence: Evidence, rows: Sequence[int], count: int, plain: int) -> Data:
     def text(polynomial: Laurent) -> str:
         return str(from_laurent({(*e, *[0] * (count - len(e))): c for e, c in polynomial.items()}))
 
@@ -167,5 +176,5 @@ def _way(evidence: Evidence, rows: Sequence[int], own: ChartProof) -> Data:
     for index, piece in evidence.pieces.items():
         changes = [[i, terms] for i, terms in map(move, piece.moves) if terms != [[i, "1"]]]
         moves += [[list(index), changes]] if changes else []
-    expand = [[variable(k), degree] for k, degree in enumerate(evidence.degrees, count - own.plain)]
+    expand = [[variable(k), degree] for k, degree in enumerate(evidence.degrees, count - plain)]
     return {"times": str(evidence.scale), "order": 1 + max(rows), "expand": expand, "moves": moves}

@@ -17,15 +17,15 @@ from typing import cast
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check import rates
+from verify_rates.proofs_check import _rate_fields
 from verify_rates.proofs_check._parameters import checker
 from verify_rates.proofs_check._parameters.checker import ANY, ERRORS, NONE, OF_THE_PROBLEM
 from verify_rates.proofs_check._parameters.formulas import value_of
 from verify_rates.proofs_check._parameters.region import parameters_of
 from verify_rates.proofs_check._parameters.scalars import Box, Ends, is_shown
 from verify_rates.proofs_check._parameters.units import Units
+from verify_rates.proofs_check._rate_fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.proofs_check.rates import Data, Measure
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.statement import (
@@ -166,7 +166,8 @@ def _faces_left_out(chart: Chart) -> set[str]:
 def _traced(chart: Chart) -> Data:
     """The method and its problems, at L = 1."""
     scripted = chart.round
-    problem = rates._problem(scripted.setting) | {"mu": str(scripted.strong), "pl": rates._text(scripted.setting.pl)}
+    problem = _rate_fields._problem(scripted.setting)
+    problem |= {"mu": str(scripted.strong), "pl": _rate_fields._text(scripted.setting.pl)}
     known = {"functions", "L", "mixing", *OF_THE_PROBLEM, *ERRORS}
     if unknown := [name for name, value in problem.items() if value and name not in known]:
         raise Unsupported(f"a certificate for all parameters with {unknown[0]}")
@@ -176,11 +177,11 @@ def _traced(chart: Chart) -> Data:
         "hyper": {name: str(exact(value)) for name, value in scripted.question.hyper._asdict().items()},
         "problem": {name: problem[name] for name in ("functions", *OF_THE_PROBLEM, "mixing")},
         "start": scripted.start,
-        "steps": list(map(rates._script, scripted.all_steps)),
-        "measure": rates._script(scripted.measure),
+        "steps": list(map(_rate_fields._script, scripted.all_steps)),
+        "measure": _rate_fields._script(scripted.measure),
     }
     if scripted.first_steps:
-        fields["first"] = list(map(rates._script, scripted.first_steps))
+        fields["first"] = list(map(_rate_fields._script, scripted.first_steps))
     if scripted.has_coins:
         fields["coins"] = [str(outcome.probability) for outcome in scripted.outcomes]
     if scripted.one_matrix:

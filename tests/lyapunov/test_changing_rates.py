@@ -307,9 +307,9 @@ def test_the_class_of_lojasiewicz_points_to_pl():
     assert "pl" in why.split()[-1] and "noise" not in why
 
 
-def test_a_schedule_is_refused_with_what_to_do():
+def test_a_list_of_steps_is_refused_with_what_to_do():
     with pytest.raises(vr.UsageError, match=r"must be constant.*rounds="):
-        vr.rate("gd", {"gamma": "1/(t + 10)"}, mu=0.1, n=1, sigma2=1)
+        vr.rate("gd", {"gamma": [0.1, 0.05]}, mu=0.1, n=1, sigma2=1)
 
 
 @pytest.mark.slow

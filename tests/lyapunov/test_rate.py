@@ -296,7 +296,7 @@ def test_the_command():
         ("gd", {"gamma": 0.1}, {"target": 0}, vr.UsageError, "positive number"),
         ("gd", {"gamma": 0.1}, {"target": 1, "rounds": 5}, vr.UsageError, "give one"),
         ("gd", {"gamma": 0.1}, {"take": "best"}, vr.UsageError, "unknown take"),
-        ("gd", {"gamma": "1/(t+1)"}, {}, vr.UsageError, "must be constant"),
+        ("gd", {"gamma": [1, 0.5]}, {}, vr.UsageError, "must be constant"),
         ("gd", {"gamma": 0.1}, NONCONVEX | {"measure": "distance"}, vr.Unsupported, "minimiser"),
         ("ef_sgd", {"gamma": 0.1}, {}, vr.UsageError, "compresses"),
         ("local_sgd", {"gamma": 0.1, "H": 50_000}, {}, vr.Unsupported, "at most 10000 steps"),

@@ -10,11 +10,12 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.proofs_check._rate_fields import _checkers_relation
 from verify_rates.proofs_check._rates import classes as of_checker
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import NO_MU, Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
-from verify_rates.proofs_check.rates import _checkers_relation, certificate_of
+from verify_rates.proofs_check.rates import certificate_of
 from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
 from verify_rates.theory.symbolic._scripts import _classes as of_prover
 from verify_rates.theory.symbolic.assumptions.classes import get_class

@@ -35,6 +35,16 @@ def schedule(expr: sp.Expr, values: Mapping[str, Any], steps: int) -> list[float
     return [v if math.isfinite(v) else number(expr, {**values, "t": t}) for t, v in enumerate(found)]
 
 
+def in_time(expr: sp.Expr, values: Mapping[str, float]) -> sp.Expr:
+    """The formula with the values of all letters but t, as the fractions that were typed.
+
+    >>> in_time(2 / sp.Symbol("mu") / (sp.Symbol("t") + 4), {"mu": 0.1})
+    20/(t + 4)
+    """
+    known = _known(expr, {**values, "t": 0})
+    return expr.xreplace({s: sp.Rational(known[s.name]) for s in expr.free_symbols if s.name != "t"})
+
+
 def _column(expr: sp.Expr, known: Mapping[str, Any], steps: int) -> Iterable[Any]:
     """A fraction or a ball for every step; NaN for a function that has no rule here."""
     if expr.is_Symbol:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache, wraps
 from inspect import Parameter, Signature, signature
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from verify_rates.arguments._read_code import asked
 from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
@@ -20,6 +20,9 @@ from verify_rates.solvers.sums import SMOOTH_CONVEX, objective_of, require_names
 from verify_rates.support._progress import shown
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions._table import TABLE, Written
+
+if TYPE_CHECKING:
+    from sympy import Expr
 
 with later():
     from verify_rates.problems import get_problem
@@ -92,6 +95,11 @@ class Schedule:
             return schedules.schedule(parse(self.text), dict(self.known), steps)
         except UsageError as e:
             raise UsageError(f"{self.what} cannot be read: {e}") from None
+
+    @property
+    def _expression(self) -> Expr:
+        """The formula in t alone, with the exact values of the other letters."""
+        return schedules.in_time(parse(self.text), dict(self.known))
 
     def __str__(self) -> str:
         return self.text

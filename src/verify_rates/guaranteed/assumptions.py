@@ -65,7 +65,7 @@ def class_of(setup: Setup) -> ClassOfRun:
     """The constants of every worker's function, of the noise, the compressor and the graph; or Unmet."""
     for name, value in setup.hyper.items():
         if isinstance(value, list):
-            raise Unmet(f"a rate needs constant hyper-parameters, and {name} follows a schedule")
+            raise Unmet(f"a guarantee needs constant hyper-parameters, and {name} follows a schedule")
     problem = setup.problem
     words = check_kinds(setup.method, setup.method.hypers(**setup.hyper))
     try:

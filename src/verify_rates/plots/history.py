@@ -28,6 +28,7 @@ with later():  # the command line imports this file for ``check_format``
     from verify_rates.guaranteed import curves
     from verify_rates.plots import canvas, figures
     from verify_rates.plots._one_axes import FigureOfOneAxes
+    from verify_rates.theory.lyapunov._schedules import answer as scheduled
     from verify_rates.theory.timeline.line import timeline
 
 FORMATS = ("png", "pdf", "svg")
@@ -202,6 +203,8 @@ def _formula(proved: Guarantee) -> str:
     assert proved.rate is not None
     rate = proved.rate
     period = rate.steps_per_round
+    if isinstance(rate, scheduled.ScheduledRate):
+        return _falling_formula(rate, proved.start)
     start = rate.constant * proved.start + rate.offset
     floor = f" + {_rounded_up(rate.floor)}" if rate.floor else ""
     if proved.running_mean:
@@ -209,6 +212,15 @@ def _formula(proved: Guarantee) -> str:
     nines = int(-np.log10(1 - rate.factor)) if rate.factor < 1 else 0
     exponent = "t" if period == 1 else f"t/{period}"
     return rf"${_rounded_up(start)} \cdot {_rounded_up(rate.factor, 3 + nines)}^{{\,{exponent}}}{floor}$"
+
+
+def _falling_formula(rate: scheduled.ScheduledRate, D: float) -> str:
+    """The same for a step that changes with t."""
+    rounds = "t" if rate.steps_per_round == 1 else f"t/{rate.steps_per_round}"
+    base = f"/({rounds} + {rate.shift:g})"
+    terms = [(rate.power, rate.constant * D), *enumerate(rate.terms)]
+    written = (_rounded_up(c) + {0: "", 1: base}.get(power, f"{base}^{power}") for power, c in terms if c)
+    return f"${' + '.join(written) or 0}$"
 
 
 def _rounded_up(value: float, digits: int = 3) -> str:

@@ -29,9 +29,10 @@ from verify_rates.theory.lyapunov._letters.linear import (
     solutions,
 )
 from verify_rates.theory.lyapunov._letters.pieces import Piece, pieces_of
+from verify_rates.theory.lyapunov._letters.reading import Functional
 from verify_rates.theory.lyapunov._letters.scalars import Exponents, Laurent, indices
 from verify_rates.theory.lyapunov._letters.statement import NoProof, NoProofAtPoint
-from verify_rates.theory.lyapunov._letters.system import Functional, System
+from verify_rates.theory.lyapunov._letters.system import System
 
 ROOM = 16  # while scales are learnt, unknown constants are so many times their guesses
 RELAXED = 1e-9  # added to every diagonal while rows that must vanish are sought

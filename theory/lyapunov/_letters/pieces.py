@@ -19,8 +19,8 @@ from verify_rates.theory.lyapunov._letters.linear import (
     divides,
     over_complement,
 )
+from verify_rates.theory.lyapunov._letters.reading import Functional
 from verify_rates.theory.lyapunov._letters.scalars import Exponents, Laurent, bernstein_share, indices
-from verify_rates.theory.lyapunov._letters.system import Functional
 
 
 class Exchange(NamedTuple):

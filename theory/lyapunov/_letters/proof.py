@@ -14,9 +14,9 @@ from verify_rates.theory.lyapunov._letters.ansatz import Ansatz
 from verify_rates.theory.lyapunov._letters.charts import Chart, Cut
 from verify_rates.theory.lyapunov._letters.linear import Linear, Role, Unknown, add_product, as_laurent, as_linear
 from verify_rates.theory.lyapunov._letters.pieces import Division, Exchange
+from verify_rates.theory.lyapunov._letters.reading import Combination, Form
 from verify_rates.theory.lyapunov._letters.scalars import Exponents, Laurent, Scalar, fraction, from_laurent
 from verify_rates.theory.lyapunov._letters.statement import RateStatement
-from verify_rates.theory.lyapunov._letters.system import Combination, Form
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rounds.scripted_round import Spans
 from verify_rates.theory.symbolic.vectors.algebra import ZERO

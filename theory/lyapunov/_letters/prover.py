@@ -19,8 +19,9 @@ from verify_rates.theory.lyapunov._letters.ansatz import Ansatz, settled
 from verify_rates.theory.lyapunov._letters.charts import Chart, Cut
 from verify_rates.theory.lyapunov._letters.family import BEYOND, ROOM, Family, Scales
 from verify_rates.theory.lyapunov._letters.proof import ChartProof, LetterProof
+from verify_rates.theory.lyapunov._letters.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
 from verify_rates.theory.lyapunov._letters.statement import NoProof, NoProofAtPoint, RateStatement
-from verify_rates.theory.lyapunov._letters.system import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form, System
+from verify_rates.theory.lyapunov._letters.system import System
 from verify_rates.theory.lyapunov._letters.tidying import tidied
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter

@@ -12,9 +12,9 @@ from flint import fmpq
 from verify_rates.theory.lyapunov._letters.ansatz import Ansatz
 from verify_rates.theory.lyapunov._letters.linear import UNIT, Role, Row, Unknown
 from verify_rates.theory.lyapunov._letters.proof import ChartProof, chart_proof
+from verify_rates.theory.lyapunov._letters.reading import FIELDS
 from verify_rates.theory.lyapunov._letters.scalars import Exponents, rational
 from verify_rates.theory.lyapunov._letters.statement import NoProof
-from verify_rates.theory.lyapunov._letters.system import FIELDS
 
 NEEDLESS = 0.03  # a constant below this share of its guess is tried at 0
 PRICE = 1.3  # by which the constants may grow for a plainer V

@@ -16,9 +16,10 @@ from scipy.optimize import nnls
 from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.family import ROOM, Centre, Family
 from verify_rates.theory.lyapunov._letters.linear import Role, Unknown
+from verify_rates.theory.lyapunov._letters.reading import Form
 from verify_rates.theory.lyapunov._letters.scalars import Exponents
 from verify_rates.theory.lyapunov._letters.statement import NoProof, RateStatement, symbol
-from verify_rates.theory.lyapunov._letters.system import Form, System
+from verify_rates.theory.lyapunov._letters.system import System
 from verify_rates.theory.lyapunov._theorems.sketch import GAMMA, N, Sketch
 from verify_rates.theory.lyapunov._theorems.step_law import (
     BELOW_TRIVIAL,

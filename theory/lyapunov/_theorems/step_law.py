@@ -14,9 +14,10 @@ from flint import fmpq
 
 from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.family import Centre, Family
+from verify_rates.theory.lyapunov._letters.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
 from verify_rates.theory.lyapunov._letters.scalars import rational
 from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, substituted
-from verify_rates.theory.lyapunov._letters.system import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form, System
+from verify_rates.theory.lyapunov._letters.system import System
 from verify_rates.theory.lyapunov._theorems.sketch import GAMMA, MU, Sketch
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter

@@ -32,7 +32,7 @@ def round_question(method: str | Method, hyper: Mapping[str, object], problem: M
         if callable(value) or isinstance(value, list):
             raise UsageError(
                 f"{name} of {question.method.name} must be constant: a schedule has no rate per round; "
-                "worst_case takes schedules, and rate with rounds=k tunes a constant step size to k rounds."
+                "worst_case takes schedules, and rate takes a text such as '2/(mu*(t + 40))'."
             )
     return replace(
         question,

@@ -1,0 +1,91 @@
+"""Certificates of rates whose steps change with t, as data for the independent checker."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from fractions import Fraction
+from typing import cast
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.proofs_check import _rate_fields
+from verify_rates.proofs_check._parameters.certificates import bases_of
+from verify_rates.proofs_check._parameters.formulas import names_in
+from verify_rates.proofs_check._parameters.schedule_checker import FORMAT, check_schedule, sums_of
+from verify_rates.proofs_check._parameters.stating import expression, formula
+from verify_rates.proofs_check._rate_fields import Data
+from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov._letters.statement import symbol
+from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
+from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, U, scheduled_round
+from verify_rates.theory.lyapunov._schedules.search import Function
+from verify_rates.theory.lyapunov._schedules.steps import at_step
+from verify_rates.theory.lyapunov.proof.rate_program import RateProgram
+from verify_rates.theory.symbolic._scripts.random_round import Letter, Name
+
+
+def certificate_of_schedule(answer: ScheduledRate) -> Data:
+    """The certificate of an answer with a bound, accepted by the checker."""
+    proof = answer.induction
+    assert proof is not None
+    program, scripted = proof.induction.program, proof.induction.round
+    named = cast("list[Mapping[Name, Fraction]]", proof.multipliers)
+    above, *others = (_rate_fields._multipliers(_rate_fields._as_relations(one, scripted.setting)) for one in named)
+    functions = [_function(function, program) for function in proof.functions]
+    certificate = {
+        "format": FORMAT,
+        **_stated(scripted),
+        "spans": [list(map(_rate_fields._combination, span)) for span in scripted.centred_spans],
+        "features": _rate_fields._script(scripted.features),
+        "functions": functions,
+        "multipliers": {"above": above, "start": others[: len(functions)], "descent": others[len(functions) :]},
+        "bound": {
+            "constant": _rate_fields._rounded_up(answer.constant),
+            "power": answer.power,
+            "terms": list(map(_rate_fields._rounded_up, answer.terms)),
+        },
+    }
+    certificate["bases"] = bases_of(sums_of(certificate).forms, proof.evidence, has_minimiser=True, count=1, plain=0)
+    certificate["sha256"] = seal(certificate)
+    check_schedule(certificate)
+    return certificate
+
+
+def _stated(scripted: ScheduledRound) -> Data:
+    """The fields that say what is proved, apart from the numbers of the bound."""
+    fields = _rate_fields._stated(scripted)
+    fields["about"]["hyper"] |= {name: formula(schedule) for name, schedule in scripted.schedules.items()}
+    return fields | {"shift": str(scripted.shift)}
+
+
+def _function(function: Function, program: RateProgram) -> Data:
+    pairs = program.pairs
+    levels = {one: sum(c * U**power for power, c in own.items()) for one, own in function.levels.items()}
+    return {
+        "products": [[i, j, str(c)] for (i, j), c in zip(pairs, function.weights, strict=False) if c],
+        "values": list(map(str, function.weights[len(pairs) :])),
+        "factors": list(map(str, function.factors)),
+        "of D": str(levels.pop(Letter.D)),
+        "rest": str(sum(program.letters[letter] * level for letter, level in levels.items())),
+    }
+
+
+def confirm_schedule(certificate: Data, method: str | Method | None = None) -> str:
+    """Check a certificate, and trace the method again to see that the scripts are its steps in every round.
+
+    Returns the proved sentence.
+    """
+    sentence = check_schedule(certificate)
+    about = certificate["about"]
+    try:
+        texts = about["hyper"].items()
+        schedules = {name: expression(text, {"t": symbol("t")}) for name, text in texts if names_in(text)}
+        first = about["hyper"] | {name: str(Fraction(value)) for name, value in at_step(schedules, 0).items()}
+        question = _rate_fields._question(certificate | {"about": about | {"hyper": first}}, method, None)
+        traced = _stated(scheduled_round(question, schedules, Fraction(certificate["shift"])))
+    except (Refused, UsageError, Unsupported, ValueError, TypeError, ArithmeticError) as error:
+        raise Refused(f"the method it names cannot be traced again: {error}") from None
+    for name in (*traced, "coins"):
+        if certificate.get(name) != traced.get(name):
+            raise Refused(f"its field {name!r} is not that of {traced['about']['method']}")
+    return sentence

@@ -1,0 +1,106 @@
+"""The answer of :func:`verify_rates.rate` for a step that changes with t."""
+
+from __future__ import annotations
+
+import bisect
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, NoReturn
+
+from verify_rates.errors import Unsupported, whole
+from verify_rates.support.later import later
+from verify_rates.theory.lyapunov.rate_result import ROUNDING, SOURCES, Rate
+from verify_rates.theory.lyapunov.rounds.rounding import printed
+from verify_rates.theory.symbolic.assumptions._numbers import as_text
+from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.symbolic.vectors.algebra import exact
+from verify_rates.theory.symbolic.vectors.records import PlainData
+from verify_rates.theory.typeset.text import Latex
+from verify_rates.theory.typeset.theorems import require_bound
+
+if TYPE_CHECKING:
+    from verify_rates.theory.lyapunov._schedules.page import Term
+    from verify_rates.theory.lyapunov._schedules.search import ScheduleProof
+
+with later():
+    from verify_rates.theory.lyapunov._schedules.page import page_of
+
+MAX_ROUNDS = 2**62  # beyond them, a target counts as out of reach
+
+
+@dataclass(frozen=True)
+class ScheduledRate(Rate):
+    """After k rounds a measure is at most ``constant D/(k + shift)^power + sum_j terms[j]/(k + shift)^j``.
+
+    Attributes
+    ----------
+    terms : what noise and heterogeneity add.  The first one is the floor, which is 0 for decreasing steps.
+    term_parts : the same by their sources.
+    induction : the numbers that were checked in fractions.
+    """
+
+    shift: float = 1.0
+    power: int = 1
+    terms: list[float] = field(default_factory=list)
+    term_parts: dict[str, list[float]] = field(default_factory=dict)
+    induction: ScheduleProof | None = field(default=None, repr=False, compare=False)
+
+    def bound(self, k: int, D: float | None = None) -> float:
+        share = 1 / (whole(k, "k", 0) + self.shift)
+        start = self._start(D)
+        if not self.ok:
+            return math.inf
+        return (start * share**self.power + sum(c * share**j for j, c in enumerate(self.terms))) * (1 + ROUNDING)
+
+    def rounds_to(self, eps: float, D: float | None = None) -> float:
+        target = float(exact(eps))
+        rounds = bisect.bisect(range(MAX_ROUNDS), False, key=lambda k: self.bound(k, D) <= target)
+        return rounds if rounds < MAX_ROUNDS else math.inf
+
+    def _over(self, power: int) -> str:
+        base = f"/(k + {self.shift:g})"
+        return {0: "", 1: base}.get(power, f"{base}^{power}")
+
+    def _sum(self, terms: Sequence[float]) -> list[str]:
+        return [number + self._over(power) for number, _, power in _rounded(terms)]
+
+    @property
+    def inequality(self) -> str:
+        start = f"{printed(self.constant)} D{self._over(self.power)}"
+        return f"{self._quantity('k')} <= {' + '.join([start, *self._sum(self.terms)])}"
+
+    def _lines(self) -> Iterator[str]:
+        hyper = self.statement["hyper"].items()
+        values = ", ".join(f"{name}={value if isinstance(value, str) else as_text(value)}" for name, value in hyper)
+        yield self.statement["method"] + (f" with {values}" if values else "") + "; t counts steps, from 0 on"
+        _, *others = Rate._lines(replace(self, statement=self.statement | {"hyper": {}}))
+        yield from others
+
+    def facts(self) -> Iterator[tuple[str, str]]:
+        """The terms by their sources, and how the bound was verified."""
+        if not self.ok:
+            return
+        for letter, terms in self.term_parts.items():
+            yield f"from {SOURCES[letter]}", " + ".join(self._sum(terms))
+        yield "verified", self.why
+
+    def latex(self, proof: bool | None = None) -> Latex:
+        require_bound(self.ok, self)
+        assert self.induction is not None
+        terms = [(printed(self.constant), "D", self.power), *_rounded(self.terms)]
+        theorem, argument = page_of(Statement(self.statement), self.induction, terms)
+        return Latex.of([theorem] if proof is False else [theorem, argument])
+
+    def formula(self, seconds: float | None = None) -> NoReturn:
+        raise Unsupported("a theorem in letters for a step that changes with t; a constant step size has one")
+
+    def to_dict(self) -> PlainData:
+        """Plain data; infinities are None."""
+        return {name: value for name, value in super().to_dict().items() if name != "induction"}
+
+
+def _rounded(terms: Sequence[float]) -> list[Term]:
+    """The floor comes last."""
+    floor, *falling = [(printed(c), "", power) for power, c in enumerate(terms)]
+    return [term for term in (*falling, floor) if float(term[0])]

@@ -1,0 +1,65 @@
+"""From a question whose step changes with t to its answer."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from decimal import ROUND_FLOOR, Context
+from fractions import Fraction
+
+import sympy as sp
+
+from verify_rates.theory.lyapunov._letters.statement import NoProof
+from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
+from verify_rates.theory.lyapunov._schedules.round import scheduled_round
+from verify_rates.theory.lyapunov._schedules.search import ScheduleProof, ScheduleSearch
+from verify_rates.theory.lyapunov._schedules.steps import Schedules
+from verify_rates.theory.lyapunov.answers import Status
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rate_answer import statement_of
+from verify_rates.theory.lyapunov.rounds.rounding import DIGITS, at_least
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.symbolic.vectors.algebra import ZERO
+from verify_rates.theory.worst_case.question import Question
+
+POWERS = range(3)  # of 1/k, in the terms of noise and heterogeneity
+
+
+def scheduled_rate(
+    question: Question, schedules: Schedules, hyper: Mapping[str, object], rounds: int | None
+) -> ScheduledRate:
+    """The question has the hyper-parameters of step 0."""
+    scripted = scheduled_round(question, schedules)
+    statement = statement_of(question, Take.LAST)
+    texts = {name: str(sp.factor(formula)).replace("**", "^") for name, formula in schedules.items()}
+    statement["hyper"] = question.statement["hyper"] | texts
+    try:
+        proof = ScheduleSearch(scripted, rounds).proof()
+    except NoProof as why:
+        return ScheduledRate(Status.NO_BOUND, str(why), statement, dict(hyper))
+    ((power, multiple),) = proof.levels()[Letter.D].items()
+    parts = _parts(proof)
+    terms = [at_least(sum((own[j] for own in parts.values()), ZERO)) for j in POWERS]
+    return ScheduledRate(
+        status=Status.SOLVED,
+        why="a Lyapunov function whose weights change with k proves it; it was checked in fractions, for all k",
+        statement=statement,
+        hyper=dict(hyper),
+        factor=1.0,
+        constant=at_least(multiple * scripted.shift**power),
+        floor=terms[0],
+        floor_parts={letter: at_least(own[0]) for letter, own in parts.items() if own[0]},
+        shift=float(Context(DIGITS, ROUND_FLOOR).divide(*scripted.shift.as_integer_ratio())),
+        power=power,
+        terms=terms,
+        term_parts={letter: list(map(at_least, own)) for letter, own in parts.items()},
+        induction=proof,
+    )
+
+
+def _parts(proof: ScheduleProof) -> dict[str, list[Fraction]]:
+    """What each constant adds, as multiples of the powers of 1/(k + shift)."""
+    letters, shift = proof.induction.program.letters, proof.induction.round.shift
+    levels = proof.levels().items()
+    return {
+        str(one): [own.get(j, ZERO) * letters[one] * shift**j for j in POWERS] for one, own in levels if one != Letter.D
+    }

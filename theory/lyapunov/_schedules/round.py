@@ -1,0 +1,179 @@
+"""Round k of a method, for all k at once.  Its numbers are functions of ``u = shift/(k + shift)`` in (0, 1]."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from functools import cached_property
+from typing import get_type_hints
+
+from verify_rates.errors import Unsupported
+from verify_rates.solvers.measures import MEASURES
+from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov._letters.charts import RoundInLetters
+from verify_rates.theory.lyapunov._letters.scalars import (
+    Scalar,
+    Sym,
+    common_denominator,
+    fraction,
+    laurent,
+    order_of,
+    terms_of,
+    value_at,
+    variables,
+)
+from verify_rates.theory.lyapunov._schedules.bernstein import as_polynomial
+from verify_rates.theory.lyapunov._schedules.steps import MAX_STEPS, Schedules, in_round, require_one_trace
+from verify_rates.theory.lyapunov.answers import QUANTITIES
+from verify_rates.theory.lyapunov.rounds.scripted_round import Spans
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, RandomRound
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call, Word, means
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, Vec, combination, echelon
+from verify_rates.theory.worst_case.question import Question
+
+CHANGING = "the rate of a step that changes with t"
+WORDS = (Word.GRAD, Word.FULL_GRAD, Word.PROX, Word.GOSSIP, *COMPRESSIONS, *SAMPLES)
+(U,) = variables(1)
+
+
+def limit(value: Scalar) -> Fraction | None:
+    """As k grows; None if there is none."""
+    return value_at(value, [ZERO]) if order_of(value, 1) >= (0,) else None
+
+
+@dataclass(frozen=True)
+class ScheduledRound(RoundInLetters):
+    """The question has the hyper-parameters of step 0.  Without a shift, the variable is k itself."""
+
+    schedules: Schedules = field(default_factory=dict)
+    shift: Fraction = ZERO
+
+    @cached_property
+    def method(self) -> Method:
+        return in_round(self.question, self.schedules, self.shift / U - self.shift if self.shift else U)
+
+    @cached_property
+    def _first_regular(self) -> int:
+        return 0
+
+    @property
+    def next_variable(self) -> Scalar:
+        """u in the round after."""
+        return U / (1 + U / self.shift)
+
+    def world(self) -> RandomRound:
+        world = super().world()
+        world.takes_subgradients = self.takes_subgradients
+        return world
+
+    def denominators(self) -> Iterator[list[Fraction]]:
+        """Of the numbers in the steps, in their order.  Each is a list of coefficients, the constant first."""
+        for step in self.all_steps:
+            vectors = (*(call.argument for call in step.calls), *step.vectors)
+            numbers = [c for v in vectors for side in v.sides for c in side.values()]
+            for number in (*numbers, *(call.step_size for call in step.calls)):
+                if isinstance(number, Sym) and not number.bottom.is_constant():
+                    yield list(map(fraction, as_polynomial(terms_of(number.bottom)).coeffs()))
+
+    # --- what does not depend on k ------------------------------------------------------------------------------------
+
+    def _widened(self, spans: Spans, ends: Iterable[Sequence[Vec]]) -> Spans:
+        """A state may come from any round.  So the spans hold each direction for every u."""
+        wider = super()._widened(spans, ends)
+        of_means, of_deviations = ([row for direction in span for row in _by_power(direction)] for span in wider)
+        return list(echelon(of_means).values()), list(echelon(of_deviations).values())
+
+    @cached_property
+    def virtual(self) -> Coefficients:
+        """That of late rounds.  The weights of V make up for the difference."""
+        limits = {k: limit(c) for k, c in super().virtual.items()}
+        return {self.model: ONE} if None in limits.values() else {k: c for k, c in limits.items() if c}
+
+    def _coming(self, places: Sequence[Vec]) -> list[Vec]:
+        return []
+
+    # --- how far a round goes -----------------------------------------------------------------------------------------
+
+    @cached_property
+    def speed(self) -> Scalar | None:
+        """The move of a round against a constant gradient of length 1, once all fields have settled.
+
+        For SGD it is the step size.  It only guides the search.
+        """
+        directions = self.spans[0]
+        slope = Vec({len(directions): ONE}, shared=False)
+
+        def answer(call: Call, v: Vec) -> Vec:
+            if call.word is Word.PROX:
+                return v - call.step_size * slope
+            return slope if call.word in GRADIENTS else NOTHING if call.word in SAMPLES else v
+
+        before = [
+            Vec({j: direction[k] for j, direction in enumerate(directions) if k in direction}, shared=False)
+            for k in range(len(self.names))
+        ]
+        moves = [-1 * old for old in before]
+        for (probability, _), end in zip(self.outcomes, self.ends(NOTHING, before, answer), strict=True):
+            moves = [move + probability * means(new) for move, new in zip(moves, end, strict=True)]
+        *rows, pull = ({k: v.mean[j] for k, v in enumerate(moves) if j in v.mean} for j in range(len(directions) + 1))
+        along_start = {k: ONE for k, starts in enumerate(self.start) if starts}
+        shares = combination({k: -c for k, c in pull.items()}, [*rows, along_start])
+        return None if shares is None else shares.get(len(rows), ZERO)
+
+    @property
+    def slowing(self) -> int:
+        """The speed falls like this power of 1/k."""
+        return order_of(self.speed or ONE, 1)[0]
+
+    @cached_property
+    def gradient_places(self) -> set[int]:
+        """The places that stay as large as a gradient while the steps shrink, as a momentum does."""
+        slope = Vec({0: ONE}, shared=False)
+        places = [NOTHING] * len(self.names)
+        large: set[int] = set()
+        for _ in self.names if self.slowing > 0 else ():
+            ends = self.ends(NOTHING, places, lambda call, v: slope if call.word in GRADIENTS else v)
+            places = [sum(outcomes, NOTHING) for outcomes in zip(*ends, strict=True)]
+            large.update(k for k, v in enumerate(places) if limit(v.mean.get(0, ZERO)) != 0)
+        return large
+
+
+def _by_power(direction: Coefficients) -> Iterable[Coefficients]:
+    scale = common_denominator(direction.values())
+    rows: dict[tuple[int, ...], Coefficients] = defaultdict(dict)
+    for k, c in direction.items():
+        for power, coefficient in laurent(c * scale, 1).items():
+            rows[power][k] = fraction(coefficient)
+    return rows.values()
+
+
+def _not_covered(question: Question, schedules: Schedules) -> str:
+    setting = question.setting
+    if max(question.steps, getattr(question.hyper, "tau", 0)) > MAX_STEPS:
+        return f"more than {MAX_STEPS} steps a round, or a longer delay"
+    if any(name == "tau" or get_type_hints(question.method.hyper)[name] is int for name in schedules):
+        return "a schedule of a whole number"
+    if not setting.minimiser:
+        return "nonconvex functions"
+    if setting.others or setting.groups or not setting.functions.values:
+        return "a sum, groups or operators"
+    if setting.adversary or setting.consensus:
+        return "graphs, delays or coins that change too"
+    is_ours = question.measure in QUANTITIES or any(question.measure is MEASURES[name] for name in QUANTITIES)
+    return "" if is_ours else f"another measure than {', '.join(QUANTITIES)}"
+
+
+def scheduled_round(question: Question, schedules: Schedules, shift: Fraction | None = None) -> ScheduledRound:
+    """By default the shift is the mean of the poles of the first step that has any, as a is in ``c/(t + a)``."""
+    if what := _not_covered(question, schedules):
+        raise Unsupported(f"{CHANGING}, with {what}")
+    require_one_trace(question, schedules)
+    in_k = ScheduledRound(question, item_by_item=True, schedules=schedules)
+    in_k.require_words(WORDS, CHANGING)
+    denominators = list(in_k.denominators())
+    if any(min(coefficients) < 0 or not coefficients[0] for coefficients in denominators):
+        raise Unsupported("the rate of a step that divides by a term which may vanish for some t >= 0")
+    *_, second, leading = first = next(iter(denominators), [ONE, ONE])
+    return replace(in_k, shift=shift or second / leading / (len(first) - 1) or ONE)
