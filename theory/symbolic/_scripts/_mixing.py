@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Iterator, Sequence
-from fractions import Fraction
-from typing import NamedTuple
+from collections.abc import Sequence
 
+from verify_rates.theory.symbolic._scripts._matrix_facts import MatrixFacts, Mixing
 from verify_rates.theory.symbolic._scripts._points import AskedPoints
 from verify_rates.theory.symbolic._scripts._products import (
     NOTHING,
     SETTLED_DEVIATIONS,
     Condition,
-    Name,
-    Products,
-    product,
 )
 from verify_rates.theory.symbolic._scripts.script import (
     deviations,
@@ -22,14 +17,6 @@ from verify_rates.theory.symbolic._scripts.script import (
 )
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, combination
-
-
-class Mixing(NamedTuple):
-    """A call of a linear map, such as gossip: a vector before and after it."""
-
-    call: int
-    before: Vec
-    after: Vec
 
 
 class MixedPoints(AskedPoints):
@@ -60,35 +47,25 @@ class MixedPoints(AskedPoints):
         is_shared = self.one_matrix or bool(self.setting.consensus)
         if is_shared:
             self.mixings.append(mixing)
+        facts = self._facts()
         for block in self._blocks_of(mixing):
-            if not self.setting.mixing:
-                self.matrix_conditions += self._shrinking(("norm", self._matrices[-1]), self.mixings, block, ONE, True)
-            elif is_shared:
-                self.matrix_conditions += self._of_one_matrix(block)
+            if is_shared:
+                self.matrix_conditions += facts.of_latest(self._in_block(self.mixings, block), block)
             else:
-                self.conditions.append(Condition(("gossip", call, block), self._sector(mixing, mixing), block=block))
+                self.conditions.append(Condition(("gossip", call, block), facts.entry(mixing, mixing), block=block))
         return means(v) + mixing.after
 
     def _blocks_of(self, mixing: Mixing) -> range:
         return range(SETTLED_DEVIATIONS, SETTLED_DEVIATIONS + 1 + self.past.of(mixing.after).own)
 
-    def _sector(self, first: Mixing, second: Mixing) -> Products:
-        """``<(W - low) u, (W - high) v>``.  As a matrix over all u and v, it is negative semidefinite."""
-        low, high = self.setting.mixing or (ZERO, ZERO)
-        return product(first.after - low * first.before, second.after - high * second.before)
+    def _in_block(self, mixings: Sequence[Mixing], block: int) -> list[Mixing]:
+        return [mixing for mixing in mixings if block in self._blocks_of(mixing)]
 
-    def _of_one_matrix(self, block: int) -> Iterator[Condition]:
-        """What the latest call of gossip has to do with itself and with the earlier ones."""
-        *earlier, latest = (mixing for mixing in self.mixings if block in self._blocks_of(mixing))
-        column = len(earlier)
-        for row, other in enumerate([*earlier, latest]):
-            numbers = (other.call, latest.call, block)
-            sector = (1 if other is latest else 2) * self._sector(other, latest)
-            matrix: Name = ("sector", *self._matrices[-1:])
-            yield Condition(("sector", *numbers), sector, None, block, False, (row, column), matrix)
-            if other is not latest:
-                asymmetry = product(other.after, latest.before) - product(other.before, latest.after)
-                yield Condition(("symmetry", *numbers), asymmetry, block=block, signed=False)
+    def _facts(self) -> MatrixFacts:
+        """Of the latest matrix: its spectrum, or else its norm."""
+        if self.setting.mixing:
+            return MatrixFacts(("sector", *self._matrices[-1:]), *self.setting.mixing, symmetry=1)
+        return MatrixFacts(("norm", self._matrices[-1]), square=ONE)
 
     # --- matrices that change ----------------------------------------------------------------------------------------
 
@@ -107,19 +84,11 @@ class MixedPoints(AskedPoints):
             self.window.append(self.mixings[-1])
         return mixed
 
-    def _shrinking(
-        self, matrix: Name, mixings: Sequence[Mixing], block: int, factor: Fraction, only_last: bool = False
-    ) -> Iterator[Condition]:
-        """``<W u, W v> - factor <u, v>`` is negative semidefinite, as a matrix over all u and v."""
-        members = [mixing for mixing in mixings if block in self._blocks_of(mixing)]
-        for (row, u), (column, v) in itertools.combinations_with_replacement(enumerate(members), 2):
-            if not only_last or column == len(members) - 1:
-                form = (1 if u is v else 2) * (product(u.after, v.after) - factor * product(u.before, v.before))
-                yield Condition((matrix[0], u.call, v.call, block), form, None, block, False, (row, column), matrix)
-
     def end_round(self) -> None:
         """The product of the round's matrices has contracted all that was known before them."""
         for block in sorted({block for mixing in self.window for block in self._blocks_of(mixing)}):
-            left = ONE - (self.setting.consensus or ZERO)
-            self.matrix_conditions += self._shrinking(("window", self._matrices[0]), self.window, block, left)
+            facts = MatrixFacts(("window", self._matrices[0]), square=ONE - (self.setting.consensus or ZERO))
+            members = self._in_block(self.window, block)
+            for count in range(1, len(members) + 1):
+                self.matrix_conditions += facts.of_latest(members[:count], block)
         self.window, self._matrices = [], []

@@ -19,6 +19,7 @@ from verify_rates.theory.symbolic._scripts._classes import (
     relations_of,
     terms_of,
 )
+from verify_rates.theory.symbolic._scripts._matrix_facts import MatrixFacts, Mixing
 from verify_rates.theory.symbolic._scripts._products import (
     NOTHING,
     Condition,
@@ -166,16 +167,13 @@ class AskedPoints:
         function = self.points[latest].function
         _, *numbers = (k for k, point in enumerate(self.points) if point.function == function)
         low, high, symmetry = linear
+        middle, radius = (low + high) / 2, (high - low) / 2
+        facts = MatrixFacts(("spectrum", function), middle, middle, radius**2, symmetry, "adjoint")
         slope = self.points[function].g
-        v, Mv = self.points[latest].x - self.origin, self.points[latest].g - slope
-        for row, k in enumerate(numbers):
-            u, Mu = self.points[k].x - self.origin, self.points[k].g - slope
-            form = product(Mu, Mv) - (low + high) / 2 * (product(Mu, v) + product(u, Mv)) + low * high * product(u, v)
-            entry, matrix = (row, len(numbers) - 1), ("spectrum", function)
-            yield Condition(("spectrum", k, latest), (1 if k == latest else 2) * form, None, None, False, entry, matrix)
-            if symmetry < 0 or (symmetry and k != latest):
-                yield Condition(("adjoint", k, latest), product(Mu, v) - symmetry * product(u, Mv), signed=False)
-        if numbers and self.terms[function].functions.values:
+        calls = [Mixing(k, self.points[k].x - self.origin, self.points[k].g - slope) for k in numbers]
+        yield from facts.of_latest(calls)
+        if calls and self.terms[function].functions.values:
+            _, v, Mv = calls[-1]
             yield Condition(("trapezoid", latest), self.value(latest) - product(slope + Mv / 2, v), signed=False)
 
     def _across(self, relation: Relation, p: Point, q: Point) -> Products:

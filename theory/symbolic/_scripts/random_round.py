@@ -12,7 +12,8 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.theory.symbolic._scripts._mixing import MixedPoints, Mixing
+from verify_rates.theory.symbolic._scripts._matrix_facts import Mixing
+from verify_rates.theory.symbolic._scripts._mixing import MixedPoints
 from verify_rates.theory.symbolic._scripts._points import Point
 from verify_rates.theory.symbolic._scripts._products import (
     NOTHING,
