@@ -18,7 +18,7 @@ from verify_rates.theory.lyapunov.rounds._fixed_point import RESIDUAL
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question
 from verify_rates.theory.lyapunov.rounds.rounding import DIGITS
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic._scripts._classes import objective_of, relations_of, terms_of
+from verify_rates.theory.symbolic._scripts._classes import has_outside_functions, objective_of, relations_of, terms_of
 from verify_rates.theory.symbolic._scripts.random_round import Name
 from verify_rates.theory.symbolic._scripts.script import OWN, SAMPLES, Call, Script, Word
 from verify_rates.theory.symbolic.assumptions.setting import Setting, Term
@@ -117,7 +117,7 @@ def _problem(setting: Setting) -> Data:
         problem["name"] = setting.name
     if others:
         problem["others"] = list(map(_other, others))
-    if len(setting.objective) <= len(others):
+    if has_outside_functions(setting):
         problem["objective"] = objective_of(setting)
     return problem
 
@@ -182,6 +182,8 @@ def _call(call: Call) -> list[object]:
         squares = [[str(c), _vector(v)] for c, v in stated.squares(call.more)]
         values = [[str(c), function, _vector(x)] for c, function, x in stated.values(call.more)]
         return [*row, squares, values, "==" if stated.is_equation else "<=", str(stated.bound)]
+    if call.word is Word.FREE_GRADIENT:
+        return [str(Word.FREE), row[1]]
     if call.word is Word.HAS_GRADIENT:
         return [*row, call.function, _vector(call.more[0])]
     if call.word in SAMPLES:

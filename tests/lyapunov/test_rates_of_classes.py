@@ -14,7 +14,7 @@ from verify_rates.proofs_check._rate_fields import _checkers_relation
 from verify_rates.proofs_check._rates import classes as of_checker
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import NO_MU, Refused, seal
-from verify_rates.proofs_check.rate_checker import check_rate
+from verify_rates.proofs_check.rate_checker import Problem, check_rate, told
 from verify_rates.proofs_check.rates import certificate_of
 from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
 from verify_rates.theory.symbolic._scripts import _classes as of_prover
@@ -27,6 +27,7 @@ CONVEX = f"f: {SMOOTH} + h: convex"
 OPERATORS = "f: lipschitz_monotone + h: monotone"
 ONE = {"n": 1}
 ROTATING = {"functions": "lipschitz_monotone", "mu": 0.5}
+SECANT = {"functions": "secant_error_bound", "mu": 0.5}
 JOBS = {
     "operator": ("gd", {"gamma": 0.1}, ROTATING | ONE),
     "noisy operator": ("local_sgd", {"gamma": 0.1, "H": 2}, ROTATING | {"n": 2, "sigma2": 1, "zeta2_star": 1}),
@@ -45,6 +46,10 @@ JOBS = {
     "ef21": ("ef21", {"gamma": 0.2}, {"mu": 0.1, "delta": 0.5, "zeta2_star": 1}),
     "scaffold": ("scaffold", {"gamma": 0.1, "H": 2}, {"mu": 0.1, "zeta2_star": None}),
     "nids": ("nids", {"gamma": 0.5}, {"mu": 0.1, "mixing": 0.5, "zeta2_star": 1}),
+    "own minimisers": ("gd", {"gamma": 0.1}, SECANT | {"zeta2_star": 1}),
+    "refined": ("gd", {"gamma": 0.1}, {"functions": "lipschitz_monotone_refined", "mu": 0.5} | ONE),
+    "blocks": ("gd", {"gamma": 0.25}, {"functions": "block_smooth", "L": [1, 2]} | ONE),
+    "outside": ("gd", {"gamma": 1}, {"functions": CONVEX, "objective": ["f"]} | ONE),
     "diana": ("diana", {"gamma": 0.2, "beta": 0.3}, {"mu": 0.1, "omega": 1, "n": 4, "zeta2_star": 1}),
 }
 
@@ -72,6 +77,9 @@ def test_every_rate_has_a_certificate(job):
         ("secant", "factor", 1 - 2 * 0.1 * 0.3 + 0.1**2),
         ("resolvent", "factor", 1 / 1.5**2),
         ("splitting", "factor", (0.9 / 1.1) ** 2),  # Giselsson and Boyd 2017, Theorem 2
+        ("refined", "factor", 1 - 2 * 0.1 * 0.5 + 0.1**2),
+        ("blocks", "constant", 1 / (2 * 0.25)),
+        ("outside", "constant", 1 / 2),
         ("nids", "factor", 0.95**2),
         ("mu = L", "floor", 0.5**2 / 2 / (1 - 0.5**2)),
         ("quadratic", "constant", 1 / 4),
@@ -112,6 +120,8 @@ def test_a_claim_is_never_proved_for_another_D():
     [
         ("gd", {"gamma": 0.1}, {"functions": "lipschitz_monotone"}),  # it spirals outwards on a rotation
         ("gd", {"gamma": 1.01}, ROTATING),
+        ("gd", {"gamma": 0.7}, {"functions": "block_smooth", "L": [1, 2]}),  # one curvature may be 3
+        ("proximal_gradient", {"gamma": 1}, {"functions": COMPOSITE, "objective": ["f"]}),  # h pulls it away
         ("gd", {"gamma": 1.01}, {"functions": "convex_quadratic_growth", "measure": "grad_norm", "take": "last"}),
         ("tseng", {"gamma": 0.5}, {"functions": "f: linear_operator + h: convex"}),
         ("douglas_rachford", {"gamma": 1}, {"functions": CONVEX, "measure": "grad_norm"}),  # it need not vanish at x*
@@ -149,6 +159,7 @@ def test_groups_stay_numerical():
         ("local_sgd", {"gamma": 0.2, "H": 2}, {"functions": "cocoercive_monotone", "mu": 0.3, "zeta2_star": 1}),
         ("fedsplit", {"gamma": 1}, {"mu": 0.1, "zeta2_star": 1}),
         JOBS["nids"],
+        JOBS["own minimisers"],
     ],
 )
 def test_the_worst_case_of_three_rounds_stays_below_the_bound_and_comes_near(method, hyper, problem):
@@ -173,6 +184,16 @@ def test_no_run_on_rotations_passes_the_bound_and_some_come_near(job):
             variance = abs(np.mean(keeps**2)) ** 2 * variance + gamma**2 * np.mean(1 + abs(keeps) ** 2) / 2
             shares.append((abs(mean) ** 2 + variance) / answer(job).bound(k, abs(x) ** 2))
     assert 0.7 < max(shares) <= 1
+
+
+def test_own_minimisers_leave_a_floor():
+    """Two workers have the gradients ``c (x + 2)`` and ``c (x - 2)``, where c is 1/2 or 1, so they are 1 and -1 at 0.
+
+    At x = 2/3 the first may have c = 1/2, and the second c = 1.  The mean is 0, so a run stays there.
+    """
+    assert answer("own minimisers").floor > (2 / 3) ** 2
+    assert "each worker's own function" in " ".join(answer("own minimisers").assumptions)
+    assert "each worker's own minimiser" in confirm(stored("own minimisers"))
 
 
 def test_no_run_of_a_splitting_passes_the_bound_in_its_distance_to_the_fixed_point():
@@ -234,6 +255,12 @@ def asks_for_a_gradient(certificate):
         ("one operator", stating(zeta2_sup="1"), "need not have one function"),
         ("secant", add("relation", 1, 2, 0, "0"), "needs x\\*"),
         ("secant", stating(n="2", zeta2_star="1"), "own minimisers"),
+        ("own minimisers", add("relation", 0, 2, 0, "0"), "own minimisers"),
+        ("own minimisers", stating(zeta2_star="11/10"), "larger floor"),
+        ("outside", lambda c: c["problem"].pop("objective"), "semidefinite"),
+        ("outside", stating(objective=[1]), "semidefinite"),
+        ("outside", stating(objective=[]), "in their order"),
+        ("outside", stating(objective=[0, 2]), "a function"),
         ("quadratic", stating(functions=SMOOTH), "one linear map"),
         ("quadratic", stating(functions="symmetric_operator"), "no values"),
         ("quadratic", add("spectrum", 1, 2, "100"), "not positive semidefinite"),
@@ -255,6 +282,19 @@ def test_a_forgery_is_refused(job, change, why):
     change(certificate)
     with pytest.raises(Refused, match=why):
         check_rate(certificate | {"sha256": seal(certificate)})
+
+
+def test_a_gap_over_other_functions_than_the_objective_is_not_called_the_gap():
+    assert "E function_gap over" in confirm(stored("outside"))
+    whole = certificate_of(vr.rate("proximal_gradient", {"gamma": 1}, functions=CONVEX, n=1))
+    whole["problem"]["objective"] = [0]
+    assert "[the measure written in it" in told(whole, Problem(whole["problem"]), 1)
+
+
+def test_an_empty_objective_keeps_the_gap_of_a_nonconvex_function():
+    problem = {"functions": "smooth", "pl": 0.1} | ONE
+    rates = [vr.rate("gd", {"gamma": 0.5}, **problem, **more) for more in ({}, {"objective": []})]
+    assert rates[1].bound(5) == rates[0].bound(5)
 
 
 def test_D_must_be_that_of_the_named_method():

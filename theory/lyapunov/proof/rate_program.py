@@ -312,7 +312,7 @@ class RateProgram:
             *world.interpolation(self.shape.band),
             *world.matrix_conditions,
         ]
-        is_flat = self.shape.take is not Take.LAST and not any(mu for mu, _ in world.curvatures)
+        is_flat = self.shape.take is not Take.LAST and world.is_flat
         flat = next(iter(distance.mean)) if is_flat else None
         if self.round.steady is not None:
             (flat,) = world.points[0].g.mean

@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic._scripts._classes import is_cocoercive, terms_of
+from verify_rates.theory.symbolic._scripts._classes import has_outside_functions, is_cocoercive, terms_of
 from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Products, RandomRound
 from verify_rates.theory.symbolic._scripts.script import (
     GRADIENTS,
@@ -115,7 +115,7 @@ class CentredRound(ScriptedRound):
                 return means(v)
             vanishing.append(v - call.step_size * slope)
             vanishing.extend(u - slope if call.word is Word.HAS_GRADIENT else u for u in call.more)
-            return slope if call.word in GRADIENTS else NOTHING
+            return slope if call.word in (*GRADIENTS, Word.FREE_GRADIENT) else NOTHING
 
         for end in self.ends(NOTHING, places, at_minimiser):
             vanishing += [end[k] - places[k] for k in sorted(self.heard | self._counted)]
@@ -187,9 +187,9 @@ class CentredRound(ScriptedRound):
 
     def other_fixed_points(self, world: RandomRound, moves: Iterable[Vec], gain: Products) -> list[Vec]:
         """Other gradients may keep the state too: at a corner, or at another zero of an operator that rotates."""
-        is_flat = not any(mu for mu, _ in world.curvatures)
         pairs = zip(world.terms, world.curvatures, strict=True)
-        are_free = [not is_cocoercive(term) if is_flat else L is None for term, (_, L) in pairs]
+        are_free = [not is_cocoercive(term) if world.is_flat else L is None for term, (_, L) in pairs]
+        are_free = [is_free or (world.is_flat and k not in world.objective) for k, is_free in enumerate(are_free)]
         if not any(are_free) or self.operators or self.setting.G2 is not None:
             return []
         vanishing = list(moves)
@@ -320,8 +320,7 @@ class CentredRound(ScriptedRound):
     def _further_features(self, writer: Writer) -> tuple[list[Vec], list[Form]]:
         """The state of a splitting method is often no point of any function, so V reads the coming calls instead."""
         is_splitting = bool(self.setting.others) or Word.PROX in self.words
-        has_mirror_map = len(self.setting.objective) < len(self.setting.terms)
-        needs_calls = has_mirror_map or (is_splitting and self.has_no_floor)
+        needs_calls = has_outside_functions(self.setting) or (is_splitting and self.has_no_floor)
         if not (self.starts_beside or self._may_be_infinite(OWN) or needs_calls):
             return [], []
         results, values = self._coming_calls(writer)

@@ -143,8 +143,13 @@ def terms_of(setting: Setting) -> list[Term]:
 
 
 def objective_of(setting: Setting) -> list[int]:
-    """The numbers of the functions whose sum x* minimises."""
-    return [k for k, term in enumerate(setting.terms) if term.name in setting.objective]
+    """The numbers of the functions whose sum x* minimises.  Without an objective, a gap is that of the first."""
+    return [k for k, term in enumerate(setting.terms) if term.name in setting.objective] or [0]
+
+
+def has_outside_functions(setting: Setting) -> bool:
+    """Whether a function is no part of the objective, as a mirror map."""
+    return len(objective_of(setting)) < len(setting.terms)
 
 
 def is_smooth(setting: Setting) -> bool:
@@ -157,7 +162,7 @@ def holds_quadratics(setting: Setting) -> bool:
     own = setting.functions
     if own.indicator or own.lipschitz or own.linear is Linear.SKEW or (setting.L > 1 and not own.scales):
         return False
-    return len(setting.objective) == len(setting.terms) and not any(term.functions.bounded for term in setting.others)
+    return not (has_outside_functions(setting) or any(term.functions.bounded for term in setting.others))
 
 
 def why_not_covered(setting: Setting) -> str | None:

@@ -82,7 +82,7 @@ class AskedPoints:
         self.operator_calls = OperatorCalls()
         self._numbers: dict[tuple[int, Hashable], int] = {}
         self.objective = objective_of(setting)
-        self._balancing = min(self.objective, key=lambda k: not self._differs(k), default=OWN)
+        self._balancing = min(self.objective, key=lambda k: not self._differs(k))
         self.sloped = [k for k in range(len(self.terms)) if k != self._balancing]  # their gradients at x* are free
         self.slopes = [self.unknown(deviation=self._differs(k)) for k in self.sloped]
         self.heterogeneity = NOTHING  # the sum of each worker's gradients at x*
@@ -103,6 +103,11 @@ class AskedPoints:
         if functions.at_minimiser and not (functions.at_any_point or self.heterogeneity.is_zero):
             self.own_minimiser = self._store(self.origin + self.unknown(), NOTHING)
             self.anchors.add(self.own_minimiser)
+
+    @property
+    def is_flat(self) -> bool:
+        """Whether no function of the objective has a least curvature other than 0."""
+        return not any(self.curvatures[k].mu for k in self.objective)
 
     def _differs(self, function: int) -> bool:
         """Whether every worker has a function of its own under this number."""

@@ -11,6 +11,8 @@ from verify_rates.theory.symbolic._scripts._classes import has_one_proximal_poin
 from verify_rates.theory.symbolic._scripts._products import NOTHING
 from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
+    FREEING,
+    GRADIENTS,
     OWN,
     SAMPLES,
     Call,
@@ -29,8 +31,8 @@ class StatingWriter(Writer):
     def _call_of(self, register: int) -> Call | None:
         return self.calls[register - len(self.places) - 1] if register > len(self.places) else None
 
-    def _any(self, shared: bool) -> Vec:
-        u = self._result(Call(Word.FREE, NOTHING))
+    def _any(self, shared: bool, word: Word = Word.FREE, function: int = OWN) -> Vec:
+        u = self._result(Call(word, NOTHING, function))
         return Vec(u.mean) if shared else u
 
     def free(self, v: Vec) -> Vec:
@@ -58,8 +60,8 @@ class StatingWriter(Writer):
         for register, call in reversed(list(enumerate(self.calls, 1 + len(self.places)))):
             if register not in read:
                 continue
-            if call.word is Word.FREE or self._draws(call):
-                return call.word is not Word.FREE
+            if call.word in FREEING or self._draws(call):
+                return call.word not in FREEING
             read |= {k for v in (call.argument, *call.more) for side in v.sides for k in side}
         return False
 
@@ -97,23 +99,30 @@ class StatingWriter(Writer):
         return self._solved(v, factor, positive)
 
     def _solved(self, v: Vec, factor: Fraction, weights: Mapping[str, Fraction]) -> Vec:
-        """x is free, and the equation gives one gradient there: that of the function with corners, if there is one."""
-        has_corners = {name: curvatures_of(self.setting)[self._function(name)].L is None for name in weights}
-        *smooth, last = sorted(weights, key=has_corners.__getitem__)
-        if any(has_corners[name] for name in smooth):
-            self.refuse("implicit", "a rate takes at most one function with corners in it")
-        if (
-            v.shared
-            and self.setting.n != 1
-            and any(name == self.setting.name or of_each_worker(name) for name in weights)
-        ):
-            self.refuse("implicit", "the workers' functions need a per-worker vector")
-        x = self.optimum() + self._any(shared=True) if v.shared else unshared(self.optimum()) + self._any(shared=False)
-        rest = unshared(v) - factor * unshared(x)
-        for name in smooth:
-            rest -= weights[name] * self._result(Call(Word.FULL_GRAD, x, self._function(name)))
-        self._result(Call(Word.HAS_GRADIENT, x, self._function(last), more=(rest / weights[last],)))
+        """The gradients are free, and the equation gives x.  Without x in it, x is free, and it gives the last one."""
+        differ = any(name == self.setting.name or of_each_worker(name) for name in weights)
+        if v.shared and differ and self.setting.n != 1:
+            self.refuse("prox", "the workers' functions need a per-worker vector")
+        terms = [(self._function(name), weight) for name, weight in weights.items()]
+        gradients = []
+        rest = v
+        for function, weight in terms if factor else terms[:-1]:
+            gradients.append(self._any(v.shared, Word.FREE_GRADIENT, function))
+            rest -= weight * gradients[-1]
+        if factor:
+            x = rest / factor
+        else:
+            x = self._latest_point(v.shared) + self._any(v.shared)
+            gradients.append(rest / terms[-1][1])
+        for (function, _), g in zip(terms, gradients, strict=True):
+            self._result(Call(Word.HAS_GRADIENT, x, function, more=(g,)))
         return x
+
+    def _latest_point(self, shared: bool) -> Vec:
+        """A free point counts from there, so that a shift of the run leaves its unknown as it is."""
+        asked = [call.argument for call in self.calls if call.word in GRADIENTS]
+        point = asked[-1] if asked else self.optimum()
+        return Vec(point.mean) if shared else unshared(point)
 
     def line_search(self, x: Vec, directions: Sequence[Vec]) -> Vec:
         """Where it ends, the gradient is orthogonal to the move and to the directions."""

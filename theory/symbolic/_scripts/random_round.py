@@ -28,6 +28,7 @@ from verify_rates.theory.symbolic._scripts._products import (
 )
 from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
+    FREEING,
     GRADIENTS,
     MIXINGS,
     OWN,
@@ -151,9 +152,10 @@ class RandomRound(MixedPoints):
         return g + noise
 
     def _stated(self, number: int, call: Call, v: Vec) -> Vec:
-        if call.word is Word.FREE:
+        if call.word in FREEING:
+            has_slope = call.word is Word.FREE_GRADIENT and self.setting.minimiser
             with self.past.knowing_all():
-                return self.unknown()
+                return self.unknown() + (self.points[call.function].g if has_slope else NOTHING)
         if call.stated is None:
             self._store(v, call.more[0], call.function)
             return NOTHING

@@ -49,6 +49,7 @@ class Word(enum.StrEnum):
     SAME_SAMPLE = "same_sample"  # with the b of the last sample
     OPERATE = "operate"
     FREE = "free"  # any vector; it may depend on all draws so far
+    FREE_GRADIENT = "free_gradient"  # the same, counted from a function's gradient at x*, which must cancel
     REQUIRE = "require"  # states a condition on its further arguments; its register holds 0
     HAS_GRADIENT = "has_gradient"  # states that its further argument is a gradient at the first one
 
@@ -57,7 +58,8 @@ GRADIENTS = (Word.GRAD, Word.SAME_GRAD, Word.FULL_GRAD)
 COMPRESSIONS = (Word.COMPRESS, Word.COMPRESS_SHARED)
 MIXINGS = (Word.GOSSIP, Word.NEW_GOSSIP)
 SAMPLES = (Word.SAMPLE, Word.SAME_SAMPLE)
-STATING = (Word.FREE, Word.REQUIRE, Word.HAS_GRADIENT)
+FREEING = (Word.FREE, Word.FREE_GRADIENT)
+STATING = (*FREEING, Word.REQUIRE, Word.HAS_GRADIENT)
 
 
 class Stated(NamedTuple):

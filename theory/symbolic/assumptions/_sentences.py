@@ -85,6 +85,8 @@ def functions(record: Record) -> Iterator[Sentence]:
         is_plain = isinstance(record.data["functions"], str) and not record.data.get("groups")
         subject = f"every ${symbol(mean)}_i$" if of_each else f"${symbol(mean)}$"
         yield Sentence(text, _smooth_in_latex(record) if is_plain else _term_in_latex(record, subject, term))
+        if of_each and get_class(term["class"]).at_minimiser and not record.shares_minimiser:
+            yield Sentence("in this class, x* and f* are those of each worker's own function")
 
 
 def _constants(record: Record, term: Mapping[str, Any], is_own: bool) -> str:
