@@ -1,5 +1,6 @@
 """Rates of steps that change with t, against exact moments on quadratics and against worst cases."""
 
+import itertools
 import math
 import re
 from fractions import Fraction
@@ -8,10 +9,12 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
+import sympy as sp
 
 import verify_rates as vr
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.rates import certificate_of
+from verify_rates.theory.lyapunov._letters.scalars import value_at
 from verify_rates.theory.lyapunov._schedules.round import scheduled_round
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question
 
@@ -39,6 +42,16 @@ def averaged_inside(s, w, h, t):
     """Schedule-free SGD."""
     z = s.z - h.gamma * vr.mean(w, vr.grad(w, 0.1 * s.z + 0.9 * s.x))
     return Pair(x=s.x + (z - s.x) / (t + 1), z=z)
+
+
+class Local(NamedTuple):
+    x: vr.PerWorker
+
+
+@vr.method(state=Local, hyper=Step, rounds=lambda h: 2)
+def slows_by_rounds(s, w, h, t):
+    y = s.x - h.gamma / (t // 2 + 30) * vr.grad(w, s.x)
+    return Local(x=vr.spread(w, vr.mean(w, y)) if t % 2 else y)
 
 
 @cache
@@ -159,6 +172,7 @@ def test_schedule_free_sgd_has_a_bound_for_its_last_state():
         ("scaffold_sampled", falling(400, H=2, p=0.5), UNLIKE),
         ("nesterov", {"gamma": 0.5, "beta": "t/(t + 5)"}, {"n": 1}),
         (averaged_inside, {"gamma": 0.25}, {"n": 2, "sigma2": 1}),
+        (slows_by_rounds, {"gamma": 10}, UNLIKE),
     ],
 )
 def test_no_worst_case_passes_the_bound(method, hyper, problem):
@@ -176,6 +190,21 @@ def test_t_counts_steps_from_0_as_in_a_worst_case():
     steps = certificate_of(vr.rate("gd", hyper, mu=1, n=1))["steps"]
     assert steps[0]["vectors"][0][0] == [[1, "1"], [2, "(-u0)/(1)"]]
     assert vr.worst_case("gd", hyper, steps=1, mu=1, n=1, measure="distance").upper < 1e-9
+
+
+@vr.method(state=Local, hyper=Step, rounds=lambda h: 4)
+def slows_by_halves(s, w, h, t):
+    y = s.x - h.gamma / ((t + 1) // 2 + 50) * (1 + t % 2) * vr.grad(w, s.x)
+    return Local(x=vr.spread(w, vr.mean(w, y)) if t % 4 == 3 else y)
+
+
+def test_the_scripts_of_a_round_have_the_numbers_of_its_steps():
+    question = rate_question(slows_by_halves, {"gamma": 1}, {"mu": 1, "n": 2})
+    scripted = scheduled_round(question, {"gamma": sp.sympify("(t + 3)/(t + 7)")})
+    for k, (j, step) in itertools.product((0, 1, 77), enumerate(scripted.steps)):
+        t = 4 * k + j
+        size = value_at(-step.vectors[0].mean[2], [scripted.shift / (k + scripted.shift)])
+        assert size == Fraction(t + 3, t + 7) / ((t + 1) // 2 + 50) * (1 + t % 2)
 
 
 class Three(NamedTuple):
@@ -262,7 +291,7 @@ def scaled_by(name, factor):
         ("jumps_seldom", lambda h, t: 5 if t % 1000 == 999 else h.gamma, "does not repeat with the rounds"),
         ("takes_a_root", lambda h, t: h.gamma * (t + 1) ** 0.5, "power that is not whole"),
         ("leaves_the_trace", lambda h, t: h.gamma * math.sqrt(t + 1), "cannot be traced"),
-        ("rounds_down", lambda h, t: h.gamma * (1 + t // 10**9), "floordiv"),
+        ("rounds_down", lambda h, t: h.gamma * (1 + t // 10**9), "rounds a quotient"),
         ("has_a_pole", lambda h, t: h.gamma * t / (t - 10**9 - 0.5), "may vanish"),
     ],
 )

@@ -24,7 +24,7 @@ def page_of(statement: Statement, proof: ScheduleProof, terms: Sequence[Term]) -
     """The theorem and its proof."""
     scripted = proof.induction.round
     first = {name: [float(getattr(scripted.question.hyper, name))] for name in scripted.schedules}
-    setting = Setting(Statement(statement.data | {"hyper": statement.data["hyper"] | first}), parameters=first)
+    setting = Setting(Statement({**statement.data, "hyper": statement.data["hyper"] | first}), parameters=first)
     schedules = scripted.schedules.items()
     formulas = [f"${parameter_symbol(name)} = {sp.latex(sp.factor(formula))}$" for name, formula in schedules]
     base = f"k + {numbers.bound(scripted.shift, ROUND_FLOOR)}"

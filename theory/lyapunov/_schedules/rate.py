@@ -25,7 +25,7 @@ POWERS = range(3)  # of 1/k, in the terms of noise and heterogeneity
 
 
 def scheduled_rate(
-    question: Question, schedules: Schedules, hyper: Mapping[str, object], rounds: int | None
+    question: Question, schedules: Schedules, hyper: Mapping[str, object], rounds: float | None
 ) -> ScheduledRate:
     """The question has the hyper-parameters of step 0."""
     scripted = scheduled_round(question, schedules)

@@ -99,7 +99,7 @@ class ScheduleSearch:
     """With ``rounds``, the bound is made least after so many."""
 
     round: ScheduledRound
-    rounds: int | None = None
+    rounds: float | None = None
 
     @cached_property
     def program(self) -> ScheduleProgram:

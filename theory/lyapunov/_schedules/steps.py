@@ -33,6 +33,7 @@ DOES = dict.fromkeys(COMPARISONS, "compares it") | {
     "pin": "hands it to code that cannot be traced",
     "pow": "takes a power that is not whole, or too high",
     "mod": "takes a remainder that does not repeat with the rounds",
+    "floordiv": "rounds a quotient whose remainder does not repeat with the rounds",
 }
 MAX_DEGREE = 8  # of a schedule, and of a power in a step
 Schedules = Mapping[str, "sp.Expr"]  # formulas in t, by the name of their hyper-parameter
@@ -98,8 +99,8 @@ def _law_of(op: str, operands: Sequence[_Law], whole: Sequence[int | None], peri
     if operands[0] is _Law.COUNTER and last is not None:
         if op in ("add", "sub"):
             return _Law.COUNTER
-        if op == "mod" and period % last == 0:
-            return _Law.FIXED
+        if op in ("mod", "floordiv") and period % last == 0:
+            return _Law.FIXED if op == "mod" else _Law.RATIONAL
     if op == "add" and whole[0] is not None and operands[1] is _Law.COUNTER:
         return _Law.COUNTER
     if op == "pow":
@@ -107,21 +108,21 @@ def _law_of(op: str, operands: Sequence[_Law], whole: Sequence[int | None], peri
     return _Law.RATIONAL if op in ARITHMETIC else None
 
 
-def _first_obstacle(path: Path, scheduled: Collection[str], period: int) -> str:
-    """The first operation that does more with a changing number than arithmetic; empty if there is none."""
+def _laws(path: Path, scheduled: Collection[str], period: int) -> list[_Law]:
+    """Of the nodes, up to the first that has none."""
     graph, numbers = path
     laws: list[_Law] = []
     for op, args, kind, attribute in graph.nodes:
         whole = [int(numbers[k]) if laws[k] is _Law.FIXED and _is_whole(numbers[k]) else None for k in args]
         law = _law_of(op, [laws[k] for k in args], whole, period)
         if law is None:
-            return op
+            break
         if op == "t":
             law = _Law.COUNTER
         elif op == "h" and attribute in scheduled:
             law = _Law.RATIONAL
         laws.append(law if kind is NUMBER else _Law.FIXED)
-    return ""
+    return laws
 
 
 def _is_whole(number: object) -> bool:
@@ -133,8 +134,8 @@ def _obstacle(question: Question, scheduled: Collection[str]) -> str:
     program, first = question.method.program, at_exact(question.hyper, 0)
     for t in range(question.steps):
         for path in program.exact_paths(first, t):
-            if op := _first_obstacle(path, scheduled, question.steps):
-                return op
+            for node in path.graph.nodes[len(_laws(path, scheduled, question.steps)) :]:
+                return node.op
     return ""
 
 
@@ -150,7 +151,17 @@ class _StepInRound:
         method = self.question.method
         t = self.question.steps * self.number + j
         h = first._replace(**{name: scalar_of(formula, {"t": t}) for name, formula in self.schedules.items()})
-        return method.state(*interpret(method.program.exact_paths(first, j), s, w, h, t))  # type: ignore[arg-type]
+        paths = list(map(self._with_quotients, method.program.exact_paths(first, j)))
+        return method.state(*interpret(paths, s, w, h, t))  # type: ignore[arg-type]  # t is a function here
+
+    def _with_quotients(self, path: Path) -> Path:
+        """``t // H`` grows by a whole number in every round."""
+        period = self.question.steps
+        numbers = list(path.numbers)
+        for k, (node, law) in enumerate(zip(path.graph.nodes, _laws(path, self.schedules, period), strict=True)):
+            if node.op == "floordiv" and law is _Law.RATIONAL:
+                numbers[k] = int(numbers[k]) + period // int(numbers[node.args[1]]) * self.number
+        return path._replace(numbers=numbers)
 
 
 def in_round(question: Question, schedules: Schedules, number: Scalar) -> Method:
@@ -179,7 +190,7 @@ def require_one_trace(question: Question, schedules: Schedules) -> None:
         does = DOES.get(op, f"hands it to {op!r}")
         raise Unsupported(
             f"the rate of {question.method.name} with a schedule: a step may add, multiply and divide by t or a "
-            f"schedule, and test t % H; this one {does}"
+            f"schedule, and take t % H and t // H; this one {does}"
         )
     for t in (question.steps * k + j for k in LATER_ROUNDS for j in range(question.steps)):
         program.exact_paths(first._replace(**at_step(schedules, t)), t)  # a user's function may hide a test

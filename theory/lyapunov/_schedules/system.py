@@ -38,7 +38,7 @@ from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, U, lim
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.lyapunov.proof.rate_program import RateProgram, _Traced
 from verify_rates.theory.symbolic._scripts.random_round import Letter, Name
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 
 OF_TWO_POINTS = ("pair", "across", "relation", "relation across")  # kinds of conditions
 OF_LINEAR_MAPS = ("spectrum", "adjoint", "trapezoid")
@@ -139,7 +139,7 @@ class Induction(Reading):
         powers = {k: is_gradient[i] + is_gradient[j] for k, (i, j) in enumerate(pairs) if read[k]}
         if self.plan.costly is Costly.NONE:
             return powers
-        model = ({1 + self.round.model: ONE}, {})
+        model = Vec({1 + self.round.model: ONE}).sides
         for k, form in enumerate(features.forms, len(pairs)):
             (register,) = form.f
             if features.calls[register - first_call].argument.sides == model:
