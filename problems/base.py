@@ -234,7 +234,7 @@ class Problem(abc.ABC):
             raise UsageError(f"{self.name} needs one generator a worker: {self.n}, not {len(gens)}.")
         if self.noise not in (*ADDITIVE, *HEAVY):
             return self._sampled(x, gens, xp)
-        return self._full(x, xp) + xp.asarray(np.stack([self._draw(gen) for gen in gens]))
+        return self._full(x, xp) + xp.asarray(np.array([self._draw(gen) for gen in gens]))
 
     @cached_property
     def _moved(self) -> dict[tuple[str, str], Any]:

@@ -23,13 +23,14 @@ from verify_rates.theory.choose._problems import require_plannable
 from verify_rates.theory.choose._robust import nearness, other_cases, to_try
 from verify_rates.theory.choose._utilisation import Utilisation, utilisation
 from verify_rates.theory.choose.forecast import Constants, Forecast, forecast
-from verify_rates.theory.choose.guarantee import STREAMED, Guarantee, guarantee
+from verify_rates.theory.choose.guarantee import IN_FLIGHT, STREAMED, Guarantee, guarantee
 from verify_rates.theory.choose.options import CONSTANT_DIGITS, NOT_TRIED, Decision, Inputs, Option, _Case, _Setting
 from verify_rates.theory.choose.pace import Network
 from verify_rates.theory.choose.rows import Compression, Row, baseline, built_in, joining
 from verify_rates.theory.inputs.bends import BY_ROWS, at_own_size
 from verify_rates.theory.inputs.links import Links
 from verify_rates.theory.letters import units
+from verify_rates.theory.lyapunov.long.long_bounds import LONG_FROM
 from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.timeline.arguments import LinkValue, Size
 from verify_rates.theory.timeline.exchange import spelled
@@ -45,6 +46,7 @@ COMPRESSIONS = tuple(map(str, Compression))
 MOST_STEPS, LEAST_ROUNDS = 2000, 12  # a run ends when it has done both
 MOST_ROUNDS = 20_000  # of a run whose step size the noise keeps small; also the most steps
 HOPELESS = 4  # times the fastest run so far
+NOT_RUN = 10  # times what quadratics expect of the fastest run so far
 DIVERGED = 1e3  # times the first squared distance
 OUTER_STEPS_RUN = 2  # for each kind and H, the best of the forecast
 WORTH_A_LONGER_ROUND = 0.05  # the share of its guarantee that a longer round must promise to save
@@ -52,6 +54,8 @@ CONTENDER = 1.25  # a row within this factor of the best guarantee so far is tun
 OTHER_CASES = 2  # an easier problem and a harder one
 MOST_CONTENDERS = 4  # rows that are proved for them
 WITHIN_REACH = 4  # times the best guarantee; a slower row is no contender
+OUT_OF_REACH = 10  # times the best guarantee; a long round that promises no better is not worth its programs
+MOST_STREAMED_STEPS = 8  # of a round that is proved; 4 take a second for each program, and 12 a minute
 MOST_HOPED = 1e18  # rounds; it stands for never
 EXACT_WORDS = frozenset({"prox", "full_grad", "grad_of"})  # sigma2 does not reach them
 TOP_K_STEP = 0.05  # the search for top-k begins at this share of the step size without compression
@@ -301,12 +305,18 @@ class Task:
                 self._forecasts[linear] = forecast("local_sgd", {"H": row.H}, self.constants)
         return self._forecasts[linear]
 
-    def guarantee(self, row: Row, rival: float = math.inf) -> Guarantee:
-        """The proved rounds of a row.  Earlier proofs guide the search, which is rough above ``rival`` rounds."""
+    def guarantee(self, row: Row, rival: float = math.inf, hopeless: float = math.inf) -> Guarantee:
+        """The proved rounds of a row.  Earlier proofs guide the search, which is rough above ``rival`` rounds.
+
+        It gives up where it promises more than ``hopeless`` rounds.
+        """
         if not self.has_constants:
             return Guarantee(why="the problem has no bound on its noise or its heterogeneity")
         if row.is_streamed and row.hyper["parts"] > 1:
             return Guarantee(why=STREAMED)
+        is_in_flight = row.method.name == "streaming_diloco" and row.hyper.get("parts") == 1 and row.hyper.get("tau")
+        if is_in_flight and row.H > MOST_STREAMED_STEPS:
+            return Guarantee(why=IN_FLIGHT.format(MOST_STREAMED_STEPS))
         ahead = self.forecast(row)
         largest = self._first_step_size(row)
         is_top_k = row.compression is Compression.TOP_K
@@ -316,7 +326,14 @@ class Task:
                 ahead = forecast(row.method, row.hyper, self.constants, row.compression.scalings)
         compressor = row.compression.constants
         proved = guarantee(
-            row.method, row.hyper, ahead, largest=largest, rival=rival, compressor=compressor, mixing=row.topology
+            row.method,
+            row.hyper,
+            ahead,
+            largest=largest,
+            rival=rival,
+            hopeless=hopeless,
+            compressor=compressor,
+            mixing=row.topology,
         )
         if proved.bound and proved.bound.steps_per_round != row.H:
             return Guarantee(why=f"its rate counts {proved.bound.steps_per_round} steps as a round, not {row.H}")
@@ -489,16 +506,21 @@ class _Comparison:
 
     def _run(self, entries: Sequence[_Entry]) -> None:
         """Gradient descent, as the yardstick, and then the most promising first."""
-        fastest = math.inf
-        for entry in sorted(entries, key=lambda entry: (entry.row != baseline(), entry.expected)):
-            if math.isinf(entry.expected):
+        first, *others = sorted(entries, key=lambda entry: (entry.row != baseline(), entry.expected))
+        fastest = first
+        to_beat: dict[object, float] = {}  # by kind and H
+        for entry in (first, *others):
+            if math.isinf(entry.expected) or (fastest.run_rounds and entry.expected > NOT_RUN * fastest.expected):
                 continue
             steps = MOST_STEPS
             if self.task.constants.sigma2:
                 steps = max(steps, min(MOST_ROUNDS, math.ceil(2 * entry.expected_rounds * entry.row.H)))
-            rounds = min(max(steps // entry.row.H, LEAST_ROUNDS), HOPELESS * fastest / entry.seconds_per_round)
+            place = entry.row.kind, entry.row.H
+            seconds = min(HOPELESS * fastest.run, to_beat.get(place, math.inf))
+            rounds = min(max(steps // entry.row.H, LEAST_ROUNDS), seconds / entry.seconds_per_round)
             entry.run_rounds = self.task.run(entry.row, entry.run_gamma, int(rounds))
-            fastest = min(fastest, entry.run)
+            to_beat[place] = min(entry.run, to_beat.get(place, math.inf))
+            fastest = min(fastest, entry, key=lambda one: one.run)
 
     def _run_at_proved_step_sizes(self, entries: Sequence[_Entry]) -> None:
         """Where the workers differ, a long round may reach the target only with the smaller step of its guarantee."""
@@ -517,14 +539,16 @@ class _Comparison:
         for entry in group if is_walked else ():
             if not _may_pay(entry, walk):
                 break
-            self._prove_one(entry, rival=math.inf)
+            self._prove_one(entry, best=math.inf)
             walk.append(entry)
         fastest = min(group, key=lambda entry: (entry.run, entry.expected))
         if fastest not in walk and (fastest.run_rounds or not is_walked):
-            self._prove_one(fastest, rival=CONTENDER * self._best_guarantee)
+            self._prove_one(fastest, best=self._best_guarantee)
 
-    def _prove_one(self, entry: _Entry, rival: float) -> None:
-        entry.proved = self.task.guarantee(entry.row, rival / entry.seconds_per_round)
+    def _prove_one(self, entry: _Entry, best: float) -> None:
+        rounds = best / entry.seconds_per_round
+        hopeless = OUT_OF_REACH * rounds if entry.row.H >= LONG_FROM else math.inf
+        entry.proved = self.task.guarantee(entry.row, CONTENDER * rounds, hopeless)
         self._best_guarantee = min(self._best_guarantee, entry.guarantee)
 
     def _option(self, entry: _Entry) -> Option:

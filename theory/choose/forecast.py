@@ -67,6 +67,10 @@ class Forecast:
         """The worst floor at any step size."""
         return float(np.interp(gamma, self.step_sizes, self.floors))
 
+    def until(self, factor: float) -> float:
+        """The first step size at which a round has a smaller factor than this; inf if there is none."""
+        return float(self.step_sizes[self.factors < factor].min(initial=math.inf))
+
     def best(
         self, largest: float, drift: np.ndarray | float = 0.0, start: float | None = None, share: float = 1.0
     ) -> tuple[float, float]:

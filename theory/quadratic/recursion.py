@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TypeAlias
 
 import numpy as np
 import sympy as sp
 
-from verify_rates.solvers.kinds import repeats
+from verify_rates.solvers.kinds import _kind_of_step, repeats
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.traced.graph import Hyper, State
 from verify_rates.solvers.words import Kind
@@ -20,6 +21,16 @@ from verify_rates.theory.quadratic.forms import LAM_W, OFFSET, STAR, Form, Quadr
 GENERIC = (1 / math.pi, 1 / math.e, math.log(2))
 Entry: TypeAlias = float | np.ndarray | sp.Expr  # of a matrix; an array has one value for each curvature
 Rows = list[list[Entry]]
+
+
+def repeated(step: np.ndarray, noise: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
+    """The matrix of so many steps, and the covariance that they add.  Both may be stacks of matrices."""
+    if count == 1:
+        return step, noise
+    power, covariance = repeated(step, noise, count // 2)
+    covariance = covariance + power @ covariance @ power.mT
+    power = power @ power
+    return (step @ power, step @ covariance @ step.mT + noise) if count % 2 else (power, covariance)
 
 
 @dataclass(frozen=True)
@@ -89,13 +100,15 @@ class Recursion:
         size = len(self.coordinates)
         transition = np.tile(np.eye(size), (len(curvatures), 1, 1))
         covariance = np.zeros_like(transition)
-        for t in range(self.period):
+        for _, run in itertools.groupby(range(self.period), partial(_kind_of_step, self.method, self.hyper)):
+            t, *alike = run
             values, calls = self._step(t, curvatures, float(self.share), 1.0, self.hyper)
             of_state, _, of_noise = self._rows(values, calls, "mean")
             entries = np.zeros((len(curvatures), size, size + calls))
             for i, j in np.ndindex(*entries.shape[1:]):
                 entries[:, i, j] = of_state[i][j] if j < size else of_noise[i][j - size]
             step, noise = np.split(entries, [size], axis=2)
-            transition = step @ transition
-            covariance = step @ covariance @ step.transpose(0, 2, 1) + noise @ noise.transpose(0, 2, 1)
+            power, added = repeated(step, noise @ noise.mT, 1 + len(alike))
+            transition = power @ transition
+            covariance = power @ covariance @ power.mT + added
         return transition, covariance

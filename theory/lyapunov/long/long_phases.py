@@ -6,13 +6,15 @@ A search treats the head and the tail step by step.  Of the run it knows one ste
 from __future__ import annotations
 
 import itertools
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import ClassVar, NamedTuple
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers.kinds import _kind_of_step
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds._written import _Branch
 from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
@@ -49,6 +51,16 @@ class PhasedRound(ScriptedRound):
     max_steps: ClassVar[int] = MAX_LONG_STEPS
     max_delay = MAX_STEPS
     may_sum = False
+
+    @cached_property
+    def _by_kind(self) -> dict[Hashable, list[_Branch]]:
+        return {}
+
+    def _branches(self, t: int) -> list[_Branch]:
+        kind = _kind_of_step(self.method, self.question.hyper, t)
+        if kind not in self._by_kind:
+            self._by_kind[kind] = super()._branches(t)
+        return self._by_kind[kind]
 
     @cached_property
     def runs(self) -> list[tuple[Script, int]]:

@@ -19,22 +19,13 @@ import scipy.linalg
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import MAX_DOUBLINGS, ROUNDING, QuadraticRound, Quadratics
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.quadratic.recursion import repeated
 from verify_rates.theory.symbolic._scripts.script import GRADIENTS, SAMPLES, Script, Word
 from verify_rates.theory.symbolic.vectors.algebra import Vec
 
 LEAST_RESIDUE = 1e-7  # a mode counts if the model holds so much of it after a start at the distance 1
 EIGENVALUE_ERROR = 1e-7  # a double root keeps half of the digits
 PAIRED_CURVATURES = 9  # tried from mu to L
-
-
-def _repeated(step: np.ndarray, noise: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
-    """The matrix of so many steps, and the covariance that they add."""
-    if count == 1:
-        return step, noise
-    power, covariance = _repeated(step, noise, count // 2)
-    covariance = covariance + power @ covariance @ power.T
-    power = power @ power
-    return (step @ power, step @ covariance @ step.T + noise) if count % 2 else (power, covariance)
 
 
 @dataclass(frozen=True)
@@ -77,7 +68,7 @@ class PairedRound(QuadraticRound):
         covariance = 0 * whole
         with np.errstate(all="ignore"):
             for script, count in self.round.runs:
-                power, noise = _repeated(*self._step(script), count)
+                power, noise = repeated(*self._step(script), count)
                 whole = power @ whole
                 covariance = power @ covariance @ power.T + noise
         return whole, covariance

@@ -38,6 +38,14 @@ class _Terms(NamedTuple):
     factors: list[Fraction]
 
 
+class _Side(NamedTuple):
+    """The means or the deviations in a block.  A pair of vectors has left entries, terms, and a row on the right."""
+
+    weight: fmpq
+    pairs: list[tuple[list[tuple[int, fmpq]], list[int]]]
+    right: fmpq_mat
+
+
 class _Triangle(NamedTuple):
     """A matrix that must be semidefinite: its order, and what each row adds to its upper triangle."""
 
@@ -285,31 +293,43 @@ class RateInequality:
             if not _semidefinite([[_exact(weights[row]) for row in rows] for rows in table]):
                 return False
         terms = self._terms
-        factors = [_exact(weights[row]) * _exact(c) for row, c in zip(terms.rows, terms.factors, strict=True)]
+        of_rows = list(map(_exact, weights))
+        factors = [of_rows[row] * _exact(c) for row, c in zip(terms.rows.tolist(), terms.factors, strict=True)]
         matrices = (self._matrix(number, factors) for number in range(len(self._blocks)))
         return all(_definite(matrix) or _semidefinite(matrix.tolist()) for matrix in matrices)
 
     def _matrix(self, number: int, factors: Sequence[fmpq]) -> fmpq_mat:
         """Twice the Gram form of a block, where the terms have these factors."""
+        order = self._blocks[number].order
+        total = fmpq_mat(order, order)
+        for weight, pairs, right in self._sides[number]:
+            left = fmpq_mat(order, len(pairs))
+            for k, (entries, counted) in enumerate(pairs):
+                if factor := sum(factors[term] for term in counted):
+                    for j, c in entries:
+                        left[j, k] = factor * c
+            total += left * right * weight
+        return total + total.transpose()
+
+    @cached_property
+    def _sides(self) -> list[list[_Side]]:
+        """Of each block.  A long round checks one inequality with dozens of weights."""
+        return [[self._side(number, side) for side in range(2)] for number in range(len(self._blocks))]
+
+    def _side(self, number: int, side: int) -> _Side:
         terms = self._terms
         block = self._blocks[number]
-        total = fmpq_mat(block.order, block.order)
-        for side, (weight, places) in enumerate(zip(block.weights, block.places, strict=True)):
-            columns = {self._kept[side][place]: j for j, place in enumerate(places) if place != ABSENT}
-            parts = (v.dev if side else v.mean for v in terms.vectors)
-            entries = [[(columns[k], _exact(c)) for k, c in part.items() if k in columns] for part in parts]
-            pairs: dict[tuple[int, int], fmpq] = defaultdict(fmpq)
-            for k in self._counted(number, np.array([bool(v) for v in entries], bool)):
-                pairs[terms.left[k], terms.right[k]] += factors[k]
-            left = fmpq_mat(block.order, len(pairs))
-            right = fmpq_mat(len(pairs), block.order)
-            for k, ((u, v), factor) in enumerate(pairs.items()):
-                for j, c in entries[u]:
-                    left[j, k] = factor * c
-                for j, c in entries[v]:
-                    right[k, j] = c
-            total += left * right * _exact(weight)
-        return total + total.transpose()
+        columns = {self._kept[side][place]: j for j, place in enumerate(block.places[side]) if place != ABSENT}
+        parts = (v.dev if side else v.mean for v in terms.vectors)
+        entries = [[(columns[k], _exact(c)) for k, c in part.items() if k in columns] for part in parts]
+        pairs: dict[tuple[int, int], list[int]] = defaultdict(list)
+        for k in self._counted(number, np.array([bool(v) for v in entries], bool)).tolist():
+            pairs[terms.left[k], terms.right[k]].append(k)
+        right = fmpq_mat(len(pairs), block.order)
+        for k, (_, v) in enumerate(pairs):
+            for j, c in entries[v]:
+                right[k, j] = c
+        return _Side(_exact(block.weights[side]), [(entries[u], counted) for (u, _), counted in pairs.items()], right)
 
 
 def _exact(number: Fraction) -> fmpq:
