@@ -39,7 +39,7 @@ class StatingWriter(Writer):
         return v + self._any(v.shared)
 
     def require(self, a: Form | Vec, relation: str, b: Form | Vec) -> None:
-        form, is_equation = excess(a, relation, b), relation == "=="  # type: ignore[type-var]  # both are of one kind
+        form, is_equation = excess(a, relation, b), relation == "=="
         if isinstance(form, Vec) and is_equation:
             form, is_equation = sqnorm(form), False
         if not isinstance(form, Form):
