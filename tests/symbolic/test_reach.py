@@ -21,7 +21,8 @@ from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import PerWorker, Shared, grad, mean, optimum, spread, sqnorm
-from verify_rates.theory.lyapunov.contraction import AGREE, contraction
+from verify_rates.theory.lyapunov.contraction import contraction
+from verify_rates.theory.lyapunov.numerical._verified import AGREE
 from verify_rates.theory.symbolic.assumptions.inputs import exact_hypers, setting_of
 from verify_rates.theory.symbolic.reachable.reach import reach
 from verify_rates.theory.worst_case.solve import worst_case

@@ -1,4 +1,7 @@
-"""The prover of rates, with a V over the named features of a contraction.  A neighbourhood is a view of its answer."""
+"""The prover of rates, with a V over the named features of a contraction.
+
+A contraction and a neighbourhood are views of its answer.
+"""
 
 from __future__ import annotations
 
@@ -84,7 +87,7 @@ class NamedBounds(Bounds):
     round: NamedRound
 
     def shape(self, factor: Fraction) -> Shape:
-        return Shape(Take.LAST, (factor,), band=WIDE_BAND)
+        return Shape(Take.LAST, (factor,), int(self.round.measure_needs_a_step), WIDE_BAND)
 
     def shapes(self, factor: Fraction) -> list[Shape]:
         return [self.shape(factor)]
@@ -95,7 +98,7 @@ def named_bounds(one_round: Round, question: Question) -> NamedBounds | None:
     features = replace(named_features(one_round, *one_round.begin()), kept=None)
     try:
         bounds = NamedBounds(NamedRound(question, one_matrix=features.mixing, named=features), Take.LAST)
-        if one_round.reached.rounds or bounds.round.starts_beside or bounds.round.first_steps:
+        if one_round.reached.rounds or bounds.round.first_steps:
             return None
         _ = [inequality.equations for inequality in bounds.program(bounds.shape(Fraction(1, 2))).inequalities]
     except Unsupported:

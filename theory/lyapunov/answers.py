@@ -75,7 +75,7 @@ class Answer(Told):
 
 
 class LyapunovAnswer(Answer):
-    """An answer that shows its Lyapunov function, which worst cases have verified."""
+    """An answer that shows its Lyapunov function."""
 
     lyapunov: Lyapunov | None
 
@@ -96,8 +96,8 @@ class LyapunovAnswer(Answer):
             yield from self.lyapunov.facts()
 
     def to_dict(self) -> PlainData:
-        """Plain data; infinities are None."""
-        data = {name: _plain(value) for name, value in super().to_dict().items() if name != "checks"}
+        """Plain data, without a rate; infinities are None."""
+        data = {name: _plain(value) for name, value in super().to_dict().items() if name not in ("checks", "rate")}
         return data | {"assumptions": Statement(self.statement).lines} if self.ok else data
 
 

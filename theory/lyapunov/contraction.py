@@ -3,6 +3,8 @@
 A candidate is ``V = sum_ij P_ij <phi_i, phi_j> + sum_k p_k (f(x_k) - f*)``.  The features phi are the fields of the
 state, the mixed fields, and the gradients at the iterates, each less its value at rest.  In a sum, the gradients and
 values are those that the next step asks for.  Means and deviations over the workers have their own P.
+
+The answer is a view of a :class:`Rate` where the prover of rates proves the factor.  Otherwise it is numerical.
 """
 
 from __future__ import annotations
@@ -10,35 +12,30 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
-from typing import Any
+from typing import Any, Self
 
 import numpy as np
 
 from verify_rates.solvers.method import Method
 from verify_rates.support.later import later
 from verify_rates.theory.letters.told import interval
+from verify_rates.theory.lyapunov._proved_factor import proved_factor
 from verify_rates.theory.lyapunov.answers import LyapunovAnswer, Status
 from verify_rates.theory.lyapunov.long.long_contraction import LongContraction, long_contraction
-from verify_rates.theory.lyapunov.numerical.descent import (
-    Candidate,
-    best_candidate,
-    bounds_measure,
-    margin,
-    rough_candidate,
-)
-from verify_rates.theory.lyapunov.numerical.lower_end import from_instance, slowest_of_quadratics
+from verify_rates.theory.lyapunov.numerical._verified import narrowest
+from verify_rates.theory.lyapunov.numerical.descent import best_candidate
+from verify_rates.theory.lyapunov.numerical.lower_end import slowest_of_quadratics
 from verify_rates.theory.lyapunov.numerical.programs import (
-    CONTROLS,
     MAX_ROUND_STEPS,
-    Posed,
     Round,
     features_of,
     pose,
     question_without_noise,
     round_of,
 )
+from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rounds.rounding import at_least
 from verify_rates.theory.sdp.verify import ROUNDING
 from verify_rates.theory.symbolic.assumptions._record import Key
@@ -50,15 +47,13 @@ from verify_rates.theory.symbolic.reachable.reach import Reach
 from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.typeset.text import Latex
 from verify_rates.theory.typeset.theorems import contraction_theorem, require_bound
+from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.result import WorstCase
 
 with later():
     from verify_rates.theory.formulas.formula import Ends, Formula, formula_of
 
-AGREE = 1e-5  # relative distance of the ends that is enough
-FIRM_CONTROL = 1e-2  # a last search keeps V this far from singular; it counts only if it meets the quadratics
 ROUGH_ACCURACY = 1e-3  # of a worst case that only has to be finite
-CLOSEST_LOWER_END = 2e-7  # relative; an instance gives no closer one, and in a long round none closer than AGREE/2
 
 
 @dataclass(frozen=True)
@@ -78,6 +73,8 @@ class Contraction(LyapunovAnswer):
     lyapunov : V as data, and as a measure; None where there is none.
     check : the worst case of one round with V before at most 1 and V after maximised; its instance replays.
     why : what the ends rest on.
+    rate : the bound on the distance of x that V proves, with its proof in fractions.
+        None if a worst case or a chain verified ``upper``.
     """
 
     lower: float
@@ -89,6 +86,7 @@ class Contraction(LyapunovAnswer):
     check: WorstCase | None = field(repr=False)
     seconds: float
     statement: dict[str, Any]
+    rate: Rate | None = field(default=None, repr=False, compare=False)
 
     def __float__(self) -> float:
         raise TypeError("a contraction is an interval, not a number: use .upper (proved by .lyapunov) or .lower.")
@@ -142,7 +140,8 @@ def contraction(
 
     Guarantee
     ---------
-    ``upper`` is the verified worst case of one round for ``V = found.lyapunov``.  You can repeat it with
+    ``upper`` bounds the worst case of one round for ``V = found.lyapunov``.  If there is a ``found.rate``, that was
+    checked in fractions, and else numerically.  You can repeat it with
     ``worst_case(..., start="reachable", initial=V, measure=V)``.  It covers every run after
     ``statement["reached after rounds"]`` rounds.
     V bounds the squared gradients at the iterates, less those at x*, with the margin ``statement["control"]``.  In a
@@ -188,36 +187,59 @@ def contraction(
         "solver": solver,
     }
     question = question_without_noise(method, hyper, problem)
-    search = long_contraction(question, ahead)
-    answer = _of_long_round(search) if search else contraction_of(Round.of(question, ahead))
-    answer = replace(answer, seconds=time.perf_counter() - began, statement=answer.statement | {"n": n})
-    return ChainedContraction.of(answer, search) if search and answer.ok else answer
+    if search := long_contraction(question, ahead):
+        answer = _finished(_of_long_round(search), began, n)
+        return ChainedContraction.of(answer, search) if answer.ok else answer
+    one_round = Round.of(question, ahead)
+    answer = _finished(_searched(one_round, in_fractions=True), began, n)
+    return _ProvedContraction._without_check(answer, question=question) if answer.rate else answer
 
 
-class ChainedContraction(Contraction):
-    """The contraction of a long round.  A chain of storages proves it, and ``check`` is solved only when it is read."""
+def _finished(answer: Contraction, began: float, n: int | str) -> Contraction:
+    return replace(answer, seconds=time.perf_counter() - began, statement=answer.statement | {"n": n})
+
+
+class _CheckedWhenRead(Contraction):
+    """A contraction with a proof in fractions.  It needs no ``check``, which is solved only when it is read."""
+
+    question: Question
+
+    @classmethod
+    def _without_check(cls, answer: Contraction, **more: object) -> Self:
+        proved = cls(**vars(answer))
+        del vars(proved)["check"]
+        vars(proved).update(more)
+        return proved
+
+    @cached_property
+    def check(self) -> WorstCase | None:
+        """The worst case of the whole round; None where the round is too long for it."""
+        if self.question.steps > MAX_ROUND_STEPS:
+            return None
+        return Round.of(self.question).worst_case(initial=self.lyapunov, measure=self.lyapunov)
+
+
+class _ProvedContraction(_CheckedWhenRead):
+    """The view of a rate."""
+
+    def __reduce__(self) -> tuple[type[Contraction], tuple[object, ...]]:
+        """A proof holds its method, which cannot be pickled.  So a copy has the check instead of the rate."""
+        return Contraction, tuple(getattr(self, one.name) for one in fields(self) if one.name != "rate")
+
+
+class ChainedContraction(_CheckedWhenRead):
+    """The contraction of a long round.  A chain of storages proves it, and its ``check`` takes long."""
 
     search: LongContraction
 
     @classmethod
     def of(cls, answer: Contraction, search: LongContraction) -> ChainedContraction:
         """The same answer, with its search."""
-        chained = cls(**vars(answer))
-        del vars(chained)["check"]
-        vars(chained)["search"] = search
-        return chained
-
-    @cached_property
-    def check(self) -> WorstCase | None:
-        """The worst case of the whole round, which takes long; None where the round is too long for it."""
-        question = self.search.question
-        if question.steps > MAX_ROUND_STEPS:
-            return None
-        return Round.of(question).worst_case(initial=self.lyapunov, measure=self.lyapunov)
+        return cls._without_check(answer, question=search.question, search=search)
 
     def to_dict(self) -> dict:
         """Plain data, without the check."""
-        answer = {name: value for name, value in vars(self).items() if name != "search"}
+        answer = {name: value for name, value in vars(self).items() if name not in ("question", "search")}
         return Contraction(**answer | {"check": None}).to_dict()
 
 
@@ -239,16 +261,20 @@ def _of_long_round(search: LongContraction) -> Contraction:
 
 
 def contraction_of(one_round: Round) -> Contraction:
-    """The contraction of a checked question."""
+    """The contraction of a checked question, verified numerically."""
+    return _searched(one_round, in_fractions=False)
+
+
+def _searched(one_round: Round, in_fractions: bool) -> Contraction:
     if one_round.reached.rests:
-        answer = _with_model(one_round, _narrowest(one_round))
+        answer = _with_model(one_round, _narrowest(one_round, in_fractions))
     else:
         answer = _without_ends(Status.NO_FIXED_POINT, moved_from_rest(one_round))
     return replace(answer, statement=one_round.statement | answer.statement)
 
 
-def _without_ends(status: Status, why: str, V: Lyapunov | None = None, check: WorstCase | None = None) -> Contraction:
-    return Contraction(-math.inf, math.inf, False, status, why, V, check, seconds=0.0, statement={})
+def _without_ends(status: Status, why: str) -> Contraction:
+    return Contraction(-math.inf, math.inf, False, status, why, None, None, seconds=0.0, statement={})
 
 
 def _with_model(one_round: Round, answer: Contraction) -> Contraction:
@@ -257,7 +283,9 @@ def _with_model(one_round: Round, answer: Contraction) -> Contraction:
     In a splitting method V need not contain x, and x may rest beside x*.
     """
     V = answer.lyapunov
-    if not answer.ok or V is None or "x" not in one_round.question.method.kinds or "x" in V.features.evaluated:
+    if not answer.ok or V is None or "x" not in one_round.question.method.kinds:
+        return answer
+    if answer.rate or "x" in V.features.evaluated:
         return answer
     if one_round.worst_case(initial=V, measure="distance", accuracy=ROUGH_ACCURACY).ok:
         return answer
@@ -265,100 +293,22 @@ def _with_model(one_round: Round, answer: Contraction) -> Contraction:
     return replace(answer, why=why, statement=answer.statement | {Key.BOUNDS_X: False})
 
 
-def _narrowest(one_round: Round) -> Contraction:
-    """Try candidates until the ends agree."""
+def _narrowest(one_round: Round, in_fractions: bool) -> Contraction:
     posed = pose(one_round)
-    on_quadratics, slowest = slowest_of_quadratics(one_round, hidden=True)
     if np.abs(posed.after).max(initial=0.0) <= ROUNDING * np.abs(posed.before).max():
-        V = posed.lyapunov(np.ones(len(posed.before)))
-        at_rest = _without_ends(Status.AT_REST, "one round ends at x* on every instance", V)
-        return replace(at_rest, lower=0.0, upper=0.0, rigorous=True, statement={"control": posed.control})
-    attempts = []
-    for controlled, candidate in _candidates(posed, on_quadratics):
-        attempt = _verified(one_round, controlled, candidate, on_quadratics)
-        statement: dict[str, object] = {"control": controlled.control}
-        if slowest and attempt.lower == on_quadratics:
-            statement["slowest quadratic"] = slowest
-        attempts.append(replace(attempt, statement=statement))
-        if attempt.rigorous and attempt.upper - attempt.lower <= AGREE * attempt.upper:
-            break
-    return min(attempts, key=_rank)
-
-
-def _rank(attempt: Contraction) -> tuple[bool, float, float, bool]:
-    return not attempt.ok, attempt.upper - attempt.lower, attempt.upper, attempt.check is None
-
-
-def _candidates(posed: Posed, on_quadratics: float) -> Iterator[tuple[Posed, Candidate | None]]:
-    rough = rough_candidate(posed, on_quadratics) if posed.long else None
-    if rough:
-        yield posed, rough
-    for control in CONTROLS:
-        controlled = replace(posed, control=control)
-        yield controlled, best_candidate(controlled, rough, on_quadratics)
-    if on_quadratics > 0:
-        firm = replace(posed, control=FIRM_CONTROL)
-        candidate = best_candidate(firm, None, on_quadratics)
-        if candidate and candidate.rate <= on_quadratics * (1 + AGREE):
-            yield firm, candidate
-
-
-def _verified(one_round: Round, posed: Posed, candidate: Candidate | None, on_quadratics: float) -> Contraction:
-    """Verify a candidate, and find the lower bound."""
-    if candidate is None:
-        return _why_none(posed, on_quadratics)
-    V = posed.lyapunov(candidate.P)
-    if not bounds_measure(posed, candidate.P):
-        why = "the V that was found does not bound the iterates; mostly no V contracts then."
-        return _without_ends(Status.NOT_VERIFIED, why, V)
-    check = one_round.worst_case(initial=V, measure=V)
-    if not check.ok:
-        why = f"the V that was found could not be verified: {check.message}"
-        return _without_ends(Status.NOT_VERIFIED, why, V, check)
-    lower, source = _lower_end(posed, candidate, check.upper, on_quadratics)
-    vectors = ", ".join(posed.names[0]) + (" and of the workers' deviations" if posed.names[1] else "")
-    why = f"{_workers(one_round, posed)}; Lyapunov function V of {vectors}; {source}"
-    solved = _without_ends(Status.SOLVED, why, V, check)
-    return replace(solved, lower=lower, upper=check.upper, rigorous=math.isfinite(lower))
-
-
-def _lower_end(posed: Posed, candidate: Candidate, upper: float, on_quadratics: float) -> tuple[float, str]:
-    """The end, and what it rests on."""
-    closest = AGREE / 2 if posed.long else CLOSEST_LOWER_END
-    has_room = upper - on_quadratics > closest * upper and not posed.conic.mixed
-    on_instance = from_instance(posed, candidate.P, upper) if has_room else -math.inf
-    if max(on_instance, on_quadratics) == -math.inf:
-        return -math.inf, "no lower bound is known"
-    if on_instance >= on_quadratics:
-        return on_instance, "no V of these vectors beats the lower bound"
-    divergence = ", so the method's state diverges on it" if on_quadratics > 1 else ""
-    return on_quadratics, f"a quadratic reaches the lower bound{divergence}"
-
-
-def _workers(one_round: Round, posed: Posed) -> str:
-    setting = one_round.setting
-    if setting.groups:
-        workers = f"groups of {', '.join(str(group.n) for group in setting.groups)} workers"
+        any_V = posed.lyapunov(np.ones(len(posed.before)))
+        why = "one round ends at x* on every instance"
+        return Contraction(0.0, 0.0, True, Status.AT_REST, why, any_V, None, 0.0, {"control": posed.control})
+    on_quadratics, slowest = slowest_of_quadratics(one_round, hidden=True)
+    if in_fractions:
+        attempt, rate = proved_factor(one_round, posed, on_quadratics)
     else:
-        workers = "one worker" if setting.n == 1 else "each worker has its own function, every n >= 2"
-    if posed.features.mixing:
-        workers += ", one mixing matrix for all rounds, the worst in the range of eigenvalues"
-    return workers
-
-
-def _why_none(posed: Posed, on_quadratics: float) -> Contraction:
-    if on_quadratics > 1:
-        why = (
-            "none can contract, because the method's state diverges on a quadratic, "
-            f"where its square grows by the factor {on_quadratics:.6g}."
-        )
-        return _without_ends(Status.NO_V, why)
-    choice = margin(posed, 1.0, posed.squares).solve()
-    if not choice.ok and choice.message != "PrimalInfeasible":
-        why = f"the solver failed ({choice.message}) in the search for a V; other units or parameters may help."
-        return _without_ends(Status.FAILED, why)
-    why = "the search found no V with a finite factor. This proves neither convergence nor divergence."
-    return _without_ends(Status.NO_V, why)
+        attempt, rate = narrowest(one_round, posed, on_quadratics), None
+    status, why, control, V, check, lower, upper = attempt
+    statement: dict[str, object] = {"control": control}
+    if slowest and lower == on_quadratics:
+        statement["slowest quadratic"] = slowest
+    return Contraction(lower, upper, math.isfinite(lower), status, why, V, check, 0.0, statement, rate)
 
 
 def moved_from_rest(asked: Round) -> str:

@@ -70,11 +70,9 @@ class Neighbourhood(LyapunovAnswer):
     statement: PlainData = field(default_factory=dict)
     rate: Rate | None = field(default=None, repr=False, compare=False)
 
-    def to_dict(self) -> PlainData:
-        """Plain data, without the rate; infinities are None."""
-        return {
-            name: value for name, value in LyapunovAnswer.to_dict(replace(self, rate=None)).items() if name != "rate"
-        }
+    def __getstate__(self) -> dict[str, object]:
+        """A proof holds its method, which cannot be pickled.  So a copy has no rate."""
+        return vars(self) | {"rate": None}
 
     @property
     def _bound_line(self) -> str:
@@ -139,7 +137,7 @@ def _in_fractions(question: Question, ahead: int | None) -> Neighbourhood | None
     _refuse(one_round)
     question = replace(question, measure="distance", initial_value=1.0)
     bounds = named_bounds(one_round, question)
-    if bounds is None:
+    if bounds is None or bounds.round.starts_beside:
         return None
     proofs: Sequence[Proof | None]
     if one_round.reached.rests:

@@ -2,6 +2,9 @@
 
 The proof has three parts: ``V(after) + measure <= growth V(before)`` in every round, ``V >= 0``, and ``V <= C D`` at
 the start.  The search asks for a growth of 1 and the smallest C.  A worst case then verifies each part.
+
+This is no view of the prover of rates.  The growth that rounding leaves, about 1e-9, can lower C in its fourth digit,
+below the least constant of any bound without growth.
 """
 
 from __future__ import annotations

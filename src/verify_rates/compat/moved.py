@@ -161,6 +161,7 @@ HOMES = {
     "theory.potentials": "theory.worst_case.potentials,links",
     "theory.choose.sensitivity": "plots.plans",
     "theory.contraction": "theory.lyapunov.contraction,programs theory.worst_case.features",
+    "theory.lyapunov.contraction": "theory.lyapunov.numerical._verified",
     "theory.evidence": "theory.protocols.evidence",
     "theory.inputs.logs": "theory.inputs.iperf,nccl",
     "theory.inputs.tables": "textfiles",

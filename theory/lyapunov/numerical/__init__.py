@@ -1,1 +1,1 @@
-"""Searches for a Lyapunov function that are verified in doubles."""
+"""Searches in doubles.  They propose factors, give lower bounds, and answer where the prover of rates does not."""

@@ -286,6 +286,18 @@ class Posed:
         gaps = dict(zip(self.gap_names, of_gaps.tolist(), strict=True))
         return Lyapunov(self.features, *self.names, P_mean, P_dev, gaps)
 
+    def normalised(self, V: Lyapunov) -> np.ndarray | None:
+        """The P of the multiple of V that is 1 at the reference state; None if V has other features."""
+        if (V.mean_names, V.dev_names) != self.names or tuple(V.gaps) != self.gap_names:
+            return None
+        pairs = (
+            (matrix * (2 - np.eye(len(sizes))) * np.outer(sizes, sizes))[triangle(len(sizes))]
+            for matrix, sizes in zip((V.P_mean, V.P_dev), self.sizes, strict=True)
+        )
+        P = np.concatenate([*pairs, self.gap_size * np.array([*V.gaps.values()])])
+        size = P @ self.reference
+        return P / size if size > 0 else None
+
 
 def features_of(asked: Round) -> Features:
     """All features of a state, before any look ahead."""

@@ -281,28 +281,28 @@ class Bounds:
             return proofs
         return self._walk()
 
+    def proved(self, factor: Fraction, accuracy: float = TUNING_ACCURACY) -> Proof | None:
+        """A bound with this factor and a small start, if a hasty search finds one that passes the check."""
+        proof = self._hasty(self.shape(factor)).least_start(accuracy)
+        return proof if proof and proof.holds else None
+
     def fastest(self, roughly: bool = False) -> list[Proof]:
         """The bounds that a bisection meets on its way to the least factor, the fastest first."""
-
-        def proved(factor: Fraction, accuracy: float = TUNING_ACCURACY) -> Proof | None:
-            proof = self._hasty(self.shape(factor)).least_start(accuracy)
-            return proof if proof and proof.holds else None
-
         if self.likely_factor >= 1:
             return []
         refuted = self._factor_at(PROGRESS_SHARES[0])
-        first = proved(refuted) or proved(self._factor_at(PROGRESS_SHARES[-1]))
+        first = self.proved(refuted) or self.proved(self._factor_at(PROGRESS_SHARES[-1]))
         if first is None:
             return []
         proofs = [first]
         resolution = 1.0 if roughly else FACTOR_RESOLUTION
         while (least := proofs[0].factor) - refuted > min(resolution, LEAST_GAIN * (1 - least)):
             between = 1 - _rounded_down(float(1 - (least + refuted) / 2), FACTOR_DIGITS)
-            if proof := proved(between):
+            if proof := self.proved(between):
                 proofs.insert(0, proof)
             else:
                 refuted = between
-        return proofs if roughly else [proved(least, ACCURACY) or proofs[0], *proofs[1:]]
+        return proofs if roughly else [self.proved(least, ACCURACY) or proofs[0], *proofs[1:]]
 
     def _walk(self, patient: bool = True) -> list[Proof]:
         """The bounds at several shares, the best first."""
