@@ -112,7 +112,7 @@ class LetterRound:
         self.kept = [MODEL] if problem.is_worst_case else [atom for atom in self.moved if atom not in self.laws]
         if any(combine(law, self.moved) for law in self.laws.values()):
             raise Unsupported("a formula for this method: a later round leaves the states of its first rounds")
-        models = (self.first.x, self.moved[MODEL] if problem.is_worst_case else self.last.x)
+        models = (first[steps.model], self.moved[MODEL] if problem.is_worst_case else last[steps.model])
         self.ends = [self.world.point(model) for model in models]
         self.unknowns = list(self._unknowns())
 
@@ -129,7 +129,8 @@ class LetterRound:
     def _laws(self) -> dict[Atom, Vector]:
         """The linear relations of all states that runs reach, each by an atom that it fixes."""
         of_means, of_deviations = self._steps.spans
-        spans = {Part.MEAN: [dict(enumerate(self._steps.start)), *of_means], Part.DEVIATION: of_deviations}
+        start = dict(enumerate(map(Fraction, self._steps.start)))
+        spans = {Part.MEAN: [start, *of_means], Part.DEVIATION: of_deviations}
         directions = [
             Combination.of({self._means[k]._replace(part=part): Quotient.of(c) for k, c in direction.items()})
             for part, span in spans.items()
@@ -159,7 +160,8 @@ class LetterRound:
         world = self.world
         facts = world.all_facts()
         if self.problem.is_worst_case:
-            yield Unknown(Role.PRODUCT, inner(self.first.x, self.first.x), world.points[self.ends[1]].f, (MODEL, MODEL))
+            x = self._states[0][MODEL]
+            yield Unknown(Role.PRODUCT, inner(x, x), world.points[self.ends[1]].f, (MODEL, MODEL))
         else:
             old, new = self.features(0), self.features(1)
             for a, b in itertools.combinations_with_replacement(old, 2):
