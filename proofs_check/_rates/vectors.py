@@ -1,0 +1,60 @@
+"""Vectors and forms of the checker of rates, in fractions."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from fractions import Fraction
+from typing import NamedTuple
+
+MEAN, DEVIATION = 0, 1
+BOTH = (MEAN, DEVIATION)
+OWN = 0  # the number of the workers' function
+Number = int | Fraction
+Coefficients = dict[int, Fraction]
+Vector = tuple[Coefficients, ...]  # its mean and its deviation, over the unknowns or the registers
+Past = tuple[set[int], set[int]]  # the draws on which something depends: of its own worker, and of the others
+Summand = tuple[int, Vector, str]  # of a difference of two points: its sign, its vector, and the name of its point
+Product = tuple[Number, list[Summand], list[Summand]]
+ZERO: Vector = ({}, {})
+
+
+class Form(NamedTuple):
+    """A sum of function values at points, and of squares."""
+
+    values: list[tuple[Number, int]]
+    squares: list[tuple[Number, Vector]]
+
+
+class Point(NamedTuple):
+    """A point, and the gradient of a function there."""
+
+    x: Vector
+    g: Vector
+    function: int = OWN
+
+
+def combined(terms: Iterable[tuple[Number, Coefficients]]) -> Coefficients:
+    """A linear combination of dictionaries, without zeros."""
+    total: Coefficients = defaultdict(Fraction)
+    for factor, coefficients in terms:
+        for k, c in coefficients.items():
+            total[k] += factor * c
+    return {k: c for k, c in total.items() if c}
+
+
+def added(*terms: tuple[Number, Vector]) -> Vector:
+    """A linear combination of vectors."""
+    return tuple(combined((factor, v[side]) for factor, v in terms) for side in BOTH)
+
+
+def rank(rows: Iterable[Coefficients]) -> int:
+    """Of sparse rows."""
+    pivots: dict[int, Coefficients] = {}
+    for row in rows:
+        row = combined([(1, row)])
+        for k, known in pivots.items():
+            row = combined([(1, row), (-row.get(k, 0) / known[k], known)])
+        if row:
+            pivots[min(row)] = row
+    return len(pivots)
