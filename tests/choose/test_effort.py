@@ -113,3 +113,10 @@ def test_a_round_on_quadratics_is_the_product_of_its_steps(slowing):
 def test_a_long_round_of_unequal_steps_is_not_taken_for_equal_ones(slowing):
     with pytest.raises(vr.Unsupported, match="steps must be equal"):
         vr.rate(slowing, {"gamma": 0.1, "H": 40}, mu=0.1, n=2)
+
+
+@pytest.mark.slow
+def test_the_short_search_keeps_its_accuracy_with_momentum_and_delay():
+    task = Task(vr.get_problem("quadratic(n=8, mu=0.1, sigma2=1, zeta2_star=0)"), 0.01)
+    (row,) = joining("diloco(adam=0, alpha=1, beta=0.5, tau=1)", [64])
+    assert task.guarantee(row).rounds <= 72

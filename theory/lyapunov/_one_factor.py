@@ -51,8 +51,8 @@ def proposal_at(
 ) -> Proposal | None:
     """For ``rate(..., factor=factor, rounds=rounds)``, but it may miss a bound.
 
-    It tries no faster factor, does not look ahead, and its solvers give up early.  It goes through a long round step
-    by step only if the chain cannot cover it.
+    It tries no faster factor, does not look ahead, and takes a point that runs away for no bound.
+    It goes through a long round step by step only if the chain cannot cover it.
     """
     question, take = _asked(get_method(method), hyper, problem, None, None)
     job = _Job(with_smooth_samples(question), take, ahead=0, goal=Goal(rounds=rounds))

@@ -23,7 +23,6 @@ with later():
     import clarabel
 
 FIRST_MARGIN = 1e-8
-ROUGH_RESIDUAL = 1e-5  # of a first solve that only has to show what to magnify
 LATER_MARGIN = 1e-6  # in magnified coordinates
 MAGNIFIED = (1e-4, 1e-6, 1e-7)  # eigenvalues down to these are brought to the size 1, in turn
 ROUNDING = 1e-14  # of an eigenvalue, relative to the terms that add up to its matrix
@@ -39,18 +38,15 @@ class _Solution(NamedTuple):
     price: float
 
 
-def margin_choice(
-    search: Search, cost: np.ndarray, limits: Sequence[np.ndarray], accuracy: float, patient: bool = True
-) -> np.ndarray | None:
+def margin_choice(search: Search, cost: np.ndarray, limits: Sequence[np.ndarray], accuracy: float) -> np.ndarray | None:
     """The x that nearly minimises ``cost @ (x, 1)``, or None.
 
     x holds the search's numbers u and its multipliers.  ``limits`` are further rows with ``row @ (x, 1) >= 0``.
-    The instances must have no scalars.  Unless it is ``patient``, the first solve is rough.
+    The instances must have no scalars.
     """
     program = _with_limits(search.program(), cost, limits)
     cones = Cones(program.signs, program.orders)
-    residual = FIRST_MARGIN / 10 if patient else ROUGH_RESIDUAL
-    solution = _solved(program, cones, FIRST_MARGIN, residual, accuracy, search.solver)
+    solution = _solved(program, cones, FIRST_MARGIN, accuracy, search.solver)
     best = None
     for least in (*MAGNIFIED, None):
         if solution is None:
@@ -138,15 +134,13 @@ def _magnified(
     units = 1 / np.maximum(np.sqrt((M * M).sum(axis=0)), ROUNDING)
     size = abs(program.q @ x) or 1.0
     moved = program._replace(q=program.q * units / size, M=sp.csc_array(M * units), rhs=stretch @ slack)
-    solution = _solved(moved, cones, LATER_MARGIN, LATER_MARGIN / 10, accuracy, solver)
+    solution = _solved(moved, cones, LATER_MARGIN, accuracy, solver)
     return solution and _Solution(x + units * solution.x, size * solution.price)
 
 
-def _solved(
-    program: ConeProgram, cones: Cones, margin: float, residual: float, accuracy: float, solver: str
-) -> _Solution | None:
+def _solved(program: ConeProgram, cones: Cones, margin: float, accuracy: float, solver: str) -> _Solution | None:
     inner = program._replace(rhs=program.rhs - margin * cones.one)
-    x, dual, status = _by_clarabel(inner, residual, accuracy) if solver == DEFAULT_SOLVER else inner.solve(solver)
+    x, dual, status = _by_clarabel(inner, margin / 10, accuracy) if solver == DEFAULT_SOLVER else inner.solve(solver)
     if status in INFEASIBLE or not x.any() or not np.isfinite(x).all():
         return None
     gap = abs(program.q @ x + inner.rhs @ dual)

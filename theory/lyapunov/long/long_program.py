@@ -365,7 +365,7 @@ class LongProgram(RateProgram):
 
     def _solved(self, cost: np.ndarray, limits: list[np.ndarray], accuracy: float) -> Proof | None:
         _, _, weight, constant = self._rows
-        point = margin_choice(self.search, cost, limits or [weight - constant], accuracy, self.patient)
+        point = margin_choice(self.search, cost, limits or [weight - constant], accuracy)
         return None if point is None else self.proof_at(point)
 
     def proof_at(self, point: np.ndarray) -> Proof:
