@@ -124,7 +124,7 @@ def sublinear_of(one_round: Round, measure: str) -> Sublinear:
         summed.proved() if one_round.reached.rests else Sublinear(Status.NO_FIXED_POINT, moved_from_rest(one_round))
     )
     is_standard = summed.start == "standard"
-    D = "||x_0 - x*||^2" if is_standard else "the squared distance of the first state to the state at rest"
+    D = "||x_0 - x*||^2" if is_standard else "the squared distance of the first state to the fixed point"
     return replace(answer, statement=one_round.statement | {"measure": measure, "D": D})
 
 
