@@ -194,7 +194,8 @@ def test_searches_along_noisy_directions_stay_below_the_bound():
         for k in range(1, 9):
             d = np.vstack([curvatures * x + noise, curvatures * x - noise])
             x = np.vstack([x, x])
-            x = x - d * ((curvatures * x * d).sum(axis=1) / (curvatures * d * d).sum(axis=1))[:, None]
+            along = np.maximum((curvatures * d * d).sum(axis=1), np.finfo(float).tiny)  # the noise may cancel g
+            x = x - d * ((curvatures * x * d).sum(axis=1) / along)[:, None]
             shares.append((x**2).sum(axis=1).mean() / answer("noisy search").bound(k, np.dot(start, start)))
     assert 0.15 < max(shares) <= 1
 
@@ -202,6 +203,12 @@ def test_searches_along_noisy_directions_stay_below_the_bound():
 def too_early(w, x, gamma):
     used = vr.free(w, x)
     vr.require(w, vr.sqnorm(w, used - x + slope(w, x)), "<=", 0.01)
+    return used
+
+
+def too_early_beside_a_later_one(w, x, gamma):
+    used, g, other = vr.free(w, x), slope(w, x), vr.free(w, x)
+    vr.require(w, vr.sqnorm(w, used - x + g) + vr.sqnorm(w, other - x), "<=", 0.01)
     return used
 
 
@@ -214,6 +221,7 @@ def far_away(w, x, gamma):
     ("move", "problem", "why"),
     [
         (too_early, ONE | {"sigma2": 1}, "make a free vector after that draw"),
+        (too_early_beside_a_later_one, ONE | {"sigma2": 1}, "ties a free vector to a later draw"),
         (polyak, ONE | {"sigma2": 1}, "it reads a draw"),
         (far_away, ONE, "a constant may only widen an inequality"),
         (search, {"functions": "convex", "n": 1, "G2": 1}, "values and no corners"),

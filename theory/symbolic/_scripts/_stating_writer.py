@@ -50,6 +50,8 @@ class StatingWriter(Writer):
         vectors = (*(v for _, v in form.squares), *(call.argument for call in asked))
         if self._foresees(vectors):
             self.refuse("require", "it reads a draw; make a free vector after that draw, or a rate would be biased")
+        if any(self._ties_to_a_later_draw(v) for c, v in form.squares if c > 0 or is_equation):
+            self.refuse("require", "it ties a free vector to a later draw; make that vector after the draw")
         values = tuple((c, call.function) for c, call in zip(form.f.values(), asked, strict=True))
         stated = Stated(tuple(c for c, _ in form.squares), values, -form.const, is_equation)
         self._result(Call(Word.REQUIRE, NOTHING, more=vectors, stated=stated))
@@ -64,6 +66,11 @@ class StatingWriter(Writer):
                 return call.word not in FREEING
             read |= {k for v in (call.argument, *call.more) for side in v.sides for k in side}
         return False
+
+    def _ties_to_a_later_draw(self, v: Vec) -> bool:
+        """Whether the vector adds a free one to a draw that no free vector in it could answer."""
+        calls = (self._call_of(k) for side in v.sides for k in side)
+        return any(call and call.word in FREEING for call in calls) and self._foresees([v])
 
     def _draws(self, call: Call) -> bool:
         if call.word in COMPRESSIONS:
