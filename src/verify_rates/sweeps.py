@@ -36,12 +36,14 @@ with later():
     from verify_rates.problems.base import FAMILIES
     from verify_rates.solvers.compressors import base
     from verify_rates.solvers.topologies.fixed_graphs import OWN_GRAPHS
+    from verify_rates.theory.lyapunov._schedules import answer as scheduled
 
 if TYPE_CHECKING:
     from verify_rates.theory.lyapunov.rate_result import Rate
 
 MEASURES = ("worst-case", "rate", "contraction", "simulate")
 OF_A_RATE = ("factor", "constant", "offset", "floor")  # further columns
+OF_A_SCHEDULE = ("constant", "power", "shift", "floor")  # in their place, where the step changes with t
 OF_A_RUN = ("problem", *OF_THE_PROBLEM, "steps", "seeds", "seed", "compressor", "topology", "engine", "measure")
 MOST_POINTS = 100_000
 REFUSED = "refused: "
@@ -236,13 +238,20 @@ def _row(value: Any, lower: Any, upper: Any, status: str, **further: float) -> R
     return ends | {name: float(number) for name, number in further.items()}
 
 
+def _numbers_of(rate: Rate) -> dict[str, float]:
+    if isinstance(rate, scheduled.ScheduledRate):
+        falling = {f"term_{power}": term for power, term in enumerate(rate.terms) if power}
+        return {name: getattr(rate, name) for name in OF_A_SCHEDULE} | falling
+    return {name: getattr(rate, name) for name in OF_A_RATE}
+
+
 def _row_of_rate(rate: Rate, rounds: int | None) -> Row:
     value, lower = rate.floor, rate.floor_lower or 0.0
     if rounds is not None:
         value, lower = rate.bound(rounds), 0.0
     elif "target" in rate.statement:
         value, lower = rate.rounds_to(rate.statement["target"]) * rate.steps_per_round, 0.0
-    further = {name: getattr(rate, name) for name in OF_A_RATE if rate.ok}
+    further = _numbers_of(rate) if rate.ok else {}
     further |= {"tuned_gamma": rate.hyper["gamma"]} if "tuned" in rate.statement else {}
     return _row(value, lower, value, rate.status, **further)
 

@@ -14,6 +14,7 @@ import sympy as sp
 import verify_rates as vr
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.rates import certificate_of
+from verify_rates.sweeps import rows_of
 from verify_rates.theory.lyapunov._letters.scalars import value_at
 from verify_rates.theory.lyapunov._schedules.round import scheduled_round
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question
@@ -253,6 +254,18 @@ def test_a_list_of_terms_and_the_schedule_are_in_the_data():
     assert data["terms"] == sgd().terms and "gamma=20/(t + 40); t counts steps, from 0 on" in data["assumptions"][0]
 
 
+def test_no_data_state_a_factor():
+    """``factor^k constant D + floor`` would be 0 for D = 0, although there is noise."""
+    assert sgd().to_dict()["factor"] is None
+
+
+@pytest.mark.slow
+def test_a_sweep_lists_the_terms_of_the_bound():
+    (row,) = rows_of("gd", {"gamma": ["20/(t + 40)"]}, measure="rate", jobs=1, **NOISY)
+    assert (row["power"], row["shift"], "factor" in row) == (3, 40, False)
+    assert [row["floor"], row["term_1"], row["term_2"]] == sgd().terms
+
+
 # --- no bound, and refusals ---
 
 
@@ -293,11 +306,19 @@ def scaled_by(name, factor):
         ("leaves_the_trace", lambda h, t: h.gamma * math.sqrt(t + 1), "cannot be traced"),
         ("rounds_down", lambda h, t: h.gamma * (1 + t // 10**9), "rounds a quotient"),
         ("has_a_pole", lambda h, t: h.gamma * t / (t - 10**9 - 0.5), "may vanish"),
+        ("cancels_a_pole", lambda h, t: h.gamma * (t - 500) / (t - 500), "may vanish"),
+        ("cancels_a_power", lambda h, t: h.gamma * (t - 500) * (t - 500) ** -1, "may vanish"),
+        ("nests_powers", lambda h, t: h.gamma * ((((t + 7) / (t + 8)) ** 8) ** 8) ** 8, "more than 16"),
     ],
 )
 def test_a_step_that_differs_later_is_refused(name, factor, words):
     with pytest.raises(vr.Unsupported, match=words):
         vr.rate(scaled_by(name, factor), falling(40), **NOISY)
+
+
+def test_a_step_that_reads_t_and_tests_it_is_told_what_it_may_do():
+    with pytest.raises(vr.Unsupported, match="but not compare it"):
+        vr.rate(scaled_by("starts_apart", lambda h, t: 0.1 if t == 0 else 20 / (t + 40)), {"gamma": 1}, **NOISY)
 
 
 @pytest.mark.parametrize(
@@ -308,6 +329,16 @@ def test_a_step_that_differs_later_is_refused(name, factor, words):
         ("gd", {"gamma": "1/sqrt(t + 1)"}, {}, vr.Unsupported, "quotient of polynomials"),
         ("gd", {"gamma": "0.9**t"}, {}, vr.Unsupported, "quotient of polynomials"),
         ("gd", {"gamma": "1/((t + 1)**3 + 1)**3"}, {}, vr.Unsupported, "8 at most"),
+        ("gd", {"gamma": "1/(t - 2)**2"}, {}, vr.Unsupported, "may vanish"),
+        ("gd", {"gamma": "(t**2 - 25)/((t - 5)*(t + 5)**2)"}, {}, vr.Unsupported, "may vanish"),
+        ("gd", {"gamma": "20/(1 + sqrt(t**2 - 100*t + 2500))"}, {}, vr.Unsupported, "quotient of polynomials"),
+        ("gd", {"gamma": "Min(1, 20/(t + 1))"}, {}, vr.Unsupported, "quotient of polynomials"),
+        ("gd", {"gamma": "pi/(t + 4)"}, {}, vr.Unsupported, "quotient of polynomials"),
+        ("gd", {"gamma": "1e300*t**2 + 1"}, {}, vr.UsageError, "larger than a float"),
+        ("gd", {"gamma": "1e200*t + 1"}, {}, vr.UsageError, "larger than a float"),
+        ("gd", {"gamma": "1e200/(t + 1e200)"}, {}, vr.Unsupported, "lies between"),
+        ("local_sgd", {"gamma": "20*(t + 30)**2/(t + 40)**3", "H": 8}, {}, vr.Unsupported, "more than 16"),
+        ("fedprox", {"gamma": "20*(t - 3)*(t - 30)/(t + 40)**3"}, {}, vr.Unsupported, "may be negative"),
         ("gd", falling(40), {"target": 0.1}, vr.Unsupported, "no target"),
         ("gd", falling(40), {"factor": 0.9}, vr.Unsupported, "a factor"),
         ("gd", falling(40), {"take": "mean"}, vr.Unsupported, "last state"),

@@ -35,6 +35,7 @@ class ScheduledRate(Rate):
 
     Attributes
     ----------
+    factor : inf, since no power of a factor describes this bound.
     terms : what noise and heterogeneity add.  The first one is the floor, which is 0 for decreasing steps.
     term_parts : the same by their sources.
     induction : the numbers that were checked in fractions.

@@ -8,9 +8,10 @@ from fractions import Fraction
 
 import sympy as sp
 
+from verify_rates.errors import UsageError
 from verify_rates.theory.lyapunov._letters.statement import NoProof
 from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
-from verify_rates.theory.lyapunov._schedules.round import scheduled_round
+from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, scheduled_round
 from verify_rates.theory.lyapunov._schedules.search import ScheduleProof, ScheduleSearch
 from verify_rates.theory.lyapunov._schedules.steps import Schedules
 from verify_rates.theory.lyapunov.answers import Status
@@ -28,7 +29,14 @@ def scheduled_rate(
     question: Question, schedules: Schedules, hyper: Mapping[str, object], rounds: float | None
 ) -> ScheduledRate:
     """The question has the hyper-parameters of step 0."""
-    scripted = scheduled_round(question, schedules)
+    try:
+        return _answer(scheduled_round(question, schedules), hyper, rounds)
+    except OverflowError:
+        raise UsageError("a number of the step or of its proof is larger than a float; take shorter steps.") from None
+
+
+def _answer(scripted: ScheduledRound, hyper: Mapping[str, object], rounds: float | None) -> ScheduledRate:
+    question, schedules = scripted.question, scripted.schedules
     statement = statement_of(question, Take.LAST)
     texts = {name: str(sp.factor(formula)).replace("**", "^") for name, formula in schedules.items()}
     statement["hyper"] = question.statement["hyper"] | texts
@@ -44,7 +52,6 @@ def scheduled_rate(
         why="a Lyapunov function whose weights change with k proves it; it was checked in fractions, for all k",
         statement=statement,
         hyper=dict(hyper),
-        factor=1.0,
         constant=at_least(multiple * scripted.shift**power),
         floor=terms[0],
         floor_parts={letter: at_least(own[0]) for letter, own in parts.items() if own[0]},

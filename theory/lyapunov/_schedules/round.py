@@ -25,6 +25,7 @@ from verify_rates.theory.lyapunov._letters.scalars import (
     variables,
 )
 from verify_rates.theory.lyapunov._schedules.bernstein import as_polynomial
+from verify_rates.theory.lyapunov._schedules.numbers import require_divisor
 from verify_rates.theory.lyapunov._schedules.steps import MAX_STEPS, Schedules, in_round, require_one_trace
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.rounds.scripted_round import Spans
@@ -35,6 +36,7 @@ from verify_rates.theory.worst_case.question import Question
 
 CHANGING = "the rate of a step that changes with t"
 WORDS = (Word.GRAD, Word.FULL_GRAD, Word.PROX, Word.GOSSIP, *COMPRESSIONS, *SAMPLES)
+MAX_SHIFT = 1e10  # beyond it, a round changes V by less than the search resolves
 (U,) = variables(1)
 
 
@@ -75,6 +77,7 @@ class ScheduledRound(RoundInLetters):
             numbers = [c for v in vectors for side in v.sides for c in side.values()]
             for number in (*numbers, *(call.step_size for call in step.calls)):
                 if isinstance(number, Sym) and not number.bottom.is_constant():
+                    require_divisor(1 / number)
                     yield list(map(fraction, as_polynomial(terms_of(number.bottom)).coeffs()))
 
     # --- what does not depend on k ------------------------------------------------------------------------------------
@@ -158,7 +161,7 @@ def _not_covered(question: Question, schedules: Schedules) -> str:
     if not setting.minimiser:
         return "nonconvex functions"
     if setting.others or setting.groups or not setting.functions.values:
-        return "a sum, groups or operators"
+        return "a sum, groups, operators or a class without values"
     if setting.adversary or setting.consensus:
         return "graphs, delays or coins that change too"
     is_ours = question.measure in QUANTITIES or any(question.measure is MEASURES[name] for name in QUANTITIES)
@@ -173,7 +176,8 @@ def scheduled_round(question: Question, schedules: Schedules, shift: Fraction | 
     in_k = ScheduledRound(question, item_by_item=True, schedules=schedules)
     in_k.require_words(WORDS, CHANGING)
     denominators = list(in_k.denominators())
-    if any(min(coefficients) < 0 or not coefficients[0] for coefficients in denominators):
-        raise Unsupported("the rate of a step that divides by a term which may vanish for some t >= 0")
     *_, second, leading = first = next(iter(denominators), [ONE, ONE])
-    return replace(in_k, shift=shift or second / leading / (len(first) - 1) or ONE)
+    usual = second / leading / (len(first) - 1) or ONE
+    if not 1 / MAX_SHIFT <= usual <= MAX_SHIFT:
+        raise Unsupported(f"{CHANGING}, unless a in c/(t + a) lies between {1 / MAX_SHIFT:g} and {MAX_SHIFT:g} rounds")
+    return replace(in_k, shift=shift or usual)

@@ -18,12 +18,13 @@ from verify_rates.theory.symbolic.vectors.records import Hyper, State
 from verify_rates.theory.worst_case.question import Question
 
 if TYPE_CHECKING:
-    import sympy as sp
-
     from verify_rates.theory.lyapunov._letters.scalars import Scalar
 
 with later():
+    import sympy as sp
+
     from verify_rates.theory.lyapunov._letters.scalars import scalar_of, variables
+    from verify_rates.theory.lyapunov._schedules.numbers import require_divisor, require_numbers
 
 LATER_ROUNDS = (1, 2, 3, 10**6)  # in which a user's function is compared with its trace too
 MAX_STEPS = 8  # of a round, and items of a queue; the time grows like the fifth power
@@ -66,14 +67,16 @@ def _rational(name: str, schedule: Formula) -> sp.Expr:
     expression = schedule._expression
     if _degree(expression) > MAX_DEGREE:
         raise Unsupported(f"the rate of {name}={schedule}: its powers of t may add up to {MAX_DEGREE} at most")
-    try:
-        scalar_of(expression, {"t": variables(1)[0]})
-    except Unsupported:
+    powers = expression.atoms(sp.Pow)
+    if expression.atoms(sp.Function, sp.Max, sp.Min, sp.NumberSymbol) or not all(one.exp.is_Integer for one in powers):
         raise Unsupported(
             f"the rate of {name}={schedule}: a schedule must be a quotient of polynomials in t with rational "
             "coefficients, as c/(t + a) is; worst_case takes any schedule, and rate with rounds=k tunes a constant "
             "step size to k rounds"
-        ) from None
+        )
+    for power in powers:
+        if power.exp < 0:
+            require_divisor(scalar_of(power.base, {"t": variables(1)[0]}))
     return expression
 
 
@@ -148,11 +151,14 @@ class _StepInRound:
     number: Scalar
 
     def __call__(self, s: State, w: object, first: Hyper, j: int) -> State:
-        method = self.question.method
+        paths, h, t = self.read(first, j)
+        return self.question.method.state(*interpret(paths, s, w, h, t))  # type: ignore[arg-type]  # t is a function
+
+    def read(self, first: Hyper, j: int) -> tuple[list[Path], Hyper, Scalar]:
+        """Its paths, its hyper-parameters and its t."""
         t = self.question.steps * self.number + j
         h = first._replace(**{name: scalar_of(formula, {"t": t}) for name, formula in self.schedules.items()})
-        paths = list(map(self._with_quotients, method.program.exact_paths(first, j)))
-        return method.state(*interpret(paths, s, w, h, t))  # type: ignore[arg-type]  # t is a function here
+        return list(map(self._with_quotients, self.question.method.program.exact_paths(first, j))), h, t
 
     def _with_quotients(self, path: Path) -> Path:
         """``t // H`` grows by a whole number in every round."""
@@ -184,7 +190,7 @@ def changes_with_time(question: Question, schedules: Schedules) -> bool:
 
 
 def require_one_trace(question: Question, schedules: Schedules) -> None:
-    """Unsupported unless the graphs of the first round are those of all rounds."""
+    """Unsupported unless the graphs of the first round are those of all rounds, and all their numbers exist."""
     program, first = question.method.program, at_exact(question.hyper, 0)
     if op := _obstacle(question, schedules):
         does = DOES.get(op, f"hands it to {op!r}")
@@ -192,5 +198,7 @@ def require_one_trace(question: Question, schedules: Schedules) -> None:
             f"the rate of {question.method.name} with a schedule: a step may add, multiply and divide by t or a "
             f"schedule, and take t % H and t // H; this one {does}"
         )
+    step = _StepInRound(question, schedules, variables(1)[0])
+    require_numbers(step.read(first, j) for j in range(question.steps))
     for t in (question.steps * k + j for k in LATER_ROUNDS for j in range(question.steps)):
         program.exact_paths(first._replace(**at_step(schedules, t)), t)  # a user's function may hide a test

@@ -222,7 +222,8 @@ class WrittenRound(Places):
                 return first
         raise Unsupported(
             f"the rate of {method.name}: its step depends on t beyond one round, "
-            f"and beyond the first {MAX_STEPS} steps; {instead_of_repeating(method, hyper, self.period)}"
+            f"and beyond the first {MAX_STEPS} steps; {instead_of_repeating(method, hyper, self.period)}; "
+            "a step that keeps changing may add, multiply and divide by t, but not compare it or hand it to a function"
         )
 
     @property
