@@ -15,6 +15,8 @@ These conditions differ from those at numbers, so that none divides by L - mu or
     strong i j      f_i >= f_j + <g_j, x_i - x_j> + mu/2 |x_i - x_j|^2
     across i j      a pair at two different workers, and "strong across" likewise; where n is a formula, that of any n
     pl i            2 pl (f_i - inf f) <= |mean g_i|^2, at a point that all workers share
+    sample bound k l    <mean Z u, mean Z v> - p/n <deviations of u, of v>; the multipliers form a semidefinite matrix.
+                    It follows from "sample mean", since a sample has at least one worker: p(1-p)/(n-1) <= p/n
 
 Use: ``python -m verify_rates.proofs_check._parameters.checker FILE``; exit code 0 (accepted) or 1 (refused).
 """
@@ -33,6 +35,7 @@ from verify_rates.proofs_check._parameters.region import Parameter, Piece, cover
 from verify_rates.proofs_check._parameters.scalars import Quotient, Scalar, is_shown
 from verify_rates.proofs_check._parameters.sentence import told
 from verify_rates.proofs_check._parameters.units import GRADIENT, POINT, VALUE, Units
+from verify_rates.proofs_check._rates.scripts import MIXINGS
 from verify_rates.proofs_check.checker import (
     Expected,
     Number,
@@ -64,12 +67,14 @@ FORMAT = "verify-rates theorem 1"
 FIELDS = "format about parameters problem start steps measure lag take bound pieces sha256".split()  # noqa: SIM905
 OPTIONAL_FIELDS = ("coins", "first", "one matrix")
 OF_A_PIECE = ("steps", "spans", "features", "functions", "multipliers", "bases")
-OF_THE_PROBLEM = {"mu": 1, "n": 0, "delta": 0, "omega": 0, "pl": 1}  # formulas, and their units; pl may be left out
+OPTIONAL_FORMULAS = {"pl": 1, "sampled": 0, "consensus": 0, "delta_down": 0, "omega_down": 0}
+OF_THE_PROBLEM = {"mu": 1, "n": 0, "delta": 0, "omega": 0} | OPTIONAL_FORMULAS  # formulas, and their units
 ERRORS = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2")  # the bound is linear in these, and in D
 ANY, NONE = "any", "0"  # what is assumed of such a constant, if anything
-WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "gossip", *SAMPLES)  # those whose units are known
+WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, *MIXINGS, *SAMPLES)  # those whose units are known
 CONDITIONS = {"pair", "across", "noise", "compressor", "absolute", "gossip", "sector", "symmetry", "sample square"}
-CONDITIONS |= {"sample symmetry", "at minimiser", "heterogeneity", "gradient", "infimum", "initial"}
+CONDITIONS |= {"sample symmetry", "sample mean", "at minimiser", "heterogeneity", "gradient", "infimum", "initial"}
+CONDITIONS |= {"norm", "window"}
 MAX_PIECES = 64
 
 Charges = dict[str, Scalar]  # multiples of D and of the constants
@@ -146,7 +151,20 @@ def _problem(stated: dict, values: Values) -> dict[str, object]:
         _need(stated[name] in (None, ANY, NONE), f"{name} is '{ANY}', '{NONE}' or null")
         problem[name] = "1" if stated[name] == ANY else stated[name]
     _need(stated["delta"] is None or stated["omega"] is None, "a compressor has delta or omega")
+    given = {name: value_of(stated[name], values) for name in OPTIONAL_FORMULAS if stated.get(name) is not None}
+    if downlink := {name: given[f"{name}_down"] for name in ("delta", "omega") if f"{name}_down" in given}:
+        _need(len(downlink) == 1, "a downlink has delta or omega")
+        problem["downlink"] = downlink
+    if "consensus" in given:
+        problem["consensus"] = [given["consensus"], "1"]  # it is that of a whole round
     return problem
+
+
+def _count(formula: str, values: Values, what: str) -> Fraction:
+    """A number of workers.  A formula stands for its whole values."""
+    count = value_of(formula, values)
+    _need(count >= 1 and (isinstance(count, Quotient) or count.denominator == 1), f"{what} is a number of workers")
+    return cast(Fraction, count)
 
 
 class _Run(Run):
@@ -168,13 +186,30 @@ class _Run(Run):
         with self.proof.box.inside():
             super()._new_sample(p)
 
+    def _blocks(self) -> Iterator[list[tuple[Number, dict]]]:
+        """Where means and deviations have no column in common, each is shown to be semidefinite without its weight."""
+        for sides in super()._blocks():
+            (_, of_means), (_, of_deviations) = sides
+            are_apart = set(of_means.values()).isdisjoint(of_deviations.values())
+            yield [(1, of_means), (1, of_deviations)] if are_apart else sides
+
     def _lojasiewicz(self, w: Fraction, i: int) -> None:
         _need(w >= 0, "a multiplier is negative")
         g = self._shared_gradient(i)
         self.product(-w, g, g, (MEAN,))
         self.values[i] += cast(Fraction, 2 * w * self.proof.pl)
 
+    def _sample_bound(self, w: Fraction, first: int, second: int) -> None:
+        u, Zu, v, Zv, p, follows = self._of_one_sample(first, second)
+        _need(follows and self.problem.sampled, "this needs a sample of a fixed size that comes after both vectors")
+        both = self._entry(w, ("sample", self.sample_of[first][0]), first, second)
+        self.product(both, Zu, Zv, (MEAN,))
+        self.product(-both * p / cast(Fraction, self.problem.n), u, v, (DEVIATION,))
+
     def condition(self, w: Fraction, name: str, *numbers: int) -> None:
+        if name == "sample bound":
+            self._sample_bound(w, *numbers)
+            return
         if name == "pl":
             self._lojasiewicz(w, *numbers)
             return
@@ -225,9 +260,10 @@ class _Proof(Rate):
         _need(
             self.pl >= 0 and not (self.problem.convex and self.pl), "it needs pl >= 0, and nonconvex functions for a pl"
         )
-        n = value_of(stated["n"], piece.values)
-        _need(n >= 1 and (isinstance(n, Quotient) or n.denominator == 1), "n is a number of workers")
-        self.problem.n = cast(Fraction, n)
+        self.problem.n = _count(stated["n"], piece.values, "n")
+        if stated.get("sampled") is not None:
+            self.problem.sampled = _count(stated["sampled"], piece.values, "sampled")
+            _need(self.problem.sampled <= self.problem.n, "at most n workers are sampled")
 
     def _run(self) -> Run:
         return _Run(self.problem, self)
@@ -241,6 +277,8 @@ class _Proof(Rate):
 
     def _check_shape(self) -> None:
         _need(self.first_rounds <= (self.take == "last"), "only the last state may have a first round, and only one")
+        is_short = self.lag <= 1 and len(self.outcomes) == 1
+        _need(is_short or not self.problem.consensus, "matrices that change go with the lag 0 or 1, and with no coins")
         if self.take != "last":
             super()._check_shape()
             return
@@ -339,7 +377,8 @@ def check_theorem(certificate: dict, expected: Expected = None) -> str:
     """The proved sentence; Refused if the certificate does not prove it, or states something else than expected."""
     _sealed(certificate, [*FIELDS, *_present(certificate, OPTIONAL_FIELDS)], FORMAT, "a certificate of a theorem")
     about = _keys(certificate["about"], ("method", "hyper", "measure"), "about")
-    formulas = [name for name in OF_THE_PROBLEM if name != "pl"] + _present(certificate["problem"], ("pl",))
+    formulas = [name for name in OF_THE_PROBLEM if name not in OPTIONAL_FORMULAS]
+    formulas += _present(certificate["problem"], tuple(OPTIONAL_FORMULAS))
     problem = _keys(certificate["problem"], ("functions", "mixing", *formulas, *ERRORS), "the problem")
     bound = _keys(certificate["bound"], ("factor", "start", "floor"), "bound")
     pieces = [_keys(piece, OF_A_PIECE, "a piece") for piece in _list(certificate["pieces"], "pieces")]

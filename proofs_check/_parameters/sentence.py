@@ -74,6 +74,20 @@ def _problem(problem: dict, has_one_matrix: bool) -> str:
         for name, kind in COMPRESSORS.items()
         if problem[name] is not None
     ]
+    limits += [
+        f"shared vectors have a compressor of their own, which is {kind} with {_equation(f'{name}_down', formula)}"
+        for name, kind in COMPRESSORS.items()
+        if (formula := problem.get(f"{name}_down")) is not None
+    ]
+    if problem.get("sampled") is not None:
+        size = _bracketed(problem["sampled"])
+        limits.append(f"a sample has exactly {size} workers, drawn uniformly and independently of the past")
+        limits.append("both numbers of workers are whole")
+    if problem.get("consensus") is not None:
+        kind = "matrices" if problem["mixing"] else "doubly stochastic matrices"
+        left = f"at most 1 - {_bracketed(problem['consensus'])} of squared deviations"
+        limits.append(f"a round's {kind} leave {left} in expectation given the earlier rounds")
+        limits.append("no matrix depends on a draw of its own round")
     if problem.get("pl") is not None:
         limits.append(f"|grad f|^2 >= 2 {_bracketed(problem['pl'])} (f - inf f) everywhere")
     if problem["mixing"] is not None:
@@ -83,6 +97,6 @@ def _problem(problem: dict, has_one_matrix: bool) -> str:
     for name, assumption in ASSUMPTIONS.items():
         if problem[name] is not None:
             limits.append(assumption.format(name if problem[name] == "any" else 0))
-    if problem["sigma2"] == "any" or problem["omega"] is not None:
+    if problem["sigma2"] == "any" or problem["omega"] is not None or problem.get("omega_down") is not None:
         limits.append("workers draw independently by laws that read only their own points and draws")
     return f"{workers} with {functions}" + (f", where {', '.join(limits)}" if limits else "")

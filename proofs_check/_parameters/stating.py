@@ -19,7 +19,7 @@ import sympy as sp
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check import _rate_fields
 from verify_rates.proofs_check._parameters import checker
-from verify_rates.proofs_check._parameters.checker import ANY, ERRORS, NONE, OF_THE_PROBLEM
+from verify_rates.proofs_check._parameters.checker import ANY, ERRORS, NONE, OF_THE_PROBLEM, OPTIONAL_FORMULAS
 from verify_rates.proofs_check._parameters.formulas import value_of
 from verify_rates.proofs_check._parameters.region import parameters_of
 from verify_rates.proofs_check._parameters.scalars import Box, Ends, is_shown
@@ -29,6 +29,7 @@ from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.statement import (
+    OF_THE_DOWNLINK,
     STEP_SIZE,
     Parameter,
     Range,
@@ -168,6 +169,10 @@ def _traced(chart: Chart) -> Data:
     scripted = chart.round
     problem = _rate_fields._problem(scripted.setting)
     problem |= {"mu": str(scripted.strong), "pl": _rate_fields._text(scripted.setting.pl)}
+    downlink = problem.pop("downlink", {})
+    problem |= {name: downlink.get(field) for name, field in OF_THE_DOWNLINK.items()}
+    problem["consensus"] = _rate_fields._text(scripted.setting.consensus)
+    stated_formulas = [name for name in OF_THE_PROBLEM if problem.get(name) or name not in OPTIONAL_FORMULAS]
     known = {"functions", "L", "mixing", *OF_THE_PROBLEM, *ERRORS}
     if unknown := [name for name, value in problem.items() if value and name not in known]:
         raise Unsupported(f"a certificate for all parameters with {unknown[0]}")
@@ -175,7 +180,7 @@ def _traced(chart: Chart) -> Data:
         raise Unsupported("a certificate for all parameters, if n is neither a parameter nor a number")
     fields: Data = {
         "hyper": {name: str(exact(value)) for name, value in scripted.question.hyper._asdict().items()},
-        "problem": {name: problem[name] for name in ("functions", *OF_THE_PROBLEM, "mixing")},
+        "problem": {name: problem[name] for name in ("functions", *stated_formulas, "mixing")},
         "start": scripted.start,
         "steps": list(map(_rate_fields._script, scripted.all_steps)),
         "measure": _rate_fields._script(scripted.measure),
@@ -237,7 +242,7 @@ def stated(statement: RateStatement) -> Data:
     parameters.append({"name": STEP_SIZE, "low": ["<", "0"] if statement.limits else highs[0], "highs": highs})
     symbols = {name: symbol(name) for name in units}
     for name, unit in OF_THE_PROBLEM.items():
-        if unit and fields["problem"][name]:
+        if unit and fields["problem"].get(name):
             fields["problem"][name] = with_L(expression(fields["problem"][name], symbols), unit)
     bound: Data = {"factor": with_L(statement.factor, 0)}
     for part, terms in (("start", statement.start), ("floor", statement.floor)):
@@ -268,8 +273,12 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
     limits = tuple(read(high.formula) for high in step_size.highs)
     assumed: Data = {name: int(problem[name] == ANY) for name in ERRORS if problem[name] is not None}
     assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
+    question = question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters)
+    if question.setting.consensus:
+        window = max(1, len(certificate["steps"]) // question.steps)
+        question = replace(question, steps=window * question.steps).assuming(window=window)
     return RateStatement(
-        question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters),
+        question,
         take=Take(certificate["take"]),
         parameters=tuple(parameters),
         values={name: value for name, value in varying(values).items() if name != STEP_SIZE},
@@ -302,7 +311,13 @@ def question_for(
 
     hyper = {name: number(value) for name, value in values.items()}
     problem = {**assumed, **{name: hyper.pop(name) for name in (*OF_THE_PROBLEM, "mixing") if name in hyper}}
-    if values["n"].free_symbols:
+    if values["n"].free_symbols and "sampled" in values:
+        share = substituted(values["sampled"] / values["n"], point)
+        multiple = SOME_WORKERS if values["sampled"].free_symbols else int(values["sampled"])
+        problem |= {"sampled": multiple * int(share.p), "n": multiple * int(share.q)}
+    elif values["n"].free_symbols:
         problem["n"] = SOME_WORKERS
-    compressor = {name: problem.pop(name) for name in ("delta", "omega", "Delta2") if name in problem}
-    return rate_question(method, hyper, problem | {"compressor": compressor or None})
+    compressor = {name: problem.pop(name) for name in ("delta", "omega", "Delta2") if name in problem} or None
+    if downlink := {field: problem.pop(name) for name, field in OF_THE_DOWNLINK.items() if name in problem}:
+        return rate_question(method, hyper, problem | {"compressor": {"uplink": compressor, "downlink": downlink}})
+    return rate_question(method, hyper, problem | {"compressor": compressor})

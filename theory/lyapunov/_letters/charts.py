@@ -20,6 +20,7 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.traced.graph import Graph, Path
 from verify_rates.solvers.traced.measure import TracedMeasure, _exact_paths
 from verify_rates.theory.lyapunov._letters.linear import divides
+from verify_rates.theory.lyapunov._letters.sample import SampleInLetters
 from verify_rates.theory.lyapunov._letters.scalars import (
     Exponents,
     Scalar,
@@ -31,7 +32,7 @@ from verify_rates.theory.lyapunov._letters.scalars import (
     terms_of,
     value_at,
 )
-from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, RateStatement
+from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, RateStatement, with_values
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
@@ -65,7 +66,17 @@ class WorldInLetters(RandomRound):
     def _new_sample(self, p: Fraction) -> SampleMap:
         """The checker gives a sample a number among the unknowns, and a certificate names columns by these."""
         next(self.unknowns)
+        n = self.setting.n
+        if self.setting.sampled and isinstance(n, Sym):
+            return SampleInLetters(self.past, p, n, lambda like, has_mean: self.unknown(like, mean=has_mean))
         return super()._new_sample(p)
+
+    def _sampled(self, call: int, v: Vec) -> Vec:
+        if not isinstance(self.sample, SampleInLetters):
+            return super()._sampled(call, v)
+        image, identities = self.sample.applied(call, v)
+        self.matrix_conditions += self.sample.conditions(identities)
+        return image
 
     def _across(self, relation: Relation, p: Point, q: Point) -> Products:
         """Where n is a parameter, the inequality for any number of workers."""
@@ -131,13 +142,17 @@ class Chart:
 
     @cached_property
     def plain(self) -> dict[str, Parameter]:
-        """The parameters that stand for mu and for n and do nothing else, by their field."""
+        """The parameters that stand for mu and for n and do nothing else, by their field.
+
+        With a sample of a fixed size, that of n is the size: n is then the size over a share.
+        """
         statement = self.statement
         plain = {}
         for field, parameter in itertools.product(PLAIN_FIELDS, statement.parameters):
             others = [value for name, value in statement.values.items() if name not in (field, "sampled")]
             is_alone = parameter.name not in _names_in(*others, *statement.limits)
-            if is_alone and getattr(statement.values.get(field), "name", None) == parameter.name:
+            value = statement.values.get("sampled" if field == "n" and "sampled" in statement.values else field)
+            if is_alone and getattr(value, "name", None) == parameter.name:
                 plain[field] = parameter
         return plain
 
@@ -209,10 +224,8 @@ class Chart:
     def question(self) -> Question:
         """The statement's, with functions in place of its numbers."""
         question = self.statement.question
-        fields = self._fields | {STEP_SIZE: self.values[STEP_SIZE]}
-        hyper = {name: value for name, value in fields.items() if name in question.hyper._fields}
-        assumed = {name: value for name, value in self._fields.items() if name not in hyper}
-        return replace(question, hyper=question.hyper._replace(**hyper)).assuming(**assumed)
+        step_size = {STEP_SIZE: self.values[STEP_SIZE]} if STEP_SIZE in question.hyper._fields else {}
+        return with_values(question, self._fields | step_size)
 
     @cached_property
     def round(self) -> RoundInLetters:

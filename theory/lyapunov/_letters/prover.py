@@ -29,7 +29,7 @@ from verify_rates.theory.symbolic._scripts.random_round import Letter
 MAX_SECONDS = 60.0  # of CPU time
 MAX_NEEDED_CUTS = 4  # in a row, for the limits of the step size
 MAX_FURTHER_CUTS = 2  # in a row, for sizes that are no monomials
-TRIAL_DEPTH = 9  # a form must have a proof where all variables are 2^-depth
+TRIAL_DEPTH = 8  # a form must have a proof where all variables are 2^-depth
 DIFFERENT_SLOPES = 0.5
 CONSTANT_DIGITS = 2
 NEARLY_LONGEST = fmpq(63, 64)  # a given limit may leave no room at all

@@ -6,7 +6,7 @@ import enum
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar, cast
 
 import sympy as sp
 
@@ -15,6 +15,7 @@ from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.worst_case.question import Question
 
 STEP_SIZE = "gamma"
+OF_THE_DOWNLINK = {"delta_down": "delta", "omega_down": "omega"}  # the names of the server's constants in a statement
 Value = TypeVar("Value")
 
 
@@ -80,6 +81,7 @@ class RateStatement:
     ----------
     question : the same at some numbers, with L = 1.  What ``values`` does not replace stays as it is there.
     values : of hyper-parameters, and of fields of the setting such as mu, n, delta, omega or the pair mixing.
+        The downlink has delta_down or omega_down.
     limits : without any, the step size is that of ``values`` or of the question.
     start, floor : the multiple of D, and of each constant of noise and heterogeneity.
     constants : unknown ones, with a guess at each.  The start and the floor are affine in them.
@@ -112,6 +114,16 @@ class RateStatement:
     def shortened(self, divisor: int) -> RateStatement:
         """The same bound for shorter steps only."""
         return replace(self, limits=tuple(limit / divisor for limit in self.limits))
+
+
+def with_values(question: Question, values: Mapping[str, object]) -> Question:
+    """The question with these values of hyper-parameters and of the problem's constants."""
+    hyper = {name: value for name, value in values.items() if name in question.hyper._fields}
+    assumed = {name: value for name, value in values.items() if name not in hyper}
+    if downlink := question.setting.downlink:
+        of_server = {field: assumed.pop(name) for name, field in OF_THE_DOWNLINK.items() if name in assumed}
+        assumed["downlink"] = downlink._replace(**cast("dict[str, Fraction]", of_server))
+    return replace(question, hyper=question.hyper._replace(**hyper)).assuming(**assumed)
 
 
 def substituted(expression: sp.Expr, values: Mapping[str, sp.Expr | Fraction | int]) -> sp.Expr:

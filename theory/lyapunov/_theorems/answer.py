@@ -157,12 +157,8 @@ def _obstacles(question: Question) -> Iterator[str]:
         yield "a method without a step size gamma"
     if setting.others or setting.groups or setting.functions.name not in ("smooth", "smooth_strongly_convex"):
         yield "other problems than one smooth function for each of many like workers"
-    if setting.downlink:
-        yield "a downlink with a class of its own; give one compressor for both links"
-    if setting.sampled:
-        yield "a sample of a fixed size; without sampled, every worker takes part with the probability p"
-    if setting.pl or setting.consensus or setting.adversary:
-        yield "pl, consensus, or any delays or coins"
+    if setting.pl or setting.adversary:
+        yield "pl, or any delays or coins"
     if not ScriptedRound(question).words.isdisjoint((Word.OPERATE, Word.SAME_GRAD)):
         yield "nonlinear operators, or two gradients on one sample"
     if ScriptedRound(question).states_conditions:
@@ -175,6 +171,8 @@ def _unit_question(question: Question) -> Question:
     delta = None if setting.omega is not None else setting.delta
     gamma = question.hyper._asdict()["gamma"] * setting.L
     question = replace(question, hyper=question.hyper._replace(gamma=gamma))
+    if setting.downlink and setting.downlink.omega is not None:
+        question = question.assuming(downlink=setting.downlink._replace(delta=None))
     return question.assuming(L=ONE, mu=Fraction(setting.mu / setting.L), delta=delta)
 
 

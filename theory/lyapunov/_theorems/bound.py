@@ -121,6 +121,11 @@ def _at(term: Monomial, step: Monomial) -> Monomial:
     return term * factor(STEP_SIZE, -power) * step**power
 
 
+def printed(expression: sp.Expr, finding: Finding) -> list[Monomial]:
+    """The terms of an expression of the statement."""
+    return monomials_of(finding.sketch.in_sizes(expression), finding.statement.parameters)
+
+
 def bound_of(finding: Finding) -> LetterBound:
     """What a statement with L = 1 says for every L.  Its constants are rounded up."""
     statement, units = finding.statement, finding.sketch.units
@@ -129,16 +134,14 @@ def bound_of(finding: Finding) -> LetterBound:
     chart_round = finding.sketch.round
 
     def single(expression: sp.Expr, unit: int) -> Monomial:
-        (monomial,) = monomials_of(expression, statement.parameters)
+        (monomial,) = printed(expression, finding)
         return monomial.with_unit(unit)
 
     def terms(multiples: Mapping[Letter, sp.Expr]) -> list[Monomial]:
         own = []
         for letter, multiple in multiples.items():
             name = "F0" if letter is Letter.D and not chart_round.setting.minimiser else str(letter)
-            scaled = (
-                one.with_unit(units[None] - units[letter]) for one in monomials_of(multiple, statement.parameters)
-            )
+            scaled = (one.with_unit(units[None] - units[letter]) for one in printed(multiple, finding))
             own += [(one * factor(name)).rounded_up() for one in scaled]
         return sorted(own, key=_order)
 

@@ -20,7 +20,7 @@ from verify_rates.theory.lyapunov._letters.reading import Form
 from verify_rates.theory.lyapunov._letters.scalars import Exponents
 from verify_rates.theory.lyapunov._letters.statement import NoProof, RateStatement, symbol
 from verify_rates.theory.lyapunov._letters.system import System
-from verify_rates.theory.lyapunov._theorems.sketch import GAMMA, N, Sketch
+from verify_rates.theory.lyapunov._theorems.sketch import GAMMA, Sketch
 from verify_rates.theory.lyapunov._theorems.step_law import (
     BELOW_TRIVIAL,
     GENEROUS,
@@ -100,10 +100,11 @@ def _family(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None) -> tuple[
     floor: dict[Letter, sp.Expr] = {}
     parts = _parts(sketch)
     shares = sp.Mul(*(one.share for one in sketch.own))
+    over_n = sketch.workers.share
     for part in parts:
         terms = floor if part.in_floor else start
         is_split = part.in_floor and sketch.question.setting.n != 1
-        share = (1 / N if part.over_n else 1 - 1 / N) if is_split else 1
+        share = (over_n if part.over_n else 1 - over_n) if is_split else 1
         terms[part.letter] = (
             terms.get(part.letter, 0) + symbol(part.name) * share * _unit(sketch, part) / shares**part.hardness
         )
@@ -248,7 +249,8 @@ def conjecture(sketch: Sketch, limits: tuple[sp.Expr, ...], terms: Sequence[Term
     bases = [GAMMA, *(one.share for one in sketch.scaled)]
     for number, (part, exponents, guess, _) in enumerate(terms, 1):
         constants[f"C{number}"] = guess
-        term = symbol(f"C{number}") * _unit(sketch, part) * sp.Mul(*map(pow, bases, exponents)) / N ** int(part.over_n)
+        term = symbol(f"C{number}") * _unit(sketch, part) * sp.Mul(*map(pow, bases, exponents))
+        term *= sketch.workers.share ** int(part.over_n)
         own = floor if part.in_floor else start
         own[part.letter] = own.get(part.letter, 0) + term
     return sketch.statement(limits, start, floor, constants)

@@ -11,7 +11,14 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.solvers.traced.latex import parameter_symbol
-from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, Range, substituted, symbol
+from verify_rates.theory.lyapunov._letters.statement import (
+    OF_THE_DOWNLINK,
+    STEP_SIZE,
+    Parameter,
+    Range,
+    substituted,
+    symbol,
+)
 
 DIGITS = 3  # of a constant that is rounded up
 UNITS = {STEP_SIZE: -1, "mu": 1}  # powers of L
@@ -25,6 +32,7 @@ IN_LATEX = {
     "eps": (r"\epsilon", 1),
 }
 OF_THE_PROBLEM = {"mu": r"\mu", "delta": r"\delta", "omega": r"\omega"}
+OF_THE_PROBLEM |= {name: rf"\{field}_{{\mathrm{{down}}}}" for name, field in OF_THE_DOWNLINK.items()}
 FIRST = ("c", "C", STEP_SIZE, "L")
 LAST = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2", "D", "F0", "mu", "n", "k", "eps")
 Power = Fraction | int

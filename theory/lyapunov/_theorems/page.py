@@ -15,6 +15,7 @@ from verify_rates.theory.lyapunov._letters.scalars import Scalar, Sym, expressio
 from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, symbol
 from verify_rates.theory.lyapunov._theorems.bound import LetterBound
 from verify_rates.theory.lyapunov._theorems.monomials import DIGITS, Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.lyapunov._theorems.sketch import Sketch
 from verify_rates.theory.lyapunov._theorems.wording import Wording
 from verify_rates.theory.lyapunov.readable._lyapunov import lyapunov_blocks
 from verify_rates.theory.symbolic.assumptions._sentences import listed
@@ -40,7 +41,7 @@ def page(wording: Wording, with_proof: bool) -> list[Environment]:
         kind="theorem" if proof else "conjecture",
     )
     theorem = Environment(stated.kind, [*stated.blocks, *_complexity(wording)])
-    return [theorem, _proof(setting, bound, proof)] if proof and with_proof else [theorem]
+    return [theorem, _proof(setting, wording, proof)] if proof and with_proof else [theorem]
 
 
 def _complexity(wording: Wording) -> Iterator[Block]:
@@ -54,9 +55,9 @@ def _complexity(wording: Wording) -> Iterator[Block]:
 class _Letters:
     """Writes the functions on a chart in the parameters."""
 
-    def __init__(self, chart: Chart) -> None:
+    def __init__(self, chart: Chart, sketch: Sketch) -> None:
         self.chart = chart
-        self.variables = [symbol(STEP_SIZE), *(parameter.variable for parameter in chart.parameters)]
+        self.variables = [symbol(STEP_SIZE), *(sketch.in_sizes(one.variable) for one in chart.parameters)]
         first = next((k for k, cut in enumerate(chart.cuts) if 0 in cut), len(chart.cuts))
         self._cut(chart.cuts[:first])
         self.variables[0] /= expression_of(replace(chart, cuts=chart.cuts[:first]).limit, self.variables)
@@ -129,9 +130,9 @@ def _descent(bound: LetterBound, proof: LetterProof, letters: _Letters) -> tuple
     return descent, [Paragraph(f"The constants below are not negative, with {listed([f'${one}$' for one in limits])}.")]
 
 
-def _proof(setting: Setting, bound: LetterBound, proof: LetterProof) -> Environment:
+def _proof(setting: Setting, wording: Wording, proof: LetterProof) -> Environment:
     own = proof.charts[0]
-    letters = _Letters(own.chart)
+    letters = _Letters(own.chart, wording.finding.sketch)
     program = own.proof.program
     weights = [list(map(letters.weight, function)) for function in own.proof.weights]
     remark = LEADING * letters.is_rounded
@@ -141,5 +142,5 @@ def _proof(setting: Setting, bound: LetterBound, proof: LetterProof) -> Environm
     opening = "By scaling the functions, assume $L = 1$."
     if len(proof.charts) > 1:
         opening += f" The region is cut into {len(proof.charts)} parts with their own weights; these are the first's."
-    descent, limits = _descent(bound, proof, letters)
+    descent, limits = _descent(wording.bound, proof, letters)
     return _page.proof(setting, [Paragraph(opening), *lyapunov, *limits], descent)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import enum
 import itertools
+import math
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from fractions import Fraction
@@ -10,18 +12,28 @@ from typing import NamedTuple
 
 import sympy as sp
 
-from verify_rates.errors import Unsupported
-from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, NoProof, Parameter, Range
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory.lyapunov._letters.statement import OF_THE_DOWNLINK, STEP_SIZE, NoProof, Parameter, Range
 from verify_rates.theory.lyapunov._theorems.monomials import FIRST, LAST
-from verify_rates.theory.lyapunov._theorems.sketch import Sketch, Values
+from verify_rates.theory.lyapunov._theorems.sketch import SHARE, Sketch, Values
 from verify_rates.theory.lyapunov._theorems.step_law import Steps
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, MIXINGS
+from verify_rates.theory.symbolic._scripts.script import MIXINGS, Word
+from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 
 MAX_OWN = 3  # parameters besides the step size, mu and n
 RESERVED = (*FIRST, *LAST, "t", "s", "delta", "omega")  # a theorem uses these names, so such a hyper-parameter stays
+CONSENSUS = "P"
 TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
+
+
+class Freed(enum.IntEnum):
+    """The last numbers that become parameters."""
+
+    CONSTANTS = enum.auto()
+    FURTHER_CONSTANTS = enum.auto()
+    HYPERS = enum.auto()
 
 
 class Constant(NamedTuple):
@@ -32,26 +44,65 @@ class Constant(NamedTuple):
     share: Fraction
 
 
+def _of_compressor(setting: Setting, link: str = "") -> Iterator[Constant]:
+    if setting.omega is not None:
+        omega = Parameter(f"omega{link}", Range.ODDS)
+        yield Constant(omega, {omega.name: omega.symbol}, 1 / (1 + setting.omega))
+    elif setting.delta is not None:
+        delta = Parameter(f"delta{link}")
+        yield Constant(delta, {delta.name: delta.symbol}, setting.delta)
+
+
 def _constants(sketch: Sketch) -> Iterator[Constant]:
     setting = sketch.question.setting
     words = ScriptedRound(sketch.question).words
-    if not words.isdisjoint(COMPRESSIONS):
-        if setting.omega is not None:
-            omega = Parameter("omega", Range.ODDS)
-            yield Constant(omega, {"omega": omega.symbol}, 1 / (1 + setting.omega))
-        elif setting.delta is not None:
-            delta = Parameter("delta")
-            yield Constant(delta, {"delta": delta.symbol}, setting.delta)
+    if Word.COMPRESS in words or (Word.COMPRESS_SHARED in words and not setting.downlink):
+        yield from _of_compressor(setting)
+    if setting.consensus:
+        return
     if setting.mixing and not words.isdisjoint(MIXINGS) and max(map(abs, setting.mixing)) < 1:
         s = Parameter("s", Range.COMPLEMENT)
         low = -s.symbol if setting.mixing[0] < 0 or not setting.mixing[1] else sp.S.Zero
         yield Constant(s, {"mixing": (low, s.symbol)}, 1 - max(map(abs, setting.mixing)))
 
 
+def _further_constants(sketch: Sketch) -> Iterator[Constant]:
+    """Like hyper-parameters, they keep their numbers if they stand in the way."""
+    setting = sketch.question.setting
+    if setting.consensus:
+        consensus = Parameter(CONSENSUS)
+        yield Constant(consensus, {"consensus": consensus.symbol}, setting.consensus)
+    if setting.sampled:
+        yield from _of_sample(sketch)
+    if setting.downlink and Word.COMPRESS_SHARED in ScriptedRound(sketch.question).words:
+        yield from _of_compressor(setting.compressing(shared=True), "_down")
+
+
+def _of_sample(sketch: Sketch) -> Iterator[Constant]:
+    """The share m/n.  If the step samples by itself, its probability must be a hyper-parameter, which is that share."""
+    question = sketch.question
+    share = Parameter(SHARE)
+    number = question.setting.sampled_share
+    values = {"n": sketch.workers.symbol / share.symbol}
+    if question.setting.sampled_means:
+        yield Constant(share, values, number)
+        return
+    hypers = {name: value for name, value in question.hyper._asdict().items() if not isinstance(value, int)}
+    for name in (name for name, value in hypers.items() if name not in RESERVED and math.isclose(value, number)):
+        own = {**values, name: share.symbol}
+        with suppress(Unsupported, UsageError):
+            if sketch.with_parameter(share, own).round.participation != 1:
+                yield Constant(share, own, number)
+                return
+
+
 def shared_names(sketch: Sketch) -> list[str]:
     """The hyper-parameters that have the name of a parameter of the problem."""
     setting = sketch.question.setting
     taken = {"L", *["mu"] * bool(setting.mu), *["n"] * (setting.n != 1)}
+    taken |= {SHARE, "sampled"} if setting.sampled else set()
+    taken |= {CONSENSUS, "consensus"} if setting.consensus else set()
+    taken |= set(OF_THE_DOWNLINK if setting.downlink else ())
     for parameter, values, _ in _constants(sketch):
         taken |= {parameter.name, *values}
     return [name for name in sketch.question.hyper._fields if name in taken]
@@ -88,13 +139,23 @@ def _with_ties(sketch: Sketch, constant: Constant, hypers: dict[str, Fraction]) 
         yield sketch.with_parameter(parameter, {**values, name: tied})
 
 
-def with_parameters(sketch: Sketch, frees_hypers: bool = True) -> Sketch:
-    """The constants of the compressor and of the network come first, and then the hyper-parameters."""
+def freedoms(sketch: Sketch) -> list[Freed]:
+    """Those that are worth a try, the widest first."""
+    has_further = any(_further_constants(sketch))
+    return [Freed.HYPERS, *[Freed.FURTHER_CONSTANTS] * has_further, Freed.CONSTANTS]
+
+
+def with_parameters(sketch: Sketch, freed: Freed = Freed.HYPERS) -> Sketch:
+    """The constants of the compressor and of the network come first, and the hyper-parameters last."""
     hypers = free_hypers(sketch)
     for constant in _constants(sketch):
         candidates = _with_ties(sketch, constant, hypers)
         sketch = (_first_viable(candidates) or sketch) if hypers else next(candidates)
-    for name in hypers if frees_hypers else ():
+    for constant in _further_constants(sketch) if freed >= Freed.FURTHER_CONSTANTS else ():
+        if len(sketch.own) < MAX_OWN:
+            others = {name: value for name, value in hypers.items() if name not in constant.values}
+            sketch = _first_viable(_with_ties(sketch, constant, others)) or sketch
+    for name in hypers if freed is Freed.HYPERS else ():
         if name not in sketch.values and len(sketch.own) < MAX_OWN:
             parameters = (Parameter(name, kind) for kind in (Range.SHARE, Range.COMPLEMENT))
             sketch = _first_viable(sketch.with_parameter(one, {name: one.symbol}) for one in parameters) or sketch

@@ -18,7 +18,7 @@ from verify_rates.theory.lyapunov._letters.proof import LetterProof
 from verify_rates.theory.lyapunov._letters.prover import ladder
 from verify_rates.theory.lyapunov._letters.statement import NoProof, NoProofAtPoint, RateStatement
 from verify_rates.theory.lyapunov._theorems.floor_law import Term, conjecture, floor_terms
-from verify_rates.theory.lyapunov._theorems.parameters import with_parameters
+from verify_rates.theory.lyapunov._theorems.parameters import freedoms, with_parameters
 from verify_rates.theory.lyapunov._theorems.sketch import Sketch
 from verify_rates.theory.lyapunov._theorems.step_law import StepLaw, Steps
 from verify_rates.theory.lyapunov.proof.rate_program import Take
@@ -109,7 +109,7 @@ def finding_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Fi
 def _variants(sketch: Sketch) -> Iterator[Sketch]:
     """The quickest first.  A method such as EF21 makes its progress in the gap, and not in the distance."""
     question = sketch.question
-    mixes = Word.GOSSIP in ScriptedRound(question).words
+    mixes = Word.GOSSIP in ScriptedRound(question).words and not question.setting.consensus
     for one_matrix in sorted({sketch.one_matrix, mixes}):
         own = replace(sketch, one_matrix=one_matrix)
         yield own
@@ -119,13 +119,13 @@ def _variants(sketch: Sketch) -> Iterator[Sketch]:
 
 
 def _findings(first: Sketch, clock: Clock) -> Iterator[Finding | NoProof]:
-    """If the hyper-parameters stand in the way, they keep their numbers."""
+    """If the hyper-parameters stand in the way, they keep their numbers, and then further constants do."""
     tried = []
-    for variant, frees_hypers in itertools.product(_variants(first), (True, False)):
+    for variant, freed in itertools.product(_variants(first), freedoms(first)):
         try:
             with time_limit(clock.left):
                 clock.report("choosing the parameters")
-                sketch = with_parameters(variant, frees_hypers)
+                sketch = with_parameters(variant, freed)
             if sketch not in tried:
                 tried.append(sketch)
                 yield finding_for(sketch, clock)

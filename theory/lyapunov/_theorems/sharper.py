@@ -11,7 +11,7 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, Range
+from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter
 from verify_rates.theory.lyapunov._theorems.floor_law import conjecture
 from verify_rates.theory.lyapunov._theorems.search import Clock, Finding, decided, with_roots
 from verify_rates.theory.lyapunov._theorems.step_law import HETEROGENEITY, Steps, in_halves, rays
@@ -32,7 +32,7 @@ def _helpers(finding: Finding) -> list[Parameter]:
     averages = setting.n != 1 and (setting.omega is not None or not sketch.round.words.isdisjoint(SAMPLES))
     is_exact = not any(letter in finding.statement.floor for letter in HETEROGENEITY)
     settles = sketch.take is Take.LAST and is_exact and not sketch.scales_mu
-    return [Parameter("mu")] * settles + [Parameter("n", Range.RECIPROCAL)] * averages
+    return [Parameter("mu")] * settles + [sketch.workers] * averages
 
 
 def covering(slopes: Mapping[Halves, int], choices: Sequence[Sequence[int]]) -> Sequence[Halves]:
@@ -66,7 +66,7 @@ def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
     constant = sp.cancel(finding.statement.limits[0] / finding.law.limit(sketch)) * finding.law.constant
     powers = ([shares[name] ** sp.Rational(half, 2) for name, half in zip(most, one, strict=True)] for one in chosen)
     limits = [constant * sp.Mul(*factors) for factors in powers]
-    return (constant, *limits) if np.min(chosen) < 0 else tuple(limits)
+    return (constant, *limits) if all(min(one) < 0 for one in chosen) else tuple(limits)
 
 
 def sharper(finding: Finding, clock: Clock) -> Finding:

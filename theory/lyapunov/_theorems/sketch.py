@@ -19,6 +19,7 @@ from verify_rates.theory.lyapunov._letters.statement import (
     Parameter,
     Range,
     RateStatement,
+    substituted,
     symbol,
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
@@ -28,7 +29,9 @@ from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, combination
 from verify_rates.theory.worst_case.question import Question
 
-GAMMA, MU, N = map(symbol, (STEP_SIZE, "mu", "n"))
+GAMMA, MU = map(symbol, (STEP_SIZE, "mu"))
+SHARE = "share"  # of the workers that a sample of a fixed size has
+SIZES = ("m", "S", "M")  # of a sample; the first that the method does not use
 Values = Mapping[str, sp.Expr | tuple[sp.Expr, sp.Expr]]
 Bound = Mapping[Letter, sp.Expr]
 
@@ -62,6 +65,23 @@ class Sketch:
         return self._rooted([*self.own, *[Parameter("mu")] * self.scales_mu])
 
     @property
+    def workers(self) -> Parameter:
+        """n, or the size of the sample.  Then n is that over a share, so the size runs from 1 to n."""
+        question = self.question
+        taken = {*question.hyper._fields, *question.method.kinds}
+        size = next((name for name in SIZES if name not in taken), "sampled")
+        return Parameter(size if question.setting.sampled else "n", Range.RECIPROCAL)
+
+    @property
+    def frees_share(self) -> bool:
+        """Whether the share of a sample of a fixed size is a parameter."""
+        return bool(self.question.setting.sampled) and any(one.name == SHARE for one in self.own)
+
+    def in_sizes(self, expression: sp.Expr) -> sp.Expr:
+        """With m/n in place of the sample's share, as a theorem is printed."""
+        return substituted(expression, {SHARE: self.workers.symbol / symbol("n")} if self.frees_share else {})
+
+    @property
     def letters(self) -> list[Letter]:
         """The constants of noise and heterogeneity that are not 0."""
         setting = self.question.setting
@@ -76,8 +96,10 @@ class Sketch:
             parameters.append(Parameter("mu"))
             values["mu"] = MU
         if setting.n != 1:
-            parameters.append(Parameter("n", Range.RECIPROCAL))
-            values["n"] = N
+            parameters.append(self.workers)
+            values.setdefault("n", self.workers.symbol * sp.Rational(*(1 / setting.sampled_share).as_integer_ratio()))
+        if setting.sampled:
+            values["sampled"] = self.workers.symbol
         bare = RateStatement(self.question, self.take, self._rooted(parameters), values, limits, sp.S.One, {}, {})
         return replace(bare, one_matrix=self.one_matrix)
 

@@ -137,7 +137,14 @@ class Steps:
             guess = 2 * before - top if max(depths) > NEAR else top - NEAR
             least = before - MAX_SLOPE * NEAR
         point = _point(depths)
-        low, _ = self._below(guess, least, point)
+        try:
+            low, _ = self._below(guess, least, point)
+        except NoProof:
+            if sum(map(bool, depths)) < 2:
+                raise
+            with suppress(NoProof):  # the last centre lay on an axis, too far away; come from moderate parameters
+                self._near = self.family.walk([max(1, depth) for depth in (round(self.unit - least) - NEAR, *depths)])
+            low, _ = self._below(guess, least, point)
         while low < FAR and self.works(low + 1, point):
             low += 1
         width = 1.0

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import replace
 from fractions import Fraction
 from itertools import product
 from typing import cast
@@ -12,9 +11,10 @@ from typing import cast
 import numpy as np
 
 from verify_rates.theory.lyapunov._letters.scalars import scalar_of
-from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, RateStatement
+from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, Range, RateStatement, with_values
 from verify_rates.theory.lyapunov._theorems.bound import LetterBound
 from verify_rates.theory.lyapunov._theorems.monomials import Monomial, monomials_of
+from verify_rates.theory.lyapunov._theorems.sketch import SHARE
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import MEASURES, Quadratics
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Letter
@@ -45,10 +45,10 @@ def _round_at(statement: RateStatement, shares: Shares, gamma: Fraction) -> Scri
         name: tuple(scalar_of(end, values) for end in value) if isinstance(value, tuple) else scalar_of(value, values)
         for name, value in statement.values.items()
     }
-    question = statement.question
-    hyper = {name: fields.pop(name) for name in question.hyper._fields if name in fields}
-    fields |= {"n": int(values["n"])} if "n" in fields else {}
-    return ScriptedRound(replace(question, hyper=question.hyper._replace(gamma=gamma, **hyper)).assuming(**fields))
+    counts = {name: cast(Fraction, fields[name]) for name in ("n", "sampled") if name in fields}
+    multiple = math.lcm(*(count.denominator for count in counts.values()))
+    fields |= {name: int(multiple * count) for name, count in counts.items()}
+    return ScriptedRound(with_values(statement.question, fields | {STEP_SIZE: gamma}))
 
 
 def _squared_bias(round: ScriptedRound, scalings: tuple[Fraction, ...]) -> float:
@@ -98,6 +98,8 @@ def _reached(statement: RateStatement, term: Monomial, floor: Callable[[Scripted
     if not matches(near, gamma * FAR / NEAR, term.power(STEP_SIZE)):
         return []
     names = [STEP_SIZE] * bool(term.power(STEP_SIZE))
+    if statement.question.setting.sampled and term.power("n"):  # a larger sample of the same share moves n too
+        return names
     for parameter in statement.parameters:
         (share,) = monomials_of(parameter.share, [parameter])
         ((name, sign),) = share.powers.items()
@@ -125,7 +127,7 @@ def remarks(statement: RateStatement, bound: LetterBound) -> Iterator[str]:
     """One for the step size, and one for the floor."""
     if statement.question.measure not in MEASURES or statement.question.setting.G2 is not None:
         return
-    own = (one for one in statement.parameters if one.name not in ("mu", "n"))
+    own = (one for one in statement.parameters if one.range is not Range.RECIPROCAL and one.name not in ("mu", SHARE))
     if hard := [parameter for parameter in own if _diverges(statement, parameter)]:
         factors = listed([name for one in hard for name in monomials_of(one.share, [one])[0].powers])
         yield f"the limit's power of {factors} cannot be improved: quadratics diverge at {TOO_LONG} times the limit"

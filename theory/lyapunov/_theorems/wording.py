@@ -8,10 +8,11 @@ from fractions import Fraction
 from functools import cached_property
 
 from verify_rates.theory.lyapunov._letters.charts import Chart
-from verify_rates.theory.lyapunov._letters.statement import STEP_SIZE, Parameter, Range
-from verify_rates.theory.lyapunov._theorems.bound import LetterBound
-from verify_rates.theory.lyapunov._theorems.monomials import Monomial, factor, monomials_of
+from verify_rates.theory.lyapunov._letters.statement import OF_THE_DOWNLINK, STEP_SIZE, Parameter, Range
+from verify_rates.theory.lyapunov._theorems.bound import LetterBound, printed
+from verify_rates.theory.lyapunov._theorems.monomials import Monomial, factor
 from verify_rates.theory.lyapunov._theorems.search import Finding
+from verify_rates.theory.lyapunov._theorems.sketch import SHARE
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic.assumptions._record import Key
@@ -47,12 +48,17 @@ class Wording:
         question = sketch.question
         own = question.statement
         data = {key: value for key, value in self.asked.data.items() if key not in OF_THE_PROOF_AT_NUMBERS}
-        data |= {key: own[key] for key in ("hyper", "compressor") if key in own}
+        data |= {key: own[key] for key in ("hyper", "compressor", "downlink") if key in own}
+        values = self.finding.statement.values
+        data |= {key: str(values[key]) for key in ("sampled", "consensus") if key in values}
+        if of_server := {field: name for name, field in OF_THE_DOWNLINK.items() if name in values}:
+            data["downlink"] = of_server
         data[Key.STEPS_PER_ROUND] = question.steps
         if isinstance(question.measure, str):
             data["measure"] = question.measure
         parameters = {parameter.name for parameter in self.finding.statement.parameters}
-        return Statement(data, frozenset({"L", *map(str, sketch.letters), *parameters.difference(self.open_hypers)}))
+        letters = {"L", *map(str, sketch.letters), *parameters.difference(self.open_hypers), *values.keys() & {"n"}}
+        return Statement(data, frozenset(letters))
 
     def _is_closed(self, name: str) -> bool:
         """Whether the theorem covers the end of a range at which the step may go another way."""
@@ -68,9 +74,34 @@ class Wording:
         text = text.replace("?", (r"\le" if latex else "<=") if self._is_closed(name) else "<")
         return text.replace("@", factor(name).latex() if latex else name)
 
+    def _sizes(self, latex: bool) -> str:
+        """Of the sample and of all workers.  The share of the first may have kept its number."""
+        sketch = self.finding.sketch
+        at_most = r"\le" if latex else "<="
+        first = f"1 {at_most} {sketch.workers.name}"
+        if sketch.frees_share:
+            return f"{first} {at_most if self._is_closed(SHARE) else '<'} n"
+        part = Monomial({"n": 1}, sketch.question.setting.sampled_share)
+        return f"{first} = {part.latex() if latex else part.text()}"
+
+    def _ends_of_sizes(self) -> str:
+        """Whether the theorem covers a sample of all workers."""
+        sketch = self.finding.sketch
+        size = sketch.workers.name
+        whole = f"{size} and the number n of workers are whole numbers"
+        if not sketch.frees_share:
+            return whole
+        if self._is_closed(SHARE):
+            return f"{whole}; at {size} = n all take part, and n may be 1"
+        return f"{whole}; the step treats {size} = n apart, so ask for that without sampled"
+
     def region(self, latex: bool = False) -> list[str]:
         """The ranges, and last the limit of the step size.  The assumptions tell those of L and n."""
-        ranges = [self._range(one, latex) for one in self.finding.statement.parameters if one.name != "n"]
+        sketch = self.finding.sketch
+        has_sample = bool(sketch.question.setting.sampled)
+        of_workers = (sketch.workers.name, *[SHARE] * has_sample)
+        ranges = [self._range(one, latex) for one in self.finding.statement.parameters if one.name not in of_workers]
+        ranges += [self._sizes(latex)] if has_sample else []
         return [*ranges, self._range(Parameter(STEP_SIZE), latex).removesuffix("1") + self.bound.limit(latex)]
 
     def ties(self) -> dict[str, Monomial]:
@@ -78,7 +109,7 @@ class Wording:
         statement = self.finding.statement
         names = {parameter.name for parameter in statement.parameters}
         tied = (name for name in self.open_hypers[1:] if name not in names)
-        return {name: monomials_of(statement.values[name], statement.parameters)[0] for name in tied}
+        return {name: printed(statement.values[name], self.finding)[0] for name in tied}
 
     def _quantity(self, index: str) -> str:
         measure = self.statement.data["measure"]
@@ -121,6 +152,8 @@ class Wording:
         counted = "steps" if steps == 1 else f"rounds of {steps} steps"
         initial = "D = ||x_0 - x*||^2" if statement.has_minimiser else "F0 = f(x_0) - inf f"
         yield f"k counts {counted}, from {self.bound.first} on; x is the mean of the workers' models; {initial}"
+        if question.setting.sampled:
+            yield self._ends_of_sizes()
         yield from (assumption.text for assumption in statement.assumptions)
         if statement.draws:
             yield f"the bound holds {statement.expectation}"

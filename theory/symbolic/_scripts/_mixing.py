@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Sequence
 
 from verify_rates.theory.symbolic._scripts._matrix_facts import MatrixFacts, Mixing
@@ -74,6 +75,7 @@ class MixedPoints(AskedPoints):
         if is_new:
             if not self._matrices:
                 self._untouched = next(self.unknowns)
+                self.unknowns = itertools.count(self._untouched)  # certificates in letters name them by number
             self._matrices.append(call)
             self.mixings = []
         mixed = self._mixed(call, v)

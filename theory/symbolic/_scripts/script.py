@@ -258,7 +258,7 @@ class Writer(World):
             return Vec(v.mean)
         if setting.n is None:
             raise UsageError(SAMPLE_NEEDS_N)
-        share = Fraction(setting.sampled, setting.n)
+        share = setting.sampled_share
         return Vec(v.mean) + Vec(self.sample(deviations(v), share).mean) / share
 
     def consensus(self, x: Vec) -> Vec:
@@ -328,13 +328,15 @@ class Writer(World):
         return heads
 
     def _sampled(self, word: Word, v: Vec, p: Fraction) -> Vec:
-        n, drawn = self.setting.n, self.setting.sampled
         if p in (0, 1):
             return p * v
-        if n is None:
+        if self.setting.n is None:
             raise UsageError(SAMPLE_NEEDS_N)
-        if drawn:  # the step's p may be the double that is nearest to this
-            p = Fraction(drawn, n)
+        if self.setting.sampled:
+            share = self.setting.sampled_share
+            if p != share and not (isinstance(p, Fraction) and isinstance(share, Fraction)):
+                self.refuse("sample", "its probability must be the share of the sampled workers for all parameters")
+            p = share  # a number may be the double that is nearest to this
         return p * v + self._result(Call(word, v, p=p))
 
     def each(self, p: Fraction, a: Vec, b: Vec) -> Vec:

@@ -268,9 +268,13 @@ def downlink(record: Record) -> Iterator[Sentence]:
     for name, says in (("delta", contractive), ("omega", unbiased), ("", one_compressor)):
         for text, latex in says(server):
             value = constants.get(name, 0)
+            is_letter = isinstance(value, str)  # as in a theorem for all its values
+            plain, typeset = (
+                (value, rf"\{name}_{{\mathrm{{down}}}}") if is_letter else (as_text(value), as_typed(value))
+            )
             yield Sentence(
-                re.sub(r"\bC\b", "C_down", text).replace("@", as_text(value)),
-                latex.replace(r"\mathcal C", DOWNLINK).replace("@", as_typed(value)),
+                re.sub(r"\bC\b", "C_down", text).replace("@", plain),
+                latex.replace(r"\mathcal C", DOWNLINK).replace("@", typeset),
             )
 
 

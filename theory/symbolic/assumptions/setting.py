@@ -113,6 +113,11 @@ class Setting:
         return replace(self, delta=self.downlink.delta, Delta2=None, omega=self.downlink.omega, downlink=None)
 
     @property
+    def sampled_share(self) -> Fraction:
+        """Of the workers, in a sample of a fixed size; 1 without one."""
+        return Fraction(1) * self.sampled / self.n if self.sampled and self.n else Fraction(1)
+
+    @property
     def unbiased(self) -> bool:
         """Whether some compressor is unbiased."""
         return self.omega is not None or (self.downlink is not None and self.downlink.omega is not None)

@@ -123,6 +123,8 @@ class Statement(Record):
         if row.name in self.letters:
             text = text.replace("@", row.name)
             latex = latex.replace("@", row.symbol or symbol(row.name))
+        elif isinstance(value, str):  # a theorem's own letter
+            text, latex = text.replace("@", value), latex.replace("@", value)
         elif isinstance(value, int | float) and "@" in text:
             text = text.replace("@", as_text(value))
             latex = _with_value(latex, row.symbol, as_typed(value))

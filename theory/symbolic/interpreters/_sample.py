@@ -14,6 +14,7 @@ from verify_rates.theory.symbolic.interpreters.past import Past
 from verify_rates.theory.symbolic.vectors.algebra import ONE, Vec, combination
 
 _ZERO = Vec(shared=False)
+OF_MEANS = "sample mean"
 NewUnknown = Callable[[Vec, bool], Vec]  # from a vector with the same past and size, and whether it has a mean
 
 
@@ -69,6 +70,10 @@ class SampleMap:
         earlier.append(latest)
         return latest.after, [identity for other in earlier for identity in self._moments(other, latest)]
 
+    def _of_deviations(self, n: int) -> Fraction:
+        """The variance of the mean of Z v, over the squared deviations of v."""
+        return self.p * (1 - self.p) / (n - 1)
+
     def _moments(self, first: _Image, second: _Image) -> Iterator[Identity]:
         (k, u, Zu, _), (m, v, Zv, _) = first, second
         variance = self.p * (1 - self.p)
@@ -79,8 +84,8 @@ class SampleMap:
                 yield Identity(("sample symmetry", k, m), ((ONE, Zu, v), (-ONE, u, Zv)))
         elif self.of and first.has_new_mean and second.has_new_mean:
             of_means = (ONE, Vec(Zu.mean, {}, False), Vec(Zv.mean, {}, False))
-            of_deviations = (-variance / (self.of - 1), Vec({}, u.dev, False), Vec({}, v.dev, False))
-            yield Identity(("sample mean", k, m), (of_means, of_deviations))
+            of_deviations = (-self._of_deviations(self.of), Vec({}, u.dev, False), Vec({}, v.dev, False))
+            yield Identity((OF_MEANS, k, m), (of_means, of_deviations))
         yield Identity(("sample square", k, m), tuple(term for term in of_square if term[0]))
 
 

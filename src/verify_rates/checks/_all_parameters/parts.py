@@ -32,7 +32,7 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 Terms = Mapping[Letter, sp.Expr]
-NEVER_HALVED = ("n", "mu")
+NEVER_HALVED = ("n", "sampled", "mu")
 HALF = sp.Rational(1, 2)
 
 

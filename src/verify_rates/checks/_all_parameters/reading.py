@@ -28,6 +28,8 @@ from verify_rates.theory.theorems._means import MEANS_AFTER_STEPS
 N, L = symbol("N"), symbol("L")
 ERRORS = (Letter.SIGMA2, Letter.ZETA2_STAR, Letter.ZETA2_SUP, Letter.G2, Letter.DELTA2)
 OF_THE_PROBLEM = {"n": Range.RECIPROCAL, "mu": Range.SHARE, "delta": Range.SHARE, "omega": Range.ODDS}
+SHARE = "sampled_share"  # with a sample of a fixed size, n is that size over this
+OF_A_SAMPLE = {SHARE: Range.SHARE, "sampled": Range.RECIPROCAL}
 OF_THE_METHOD = {"beta": Range.COMPLEMENT, "p": Range.SHARE}  # any other may be any positive number
 IN_WORDS = {Range.COMPLEMENT: "0 <= {} < 1", Range.SHARE: "0 < {} <= 1", Range.ODDS: "{} > 0"}
 UNITS = {STEP_SIZE: -1, "L": 1, "mu": 1}  # the powers of L with which they grow; all other parameters have none
@@ -145,6 +147,12 @@ def numbers_of(claim: Claim) -> tuple[str, tuple[int, ...], dict[str, sp.Expr]]:
     return count, COUNTS.get(count, (0,)), numbers
 
 
+def _has_sample(claim: Claim) -> bool:
+    """Whether the claim is about so many drawn workers.  Its bound need not name their number."""
+    names = letters_of(claim).union(claim.lets, claim.domain, *claim.grid, *claim.runs)
+    return "sampled" in names and "sampled" not in get_method(claim.method).hyper._fields
+
+
 class _Texts:
     """The claim's formulas without its definitions, in terms of the step size."""
 
@@ -155,6 +163,8 @@ class _Texts:
         self.known = {**_fixed_by_conditions(claim), **numbers}
         if claim.setting.n != "any":
             self.known["n"] = sp.Integer(claim.setting.n)
+        if _has_sample(claim):
+            self._draw_workers()
         _refuse_unless(self.known.get("L", 1) == 1, "the claim is about one value of L")
         self.is_scaled = "L" not in self.known
         self.known = {name: substituted(value, self.known) for name, value in self.known.items()}
@@ -167,6 +177,18 @@ class _Texts:
         others = letters_of(claim) & {*SQUARES, *LIMITS} - {*ERRORS, "V0", self.start} - free_names(claim)
         _refuse_unless(not others, f"a rate does not know {min(others, default='')}")
         self._free_step_size()
+
+    def _draw_workers(self) -> None:
+        """The size of the sample and its share are parameters, so the size runs from 1 to n."""
+        claim = self.claim
+        _refuse_unless(SHARE not in {*letters_of(claim), *claim.lets, *self.hyper}, f"the claim uses the name {SHARE}")
+        _refuse_unless("n" not in {*self.known, *claim.lets}, "a sample needs any number of workers")
+        self.taken |= OF_A_SAMPLE.keys()
+        if "sampled" in claim.lets:
+            self.known["sampled"] = self.read(parse(claim.lets["sampled"]))
+        size = self.known.get("sampled", symbol("sampled"))
+        _refuse_unless(size.is_Integer or size == symbol("sampled"), "the size of the sample is a formula")
+        self.known["n"] = size / symbol(SHARE)
 
     @property
     def start(self) -> str:
@@ -268,6 +290,9 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
         of_problem.append("mu")
     values |= {field: texts.read(symbol(field)) for field in of_problem}
     ranges = {field: OF_THE_PROBLEM[field] for field in of_problem}
+    if _has_sample(claim):
+        values["sampled"] = texts.read(symbol("sampled"))
+        ranges |= OF_A_SAMPLE
     ranges |= {field: OF_THE_METHOD.get(field, Range.ODDS) for field in texts.hyper if field != STEP_SIZE}
     if "gossip" in check_kinds(method, hyper, steps_per_round):
         _refuse_unless("rho" not in free_names(claim), "the claim's rho is not that of the mixing matrix")

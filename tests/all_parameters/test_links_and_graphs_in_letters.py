@@ -1,0 +1,150 @@
+"""Theorems with a downlink that has a class of its own, and with mixing matrices that change."""
+
+from functools import cache
+from typing import NamedTuple
+
+import pytest
+from test_found_theorems import NONCONVEX, STRONG, assert_prints_its_certificate, without_numbers
+from test_samples_in_letters import forged, with_problem
+from test_theorem_certificates import sealed
+from with_tex import compiled
+
+import verify_rates as vr
+from verify_rates.proofs_check._parameters.checker import check_theorem
+from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check.checker import Refused
+from verify_rates.theory.lyapunov._theorems import parameters
+
+pytestmark = pytest.mark.slow
+
+
+class State(NamedTuple):
+    x: vr.Shared
+    e: vr.PerWorker
+    r: vr.Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+
+
+@vr.method(state=State, hyper=Hyper)
+def feedback_on_both_links(s, w, h, t):
+    owed = s.e + h.gamma * vr.grad(w, s.x)
+    sent = vr.compress(w, owed)
+    total = s.r + vr.mean(w, sent)
+    move = vr.compress(w, total)
+    return State(x=s.x - move, e=owed - sent, r=total - move)
+
+
+def on_links(uplink, downlink):
+    links = {"uplink": uplink, "downlink": downlink}
+    return vr.rate(feedback_on_both_links, {"gamma": 0.01}, compressor=links, **NONCONVEX).formula()
+
+
+@cache
+def at_the_server():
+    return on_links({"delta": 1}, {"delta": 0.5})
+
+
+@cache
+def changing_graphs():
+    return vr.rate("gossip_sgd", {"gamma": 0.01}, consensus=0.5, **NONCONVEX).formula()
+
+
+def test_the_downlink_has_a_parameter_of_its_own():
+    formula = at_the_server()
+    assert formula.region == ["0 < delta_down <= 1", "0 < gamma <= delta_down/(4 L)"]
+    assert "||C_down(v) - v||^2 <= (1 - delta_down) ||v||^2" in str(formula)
+    assert "contractive with delta_down" in confirm(formula.certificate, feedback_on_both_links)
+    assert_prints_its_certificate(formula)
+
+
+def test_a_downlink_that_the_search_does_not_bear_keeps_its_number(monkeypatch):
+    monkeypatch.setattr(parameters, "MAX_OWN", 0)
+    formula = on_links({"delta": 1}, {"delta": 0.5})
+    assert formula.standing == "proved", formula.why
+    assert "delta_down" not in str(formula)
+    assert "||C_down(v) - v||^2 <= (1 - 0.5) ||v||^2" in str(formula)
+    assert "delta_down = 1/2" in confirm(formula.certificate, feedback_on_both_links)
+
+
+@pytest.mark.exhaustive
+def test_both_links_count_for_the_step():
+    formula = on_links({"delta": 0.5}, {"delta": 0.75})
+    assert formula.region[-1] == "0 < gamma <= delta delta_down/(16 L)"
+    assert_prints_its_certificate(formula)
+
+
+def test_an_unbiased_downlink_multiplies_the_noise():
+    formula = on_links({"delta": 1}, {"omega": 0.25})
+    assert formula.standing == "proved", formula.why
+    assert "E C_down(v) = v" in str(formula)
+    assert "is unbiased with omega_down" in confirm(formula.certificate, feedback_on_both_links)
+
+
+@pytest.mark.parametrize(
+    ("changes", "reason"),
+    [
+        ({"delta_down": "delta_down/2"}, "semidefinite"),
+        ({"delta_down": "2*delta_down"}, "keep its sign"),
+        ({"omega_down": "1"}, "delta or omega"),
+    ],
+)
+def test_another_downlink_is_refused(changes, reason):
+    with pytest.raises(Refused, match=reason):
+        check_theorem(with_problem(at_the_server().certificate, **changes))
+
+
+def test_a_downlink_is_not_passed_off_as_the_class_of_both_links():
+    certificate = with_problem(at_the_server().certificate, delta="delta_down", delta_down=None)
+    with pytest.raises(Refused, match="is not that of"):
+        confirm(certificate, feedback_on_both_links)
+
+
+def test_changing_graphs_get_the_theorem_of_the_papers():
+    formula = changing_graphs()
+    assert formula.region == ["0 < P <= 1", "0 < gamma <= P/(4 L)"]
+    assert without_numbers(formula.inequality).endswith(
+        "F0/(gamma k) + gamma L sigma2/n + gamma^2 L^2 sigma2/P + gamma^2 L^2 zeta2_sup/P^2"
+    )
+    assert "E||W v||^2 <= (1 - P) ||v||^2" in "".join(formula.to_dict()["assumptions"])
+    assert "leave at most 1 - P of squared deviations" in confirm(formula.certificate)
+    assert_prints_its_certificate(formula)
+
+
+def test_the_constant_of_several_rounds_is_that_of_their_product():
+    formula = vr.rate("gossip_sgd", {"gamma": 0.01}, consensus=(0.5, 2), **NONCONVEX).formula()
+    assert "the product W of the matrices of a round of 2 steps" in str(formula)
+    assert "k rounds of 2 steps" in confirm(formula.certificate)
+
+
+def test_the_last_state_on_changing_graphs_has_no_long_lag():
+    certificate = vr.rate("gossip_sgd", {"gamma": 0.01}, consensus=0.5, **STRONG).formula().certificate
+    assert "strongly convex" in confirm(certificate)
+    with pytest.raises(Refused, match="lag 0 or 1"):
+        check_theorem(sealed(certificate | {"lag": 2}))
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "reason"),
+    [
+        ('"consensus": "P"', '"consensus": "P/2"', "semidefinite"),
+        ('"consensus": "P"', '"consensus": null', "new_gossip"),
+        ("P^2)", "P)", "multiples of zeta2_sup"),
+        ('[["<=", "P/(4*L)"]]', '[["<=", "1/(4*L)"]]', "upper limit of gamma"),
+    ],
+)
+def test_too_strong_a_theorem_on_changing_graphs_is_refused(old, new, reason):
+    with pytest.raises(Refused, match=reason):
+        check_theorem(forged(changing_graphs().certificate, old, new))
+
+
+@pytest.mark.parametrize(
+    ("formula", "letter"), [(at_the_server, r"(1 - \delta_{\mathrm{down}})"), (changing_graphs, "(1 - P)")]
+)
+def test_the_page_assumes_the_letter(formula, letter, tmp_path):
+    formula().latex().save(tmp_path / "page.tex")
+    page = (tmp_path / "page.tex").read_text()
+    assert letter in page
+    assert "(1 page" in compiled(page, tmp_path)
