@@ -355,3 +355,15 @@ def test_a_step_that_reads_t_and_tests_it_is_told_what_it_may_do():
 def test_refusals(method, hyper, problem, error, words):
     with pytest.raises(error, match=words):
         vr.rate(method, hyper, **NOISY | problem)
+
+
+@pytest.mark.parametrize(("L", "sigma2"), [(1e-3, 1), (1e4, 1), (1, 1e-8)])
+def test_the_noise_term_does_not_depend_on_the_units(L, sigma2):
+    found = vr.rate("gd", {"gamma": "2/(mu*(t + 100))"}, L=L, mu=L / 10, sigma2=sigma2, n=4)
+    flattest_quadratic = 100 / 3 * sigma2 / L**2
+    assert flattest_quadratic < found.terms[1] < 1.12 * flattest_quadratic
+
+
+def test_a_failure_at_an_extreme_L_is_not_blamed_on_the_method():
+    found = vr.rate("gd", {"gamma": "2/(mu*(t + 100))"}, L=1e-6, mu=1e-7, sigma2=1, n=4)
+    assert found.ok or "units in which L is near 1" in found.why

@@ -33,6 +33,8 @@ AT_THE_START = 0.001  # and at u = 1, with this weight
 NEGLIGIBLE = 0.05  # a letter's leading term with this share of its cost is tried at 0
 PRICE = 1.02  # by which the cost may grow for that
 SHORT_STEP = 0.001  # over L; first steps below it are no obstacle
+MODERATE_L = 1e4
+OF_GRADIENTS = (Letter.SIGMA2, Letter.ZETA2_STAR, Letter.ZETA2_SUP, Letter.G2)
 Levels = dict[Letter, dict[int, Fraction]]  # the multiple of each power of u
 
 
@@ -112,9 +114,12 @@ class ScheduleSearch:
         return [one for one, value in self.program.letters.items() if value and one not in (Letter.D, Letter.UNIT)]
 
     def _price(self, letter: Letter, power: int) -> float:
-        shift = self.round.shift
-        size = LATE**power + AT_THE_START if self.rounds is None else float(shift / (self.rounds + shift)) ** power
-        return size * float(self.program.letters[letter])
+        """Without a goal, every constant of the gradients counts as L^2 D.  So a small one keeps a tight term."""
+        shift, letters = self.round.shift, self.program.letters
+        if self.rounds is not None:
+            return float(shift / (self.rounds + shift)) ** power * float(letters[letter])
+        size = self.round.setting.L**2 if letter in OF_GRADIENTS else letters[letter] / letters[Letter.D]
+        return (LATE**power + AT_THE_START) * float(size)
 
     def _costs(self, proof: ScheduleProof) -> dict[Letter, dict[int, float]]:
         return {one: {j: self._price(one, j) * c for j, c in own.items()} for one, own in proof.levels().items()}
@@ -204,6 +209,8 @@ class ScheduleSearch:
         round, setting = self.round, self.round.setting
         if round.workers_differ_freely and setting.G2 is None:
             return "The workers' functions may differ without limit, which few methods bear; bound that by zeta2_star."
+        if not 1 / MODERATE_L <= setting.L <= MODERATE_L:
+            return "The search works in doubles, which may not suffice at this L. Choose units in which L is near 1."
         if round.slowing != 1:
             return (
                 "The steps do not shrink like 1/t, so the bound sought is A D/k + floor for the last state. "
