@@ -119,6 +119,14 @@ def test_the_constant_of_several_rounds_is_that_of_their_product():
     assert "k rounds of 2 steps" in confirm(formula.certificate)
 
 
+@pytest.mark.exhaustive
+def test_a_named_graph_that_changes_gets_the_theorem_of_all_such_matrices():
+    formula = vr.rate("gossip_sgd", {"gamma": 0.01}, mixing="one_peer", **NONCONVEX).formula()
+    assert formula.region[0] == "0 < P <= 1"
+    assert "doubly stochastic" in str(formula) and "symmetric" not in str(formula)
+    assert "doubly stochastic" in confirm(formula.certificate)
+
+
 def test_the_last_state_on_changing_graphs_has_no_long_lag():
     certificate = vr.rate("gossip_sgd", {"gamma": 0.01}, consensus=0.5, **STRONG).formula().certificate
     assert "strongly convex" in confirm(certificate)

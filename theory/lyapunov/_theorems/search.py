@@ -116,6 +116,9 @@ def _variants(sketch: Sketch) -> Iterator[Sketch]:
         if sketch.take is Take.LAST:
             measure = "function_gap" if question.measure == "distance" else question.measure
             yield replace(own, question=replace(question, measure=measure), scales_mu=True)
+    setting = question.setting
+    if setting.consensus and setting.mixing and max(map(abs, setting.mixing)) <= 1:  # their symmetry may be in the way
+        yield replace(sketch, question=question.assuming(mixing=None))
 
 
 def _findings(first: Sketch, clock: Clock) -> Iterator[Finding | NoProof]:

@@ -53,6 +53,8 @@ class Wording:
         data |= {key: str(values[key]) for key in ("sampled", "consensus") if key in values}
         if of_server := {field: name for name, field in OF_THE_DOWNLINK.items() if name in values}:
             data["downlink"] = of_server
+        if question.setting.mixing is None:
+            data["mixing"] = None
         data[Key.STEPS_PER_ROUND] = question.steps
         if isinstance(question.measure, str):
             data["measure"] = question.measure
