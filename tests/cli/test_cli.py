@@ -685,7 +685,8 @@ def wait(i):
     from verify_rates.theory.protocols.evidence import Found
     if i == 2:
         open("started", "w").close()
-        time.sleep(60)
+        for _ in range(600):  # a signal that comes just before a sleep is handled only after it
+            time.sleep(0.1)
     return Found(1.0, 1.0, 1.0, "==", proves=True)
 """
 
