@@ -1,5 +1,6 @@
 """A plan saves work, and what it calls guaranteed is still proved."""
 
+import math
 from typing import NamedTuple
 
 import numpy as np
@@ -10,6 +11,7 @@ from verify_rates.solvers.kinds import _kind_of_step
 from verify_rates.solvers.method import REGISTRY, get_method
 from verify_rates.theory.choose import guarantee as search
 from verify_rates.theory.choose.decision import Task
+from verify_rates.theory.choose.forecast import Constants, forecast
 from verify_rates.theory.choose.rows import joining
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.quadratic.transfer import quadratic
@@ -120,3 +122,13 @@ def test_the_short_search_keeps_its_accuracy_with_momentum_and_delay():
     task = Task(vr.get_problem("quadratic(n=8, mu=0.1, sigma2=1, zeta2_star=0)"), 0.01)
     (row,) = joining("diloco(adam=0, alpha=1, beta=0.5, tau=1)", [64])
     assert task.guarantee(row).rounds <= 72
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("D", [1, 1 - 2e-16, 1 + 3e-16])
+@pytest.mark.parametrize("H", [16, 64])
+def test_tiny_steps_keep_a_guarantee_near_that_of_quadratics(H, D):
+    hard = Constants(n=3, L=1, mu=0.01, sigma2=10, zeta2_star=0.1, D=D, target=0.01 * D)
+    on_quadratics = forecast("scaffold", {"H": H}, hard)
+    _, fewest = on_quadratics.best(math.inf)
+    assert fewest <= search.guarantee("scaffold", {"H": H}, on_quadratics).rounds < 1.1 * fewest

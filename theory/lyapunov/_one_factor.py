@@ -16,7 +16,7 @@ from verify_rates.theory.lyapunov.rate_answer import rate_of
 from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rounds.round_question import with_smooth_samples
 
-ACCURACY = 1e-3  # relative, of the bound
+ACCURACY = 1e-4  # relative, of the bound; with a rougher one, long rounds of tiny steps lose their proofs
 
 
 class Proposal(NamedTuple):
