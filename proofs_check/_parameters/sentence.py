@@ -94,6 +94,8 @@ def _problem(problem: dict, has_one_matrix: bool) -> str:
         matrices = "all steps mix by one symmetric matrix" if has_one_matrix else "mixing is symmetric"
         limits.append(f"{matrices} with eigenvalues in [{', '.join(problem['mixing'])}] on deviations")
         limits.append("mixing keeps the mean")
+        if problem.get("consensus") is None and not has_one_matrix:
+            limits.append("no matrix depends on a draw")
     for name, assumption in ASSUMPTIONS.items():
         if problem[name] is not None:
             limits.append(assumption.format(name if problem[name] == "any" else 0))

@@ -26,7 +26,7 @@ from verify_rates.proofs_check._parameters.scalars import Box, Ends, is_shown
 from verify_rates.proofs_check._parameters.units import Units
 from verify_rates.proofs_check._rate_fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.solvers.method import Method
+from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.lyapunov._letters.charts import Chart
 from verify_rates.theory.lyapunov._letters.statement import (
     OF_THE_DOWNLINK,
@@ -273,6 +273,8 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
     limits = tuple(read(high.formula) for high in step_size.highs)
     assumed: Data = {name: int(problem[name] == ANY) for name in ERRORS if problem[name] is not None}
     assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
+    if "n" in about["hyper"]:  # a theorem then has one worker
+        assumed["n"] = 1
     question = question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters)
     if question.setting.consensus:
         window = max(1, len(certificate["steps"]) // question.steps)
@@ -310,8 +312,9 @@ def question_for(
         return int(exact) if exact.is_Integer else Fraction(int(exact.p), int(exact.q))
 
     hyper = {name: number(value) for name, value in values.items()}
-    problem = {**assumed, **{name: hyper.pop(name) for name in (*OF_THE_PROBLEM, "mixing") if name in hyper}}
-    if values["n"].free_symbols and "sampled" in values:
+    of_problem = hyper.keys() - get_method(method).hyper._fields
+    problem = {**assumed, **{name: hyper.pop(name) for name in (*OF_THE_PROBLEM, "mixing") if name in of_problem}}
+    if values["n"].free_symbols and "sampled" in problem:
         share = substituted(values["sampled"] / values["n"], point)
         multiple = SOME_WORKERS if values["sampled"].free_symbols else int(values["sampled"])
         problem |= {"sampled": multiple * int(share.p), "n": multiple * int(share.q)}

@@ -34,6 +34,7 @@ LONGEST_TERM = 130  # characters of LaTeX; a longer vector gets a name of its ow
 TAU = r"\tau"
 NOISY_GRADIENT = r"\tilde\nabla f_i"
 GRADIENT = r"\nabla f_i"
+DRAWN = r"\mathcal I^t"
 # {0}, {1}, ... are the arguments.  They need no brackets.
 ENCLOSED = {
     "compress": r"\mathcal C({0})",
@@ -90,6 +91,7 @@ class Names(NamedTuple):
     any_delays : whether a message may arrive sooner than after tau steps.
     kept : the queues that must keep their names.
     has_values : whether all hyper-parameters are fixed, so that the rule need not say for which of them it holds.
+    drawn : the number of workers that a mean is over, if these are a sample.
     """
 
     own: str = "f"
@@ -97,6 +99,7 @@ class Names(NamedTuple):
     any_delays: bool = False
     kept: tuple[str, ...] = ()
     has_values: bool = False
+    drawn: str = ""
 
 
 USUAL_NAMES = Names()
@@ -351,7 +354,9 @@ class _Path:
         if op == "mean" and _pools(self.graph, args[0]):
             return self.terms[args[0]]
         if op == "mean":
-            return Term(rf"\tfrac1n \textstyle\sum_i {self.of(args[0], Binding.PRODUCT)}", Binding.PRODUCT)
+            size, workers = (f"{{{self.names.drawn}}}", rf"{{i \in {DRAWN}}}") if self.names.drawn else ("n", "i")
+            summand = self.of(args[0], Binding.PRODUCT)
+            return Term(rf"\tfrac1{size} \textstyle\sum_{workers} {summand}", Binding.PRODUCT)
         if op in ("gossip", "push"):
             return self._mixed(args[0], "W" if op == "gossip" else "C")
         if op in ("prox", "prox_of"):
@@ -467,6 +472,8 @@ def update_rule(
     if all(name in messages for name, kind in step.kinds.items() if kind.is_queue):
         words -= {"delay"}
     meanings = [meaning for word, meaning in MEANINGS.items() if word in words]
+    if names.drawn and any(node.op == "mean" for path in paths for node in path.graph.nodes):
+        meanings.append(f"${DRAWN}$ are the workers that step $t$ draws")
     meanings += _meanings_of_operators(path.graph for path in paths)
     meanings += _times_of(messages.values(), names.any_delays)
     if noisy and "grad" in words:

@@ -156,3 +156,49 @@ def test_the_page_assumes_the_letter(formula, letter, tmp_path):
     page = (tmp_path / "page.tex").read_text()
     assert letter in page
     assert "(1 page" in compiled(page, tmp_path)
+
+
+class Model(NamedTuple):
+    x: vr.Shared
+
+
+def with_share_named(name):
+    def damped(s, w, h, t):
+        return Model(x=s.x - h.gamma * getattr(h, name) * vr.mean(w, vr.grad(w, s.x)))
+
+    return vr.method(state=Model, hyper=NamedTuple("Hyper", [("gamma", float), (name, float)]))(damped)
+
+
+@pytest.mark.parametrize(
+    ("name", "workers"), [("consensus", 4), ("sampled", 4), ("delta_down", 4), ("mu", 4), ("n", 1)]
+)
+def test_a_hyper_parameter_with_the_name_of_an_assumption_assumes_nothing(name, workers):
+    method = with_share_named(name)
+    formula = vr.rate(method, {"gamma": 0.1, name: 0.5}, functions="smooth", sigma2=1, workers=workers).formula()
+    assert f"with {name} = 0.5" in str(formula)
+    assert not any(word in str(formula) for word in ("matrix", "C_down", "draws m", "convex"))
+    assert f"with {name} = 1/2" in confirm(formula.certificate, method)
+
+
+class WithP(NamedTuple):
+    x: vr.PerWorker
+    P: vr.PerWorker
+
+
+@vr.method(state=WithP, hyper=Hyper)
+def keeps_its_gradient(s, w, h, t):
+    gradient = vr.grad(w, s.x)
+    return WithP(x=vr.gossip(w, s.x - h.gamma * gradient), P=gradient)
+
+
+def test_a_field_keeps_the_letter_P():
+    formula = vr.rate(keeps_its_gradient, {"gamma": 0.01}, consensus=0.5, **NONCONVEX).formula()
+    assert formula.region == ["0 < Q <= 1", "0 < gamma <= Q/(4 L)"]
+    assert "(1 - Q) ||v||^2" in str(formula) and "(1 - Q)" in str(formula.latex())
+    assert "at most 1 - Q of" in confirm(formula.certificate, keeps_its_gradient)
+
+
+def test_matrices_that_may_change_without_consensus_follow_no_draw():
+    certificate = vr.rate("gossip_sgd", {"gamma": 0.01}, mixing=(0, 0.5), **NONCONVEX).formula().certificate
+    assert "one matrix" not in certificate
+    assert "mixing keeps the mean, no matrix depends on a draw," in confirm(certificate)

@@ -14,10 +14,11 @@ from test_theorem_certificates import sealed
 from with_tex import compiled
 
 import verify_rates as vr
+from verify_rates.checks._all_parameters.reading import read
 from verify_rates.proofs_check._parameters.checker import check_theorem
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.lyapunov._letters.statement import substituted
+from verify_rates.theory.lyapunov._letters.statement import NoProof, substituted
 
 pytestmark = pytest.mark.slow
 
@@ -51,9 +52,18 @@ def test_the_theorem_speaks_of_the_drawn_workers():
 def test_the_page_has_m_and_n_and_no_share(tmp_path):
     latex = sampled_sgd().latex()
     assert r"$1 \le m \le n$" in str(latex) and "draws $m$ of the workers" in str(latex)
+    assert r"\tfrac1{m} \textstyle\sum_{i \in \mathcal I^t} \tilde\nabla f_i" in str(latex)
     assert "share" not in str(latex)
     latex.save(tmp_path / "page.tex")
     assert "(1 page" in compiled((tmp_path / "page.tex").read_text(), tmp_path)
+
+
+def test_the_rule_at_numbers_takes_the_mean_over_those_whom_the_step_takes():
+    of_drawn = str(vr.rate("gd", {"gamma": 0.1}, sampled=2, **NONCONVEX).latex())
+    assert r"\tfrac1{2} \textstyle\sum_{i \in \mathcal I^t}" in of_drawn
+    assert r"$\mathcal I^t$ are the workers that step $t$ draws" in of_drawn
+    of_all = str(vr.rate("fedavg", {"gamma": 0.1, "H": 1, "p": 0.5}, sampled=2, **NONCONVEX).latex())
+    assert r"\tfrac1n \textstyle\sum_i \mathrm{each}" in of_all and r"\mathcal I" not in of_all
 
 
 @pytest.mark.parametrize(("m", "n"), [(1, 1), (1, 2), (2, 2), (1, 7), (3, 7), (6, 7)])
@@ -149,3 +159,11 @@ def test_a_claim_with_sampled_workers_gets_its_scope():
 def test_a_claim_that_does_not_name_its_sample_is_not_proved_for_all_workers_instead(drawn):
     assert searched(sgd()) == "for all parameters"
     assert searched(sgd(**drawn)) is None
+
+
+@pytest.mark.parametrize("name", ["pl", "mixing"])
+def test_a_claim_is_not_read_if_its_method_has_the_name_of_a_constant_of_the_proof(name):
+    hyper = NamedTuple("Hyper", [("gamma", float), (name, float)])
+    method = vr.method(state=State, hyper=hyper)(lambda s, w, h, t: s)
+    with pytest.raises(NoProof, match="names differ"):
+        read(sgd(name=method), {}, "all")

@@ -21,6 +21,7 @@ from verify_rates.solvers.traced.latex import (
     symbol,
     update_rule,
 )
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Assumption, Statement
 from verify_rates.theory.symbolic.vectors.named import Named
@@ -147,6 +148,8 @@ class Setting:
         data = self.data
         names = Names(self.statement.own_function, "downlink" in data, "any_delays" in data)
         names = names._replace(has_values=not self.parameters)
+        if (size := data.get("sampled")) and not data.get(Key.OWN_SAMPLE):
+            names = names._replace(drawn=symbol(size) if isinstance(size, str) else as_typed(size))
         try:
             rule = _rule(self.method, data["hyper"], bool(data.get("sigma2")), names) if self.method else []
         except (Untraceable, UsageError):

@@ -23,8 +23,9 @@ from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 
 MAX_OWN = 3  # parameters besides the step size, mu and n
-RESERVED = (*FIRST, *LAST, "t", "s", "delta", "omega")  # a theorem uses these names, so such a hyper-parameter stays
-CONSENSUS = "P"
+OF_THE_SETTING = ("delta", "omega", "pl", "mixing", "sampled", "consensus", *OF_THE_DOWNLINK)
+RESERVED = (*FIRST, *LAST, "t", "s", *OF_THE_SETTING)  # a theorem uses these names, so such a hyper-parameter stays
+CONSENSUS = ("P", "Q", "R")  # the first that the method does not use
 TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
 
 
@@ -70,7 +71,7 @@ def _further_constants(sketch: Sketch) -> Iterator[Constant]:
     """Like hyper-parameters, they keep their numbers if they stand in the way."""
     setting = sketch.question.setting
     if setting.consensus:
-        consensus = Parameter(CONSENSUS)
+        consensus = Parameter(sketch.unused(CONSENSUS) or "consensus")
         yield Constant(consensus, {"consensus": consensus.symbol}, setting.consensus)
     if setting.sampled:
         yield from _of_sample(sketch)
@@ -101,7 +102,7 @@ def shared_names(sketch: Sketch) -> list[str]:
     setting = sketch.question.setting
     taken = {"L", *["mu"] * bool(setting.mu), *["n"] * (setting.n != 1)}
     taken |= {SHARE, "sampled"} if setting.sampled else set()
-    taken |= {CONSENSUS, "consensus"} if setting.consensus else set()
+    taken |= {"consensus"} if setting.consensus else set()
     taken |= set(OF_THE_DOWNLINK if setting.downlink else ())
     for parameter, values, _ in _constants(sketch):
         taken |= {parameter.name, *values}

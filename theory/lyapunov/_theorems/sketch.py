@@ -64,13 +64,16 @@ class Sketch:
         """Those on which the limit and the floor may depend by any power."""
         return self._rooted([*self.own, *[Parameter("mu")] * self.scales_mu])
 
+    def unused(self, names: Iterable[str]) -> str | None:
+        """The first that is neither a field nor a hyper-parameter of the method."""
+        taken = {*self.question.hyper._fields, *self.question.method.kinds}
+        return next((name for name in names if name not in taken), None)
+
     @property
     def workers(self) -> Parameter:
         """n, or the size of the sample.  Then n is that over a share, so the size runs from 1 to n."""
-        question = self.question
-        taken = {*question.hyper._fields, *question.method.kinds}
-        size = next((name for name in SIZES if name not in taken), "sampled")
-        return Parameter(size if question.setting.sampled else "n", Range.RECIPROCAL)
+        size = self.unused(SIZES) or "sampled"
+        return Parameter(size if self.question.setting.sampled else "n", Range.RECIPROCAL)
 
     @property
     def frees_share(self) -> bool:

@@ -170,7 +170,7 @@ class _Texts:
         self.known = {name: substituted(value, self.known) for name, value in self.known.items()}
         for name, text in claim.lets.items():
             self.known[name] = self.read(parse(text))
-        of_problem = {"L", "N", "t", "rho", *OF_THE_PROBLEM, *SQUARES, *LIMITS}
+        of_problem = {"L", "N", "t", "rho", "pl", "mixing", *OF_THE_PROBLEM, *SQUARES, *LIMITS}
         _refuse_unless(STEP_SIZE in self.hyper and of_problem.isdisjoint(self.hyper), "the method's names differ")
         _refuse_unless({"L", "N", *SQUARES}.isdisjoint(claim.lets), "the claim defines L, N or a size")
         _refuse_unless("t" not in _names(*self.known.values()), "the claim has a schedule")
