@@ -71,6 +71,7 @@ def test_the_program_of_a_rate_reads_rational_functions(case):
     assert any(exponents[0] for entry in entries for _, exponents in entry)
 
 
+@pytest.mark.slow
 def test_error_feedback_is_proved_with_small_constants():
     proved = prove(error_feedback()).statement
     assert 2 <= proved.start[Letter.D] * gamma <= 3
@@ -82,6 +83,7 @@ def test_the_textbook_bound_of_sgd_is_proved_with_its_own_constants():
     assert prove(statement("gd", ONE / 2, ONE, 2 * gamma / (mu * n), factor=1 - gamma * mu)).charts
 
 
+@pytest.mark.slow
 def test_a_limit_that_is_a_sum_is_proved_on_two_charts():
     noise, spread = B * gamma * (1 + omega) / n, C * gamma * omega / n
     proof = prove(statement("cgd", 1 / (2 + 2 * omega / n), A / gamma, noise, spread, compressor={"omega": 1}))

@@ -42,6 +42,7 @@ def replaced(name, old, new):
     return sealed(json.loads(text.replace(old, new)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["compression", "two pieces", "last state"])
 def test_the_command_accepts_a_theorem(name, tmp_path):
     path = tmp_path / "theorem.json"

@@ -159,6 +159,7 @@ def test_floats_agree_with_exact_values():
         assert value(tree(text), {"L": 2, "mu": 0.5}) == pytest.approx(number(text, {"L": 2, "mu": 0.5}))
 
 
+@pytest.mark.slow
 def test_a_bound_on_the_gradients_is_never_violated_by_an_instance():
     claim = replace(
         GD, measure="distance", bound="V0 + gamma**2*G2", when=("N == 1",), grid=product(L=1, c=3, G2=0.01, N=1)
@@ -217,6 +218,7 @@ def test_a_refutation_cites_its_worst_point():
     assert "c = 5" in result.message and result.witness["point"]["c"] == 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "name", "fixed"), [("local_sgd", "H", {}), ("co2", "penalty", {"H": "1", "tau": "0", "limit": "0"})]
 )

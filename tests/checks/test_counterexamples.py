@@ -126,6 +126,7 @@ def test_a_witness_without_a_run_has_no_script():
         result.script()
 
 
+@pytest.mark.slow
 def test_the_page_gives_the_family_and_the_missing_term(tmp_path):
     wrong = rate("ef_sgd", TERMS.replace("delta**2", "delta"), "gamma <= delta/(10*L)")
     report = vr.check([replace(CLAIMS["a worst case"], id="mine.0", bound="V0"), wrong], jobs=1)

@@ -99,6 +99,7 @@ def test_halves_with_coins_agree_with_a_sample():
     assert sample(run, 200_000, 0, 1e9).values.mean() == pytest.approx(enclose(run)[0], rel=0.02)
 
 
+@pytest.mark.slow
 def test_the_missing_sampling_term_is_found_and_replays():
     found = attack(FEDAVG, points=30, explain=False)
     assert "zeta2_sup*L*gamma*H" in found.sentence
@@ -196,6 +197,7 @@ def test_only_sums_of_squares_are_never_negative(measure, never_negative):
     assert signs.never_negative(measure, gd, gd.hypers(gamma=1), 1, 1.0) is never_negative
 
 
+@pytest.mark.slow
 def test_a_one_sided_compressor_shows_that_its_error_does_not_fall_with_the_workers():
     claim = changed("deco.5", "2*(1-delta)*sigma2/delta", "2*(1-delta)*sigma2/delta/n")
     witness = refutation_at_a_kink(claim).witness
@@ -211,6 +213,7 @@ def test_a_wrong_power_of_H_is_found_in_long_rounds():
     assert replay(stored(claim.id, witness), claim).reproduced
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("claim_id", "drift"),
     [
@@ -228,6 +231,7 @@ def test_a_noisy_worst_case_of_several_workers_finds_a_dropped_drift(claim_id, d
     assert replay(stored(claim.id, witness), claim).reproduced
 
 
+@pytest.mark.slow
 def test_an_attack_says_which_terms_were_ever_the_largest():
     found = attack(changed("rates.55", "gamma**2*sigma2/n", "gamma**2*sigma2/n + gamma**2*sigma2/(9*n)"), points=6)
     assert not found.beaten

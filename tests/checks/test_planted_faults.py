@@ -140,6 +140,7 @@ def test_55_of_60_planted_faults_are_caught():
     ), missed
 
 
+@pytest.mark.slow
 def test_every_domain_has_the_points_of_its_author():
     for claim in (*claims().values(), *known_claims.CLAIMS):
         assert all(any(map(a.domain.has, a.domain.own)) for a in arenas(claim) if claim.check), claim.id

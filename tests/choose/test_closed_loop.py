@@ -60,6 +60,7 @@ def test_decos_rule_follows_the_link():
     assert policy(5, 1e8, 1.19)[1] == pytest.approx(0.05)
 
 
+@pytest.mark.slow
 def test_the_closed_loop_lies_between_synchronous_steps_and_the_best_fixed_choice_on_a_measured_trace(problem):
     trace = read_trace(TRACE, latency="35ms")
     F0 = problem.value(np.zeros(problem.d)) - problem.constants.f_star[0]

@@ -234,6 +234,7 @@ def planned(*arguments):
     return json.loads(done.stdout)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("more", "n", "seconds"), [([], 3, 417), (["--workers", "2"], 2, 313)])
 def test_three_places_are_three_workers(few_kinds, more, n, seconds):
     answer = planned(*THREE_PLACES, *more)
@@ -242,6 +243,7 @@ def test_three_places_are_three_workers(few_kinds, more, n, seconds):
     assert round(gd["seconds_per_step"]) == seconds
 
 
+@pytest.mark.slow
 def test_notes_name_arguments_in_python_and_options_in_the_shell(monkeypatch):
     monkeypatch.setattr(decision, "built_in", lambda *_: [baseline()])
     places = vr.read_links(REGIONS).among(["Ohio", "Tokyo", "Frankfurt"])
@@ -269,6 +271,7 @@ def my_averaging(s, w, h, t):
 """
 
 
+@pytest.mark.slow
 def test_a_users_method_joins(few_kinds, tmp_path):
     file = tmp_path / "own.py"
     file.write_text(OWN)

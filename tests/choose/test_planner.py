@@ -204,6 +204,7 @@ def test_bad_input_is_one_sentence(change, words):
         plan(**{**NETWORK, "target": 1e-2, "letters": LETTERS, "over": SMALL} | change)
 
 
+@pytest.mark.slow
 def test_the_command(tmp_path):
     given = [
         "plan",
@@ -331,6 +332,7 @@ def test_time_falls_with_the_bandwidth_and_grows_with_latency_and_compute(survey
     ]
 
 
+@pytest.mark.slow
 def test_its_picture_and_its_text(surveyed, planned, tmp_path):
     figure = surveyed.plot(tmp_path / "s.png")
     titles = [a.get_title() for a in figure.axes if a.get_title()]

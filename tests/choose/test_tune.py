@@ -39,6 +39,7 @@ def test_compressed_gd():
     assert_found(found, {"gamma": 2 / ((1 - S) * MU + (1 + S))}, rate)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "zeta2"), [("ef_sgd", 0.0), ("ef21", None)])
 def test_error_feedback(name, zeta2):
     """The published step is the best of all steps, also when every step may use its own Lyapunov function."""
@@ -81,6 +82,7 @@ def test_delayed_gd_on_quadratics():
     assert found.value <= min(near) * (1 + RTOL)
 
 
+@pytest.mark.slow
 def test_triple_momentum_is_found_among_all_two_parameter_momenta():
     rho = 1 - math.sqrt(MU)
     found = tune("triple_momentum", mu=MU, n=1, over=("gamma", "beta", "eta"))
@@ -154,6 +156,7 @@ def test_a_place_is_proved_and_the_search_is_data():
     assert abs(contraction("gd", {"gamma": found.hyper["gamma"]}, mu=MU, n=1).upper - found.value) <= 1e-9
 
 
+@pytest.mark.slow
 def test_the_default_range_grows_for_a_proximal_method():
     found = tune("fedsplit", L=100.0, mu=1.0)
     assert (

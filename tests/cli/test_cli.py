@@ -662,6 +662,7 @@ def test_listing_claims_imports_no_library():
     assert not loaded & {"numpy", "scipy", "sympy", "numba", "cvxpy", "matplotlib", "sklearn", "networkx"}
 
 
+@pytest.mark.slow
 def test_exit_codes_of_a_process(files):
     assert process("lst").returncode == 2
     assert process("check", "--from", "theory_of_mine.py", "mine.1", "--jobs", "1").returncode == 0

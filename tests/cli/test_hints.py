@@ -142,6 +142,7 @@ def test_answers_name_their_limits(command, hint):
     assert hint in " ".join(CliRunner().invoke(main, command.split()).output.split())
 
 
+@pytest.mark.slow
 def test_an_outer_step_size_may_exceed_its_default_range():
     def outer(s, w, h, t):
         return State(s.x - h.eta * h.gamma * vr.spread(w, vr.mean(w, vr.grad(w, s.x))))

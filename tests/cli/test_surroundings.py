@@ -79,6 +79,7 @@ def test_a_closed_pipe_ends_quietly(more):
 SMALL_PLAN = "plan --latency 1s --bandwidth 1Gbit/s --size 1MB --compute 1s --mu 0.5 --over H=1 --over tau=0"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [

@@ -621,6 +621,7 @@ def test_bytes_that_are_no_floats():
 # --- in the commands --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_files_stand_for_numbers_in_the_commands(tmp_path):
     profile = written(tmp_path, "worker,seconds\n0,0.05\n1,0.07\n", "p.csv")
     model = written(tmp_path, "name,bytes\na,4000\nb,396000\n", "m.csv")

@@ -264,6 +264,7 @@ def test_a_short_run_does_not_load_the_compiler():
     subprocess.run([sys.executable, "-c", code + "; assert 'numba' not in sys.modules"], check=True, timeout=120)
 
 
+@pytest.mark.slow
 def test_a_long_run_is_compiled_and_begins_like_a_short_one():
     short, long = (vr.simulate("gd", SMALL, {"gamma": 0.001}, steps=steps, every=100) for steps in (100, 100_000))
     assert (short.settings["engine"], long.settings["engine"]) == ("numpy", "numba")
@@ -420,6 +421,7 @@ def test_help_says_where_to_begin_and_where_the_letters_are():
 # --- the figure -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_figure_takes_its_setting_and_prints_the_step_sizes(write, tmp_path):
     methods = (
         "--method gd --label _plain --method 'cgd(compressor=randk(k=2, "

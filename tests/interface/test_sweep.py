@@ -65,6 +65,7 @@ def test_worst_cases_of_gradient_descent_as_a_frame_and_as_files(tmp_path):
     assert "steps = 2" in (tmp_path / "r.svg").read_text()
 
 
+@pytest.mark.slow
 def test_a_map_of_runs_marks_divergence(tmp_path):
     rows = json.loads(run("local_sgd gamma=1/L:7/L:7 H=1:7:7 --steps 20 --measure simulate --plot m.svg --json").stdout)
     assert (rows[0]["status"], rows[-1]["status"]) == ("finished", "diverged") and "<image" in (

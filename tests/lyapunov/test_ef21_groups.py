@@ -71,6 +71,7 @@ def test_short_steps_see_the_average_alone(a, b, eps):
     assert abs(found.upper / z**2 - 1) <= APART and abs(found.lower / z**2 - 1) <= RTOL
 
 
+@pytest.mark.slow
 def test_numbers_of_workers_enter_as_shares():
     few = ef21_groups([{"n": 3, "L": 1, "mu": 0.1}, {"n": 5, "L": 10, "mu": 1}], 0.05, 0.75)
     many = ef21_groups([{"n": 3000, "L": 1, "mu": 0.1}, {"n": 5000, "L": 10, "mu": 1}], 0.05, 0.75)

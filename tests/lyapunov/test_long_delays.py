@@ -27,6 +27,7 @@ def answer(tau, **more):
     return vr.rate("dd_ef_sgd", {"gamma": 0.01, "tau": tau}, **PROBLEM, **more)
 
 
+@pytest.mark.slow
 def test_a_long_delay_has_a_certificate_that_is_tight():
     certificate = certificate_of(answer(16, factor=0.99982))
     assert answer(16, factor=0.99982).proof.program.round.sums_queues

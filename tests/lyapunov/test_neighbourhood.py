@@ -122,6 +122,7 @@ def test_the_function_of_the_view_falls_in_a_worst_case(method, hyper, problem):
     assert worst.upper == pytest.approx(view.factor, rel=1e-5)
 
 
+@pytest.mark.slow
 def test_groups_have_a_neighbourhood_without_a_rate():
     groups = [{"n": 1, "L": L, "mu": MU} for L in (1, 2)]
     grouped = vr.neighbourhood("local_sgd", {"gamma": 0.1, "H": 2}, groups=groups, zeta2_star=1)

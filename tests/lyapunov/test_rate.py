@@ -232,6 +232,7 @@ def test_the_check_in_fractions_refuses_a_floor_that_is_too_small():
 PLANNED = {"n": 16, "mu": 0.1, "sigma2": 1, "zeta2_star": 0.1, "target": 0.01}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "hyper", "problem", "steps"),
     [

@@ -90,6 +90,7 @@ def test_a_corrected_gossip_forgets_the_heterogeneity(method):
     assert found.floor_lower <= found.floor <= 1.5 * found.floor_lower
 
 
+@pytest.mark.slow
 def test_a_claim_is_not_proved_from_one_matrix_since_its_matrices_may_change():
     assert not prove_claimed("nids", {"gamma": 0.1}, Claimed(100, 100), mixing=0.5, **NOISE).ok
 

@@ -172,6 +172,7 @@ def test_a_function_that_falls_too_little_is_noticed(monkeypatch):
 # --- command line -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_sums_on_the_command_line(tmp_path):
     path, problem = tmp_path / "proof.json", ("--functions", OPERATORS, "--workers", 1)
     assert asked("contraction", "malitsky_tam", "gamma=0.4", *problem, "--ahead", 1, "--certificate", path)[0] == 0

@@ -76,6 +76,7 @@ def test_such_a_round_has_a_rate_as_a_whole(as_method):
     assert twice.floor == pytest.approx(once.floor, rel=0.02)
 
 
+@pytest.mark.slow
 def test_the_chain_is_kept_where_it_needs_no_such_relation():
     answer = vr.rate("oldsgd", {"gamma": 0.02, "H": 9}, mu=MU, sigma2=1, n=4, mixing=0.3, factor=0.98, rounds=200)
     assert isinstance(answer.proof, LongProof)

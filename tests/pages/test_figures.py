@@ -330,6 +330,7 @@ def test_the_command_writes_and_compares(tmp_path, small):
     assert stored.read_bytes() == before
 
 
+@pytest.mark.slow
 def test_a_method_of_ones_own_is_compared_with_others(tmp_path, monkeypatch):
     small = partial(figure_files.comparison.data_methods, rounds=10, records=3, seeds=1, grid=(1.0,), engine="numpy")
     monkeypatch.setattr(figure_files.comparison, "data_methods", small)

@@ -119,6 +119,7 @@ def test_prose_is_no_markup():
 # --- the figure's data ------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_data_hold_every_check_and_a_curve(made):
     data = json.loads((made / "gtopk.json").read_text())
     assert list(data["claims"]) == [c.id for c in collect(PAPERS["gtopk"])]
@@ -186,6 +187,7 @@ def test_a_series_of_checks_ignores_tolerances_and_further_seeds():
 # --- comparing --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_what_was_just_written_does_not_differ(made):
     assert [w.difference for w in pages.write_pages(made, only=QUICK, check=True, jobs=1)] == ["", ""]
 
@@ -200,6 +202,7 @@ def with_changed(monkeypatch, claim_id, change):
     monkeypatch.setattr(pages, "_results", results)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("claim_id", ["gtopk.2", "gtopk.4.readme", "gtopk.5"])
 def test_a_changed_verdict_is_seen(made, monkeypatch, claim_id):
     with_changed(monkeypatch, claim_id, lambda r: dataclasses.replace(r, verdict=Verdict.INCONCLUSIVE))
@@ -207,6 +210,7 @@ def test_a_changed_verdict_is_seen(made, monkeypatch, claim_id):
     assert told["gtopk"] and not told["mergecomp"]
 
 
+@pytest.mark.slow
 def test_a_changed_value_is_seen_and_rounding_is_not(made, monkeypatch):
     def scaled(factor):
         return lambda r: dataclasses.replace(
@@ -220,6 +224,7 @@ def test_a_changed_value_is_seen_and_rounding_is_not(made, monkeypatch):
     assert "gtopk.3" in pages.write_pages(made, only="gtopk", check=True, jobs=1)[0].difference
 
 
+@pytest.mark.slow
 def test_files_that_are_missing_or_broken_are_told(made, tmp_path):
     (tmp_path / "gtopk.md").write_text((made / "gtopk.md").read_text())
     assert "gtopk.png is missing" in pages.write_pages(tmp_path, only="gtopk", check=True, jobs=1)[0].difference

@@ -61,6 +61,7 @@ def test_without_noise_variance_reduction_is_gradient_descent():
         assert np.abs(a["x"] - run("gd", exact)["x"]).max() < AGREE
 
 
+@pytest.mark.slow
 def test_variance_reduction_reaches_the_minimum_with_samples():
     problem = get_problem("logistic", data="breast_cancer", n=3, lam=0.3, batch=1)
     options = {"steps": 4000, "compressor": "identity"}
@@ -72,6 +73,7 @@ def test_variance_reduction_reaches_the_minimum_with_samples():
     assert away["ec_lsvrg"] < 1e-6 < 1e-3 < away["ec_sgd"]
 
 
+@pytest.mark.slow
 def test_a_threshold_in_units_of_x_has_a_floor_that_a_smaller_step_does_not_lower():
     problem = get_problem("quadratic", n=1, d=6, L=1.0, mu=1.0)
     gaps = {}

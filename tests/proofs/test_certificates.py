@@ -697,6 +697,7 @@ def test_a_row_of_the_table_is_certified_and_nothing_less_is_true(row, monkeypat
     assert confirm(made, method, **own) and F(made["rate"]) == bound + abs(bound) * room
 
 
+@pytest.mark.slow
 def test_gd_with_twenty_steps_at_a_sharp_inflation():
     made = certify("gd", {"gamma": 1}, steps=20, bound=F(1, 82), inflate=SHARP, n=1)
     assert F(made["rate"]) == F(1, 82) * (1 + SHARP)

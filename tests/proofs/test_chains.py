@@ -149,6 +149,7 @@ def test_a_chain_of_another_method_is_refused():
         confirm(made, "cgd")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", ["gd", "ef"])
 def test_every_field_perturbed_is_refused(which):
     made = {"gd": gd(2), "ef": ef()}[which]
@@ -179,6 +180,7 @@ def larger(made, changed):
         return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", ["gd", "ef"])
 def test_plausible_changes_are_refused(which):
     """Numbers moved by a hundredth; of potentials only those of a tight chain must show:

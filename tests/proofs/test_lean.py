@@ -227,6 +227,7 @@ def test_without_lean_the_file_is_written(run, monkeypatch):
     assert refused.exit_code == 2 and "Lean is not installed" in refused.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("proof", "why"), [("by sorry", "sorryAx"), ("trivial", "mismatch")])
 def test_check_reports_a_proof_that_is_none(proof, why, run, monkeypatch):
     program()

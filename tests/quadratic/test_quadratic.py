@@ -118,6 +118,7 @@ def test_moments_equal_2000_sampled_runs(name):
     assert worst_deviation(run, module.Moments(exact.steps, exact.values, wrong)) > SIGMAS
 
 
+@pytest.mark.slow
 def test_schedules_and_skewed_noise():
     problem = Problem(n=2, d=2, L=1.0, mu=0.5, sigma2=0.5, noise="two_point", p=0.2)
     run, exact = both("gd", problem, 6, {"gamma": [0.5, 0.4, 0.3, 0.2, 0.1, 0.05]}, 2000, ["distance"])

@@ -176,6 +176,7 @@ def test_code_that_gives_nan_differs():
     assert not vr.conforms(descent(lambda g: np.nan * g[0]), "gd", {"gamma": 0.5})
 
 
+@pytest.mark.slow
 def test_the_python_of_the_docs():
     space = {}
     exec(FIRST + READING + RECIPE, space)
@@ -221,6 +222,7 @@ def test_a_reading_has_no_time_and_no_traffic(nesterov, ask, sizes):
         getattr(vr, ask)(nesterov, {}, n=4, **sizes)
 
 
+@pytest.mark.slow
 def test_first_steps_that_differ(examples):
     whole = vr.read(examples.dampened, "read_dampened", steps=12)
     assert vr.worst_case(whole, {}, steps=5, n=1).upper == pytest.approx(2.7209956)
@@ -261,6 +263,7 @@ def test_a_late_change_is_not_taken_for_a_constant_step():
         vr.simulate(late_change, "quadratic", {}, steps=5, engine="numba")
 
 
+@pytest.mark.slow
 def test_the_commands_take_a_reading(run, tmp_path):
     file = tmp_path / "own_reading.py"
     file.write_text(
@@ -271,6 +274,7 @@ def test_the_commands_take_a_reading(run, tmp_path):
     assert run(f"prove read_optax --steps 1 --workers 1 --lean {tmp_path / 'proof.lean'} --from {file}").exit_code == 0
 
 
+@pytest.mark.slow
 def test_faults_that_people_had(examples):
     assert factor(vr.read(examples.scaffold)) == pytest.approx(0.851, abs=1e-3)
     assert factor(vr.read(examples.scaffold_with_fault)) == pytest.approx(1.176, abs=1e-3)

@@ -94,6 +94,7 @@ def sampled_gossip(s, w, h, t):
     return Local(vr.gossip(w, s.x - h.gamma * vr.sample(w, vr.grad(w, s.x), 0.5)))
 
 
+@pytest.mark.slow
 def test_a_matrix_that_sees_the_sample_beats_the_bound_and_is_excluded():
     problem = {"mu": 0.9, "n": 2, "zeta2_star": 1, "consensus": 0.75, "measure": disagreement}
     answer = vr.rate(sampled_gossip, {"gamma": 0.01}, **problem)

@@ -29,6 +29,7 @@ def verdicts(*ids):
     return {r.claim.id: r.verdict for r in check(ids, jobs=1, fresh=True).results}
 
 
+@pytest.mark.slow
 def test_scaffnew_under_its_condition_and_outside():
     """From any state at all the theorem would be refuted:
     control variates that do not sum to 0 push the mean away from x*.

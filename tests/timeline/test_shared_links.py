@@ -76,6 +76,7 @@ def test_one_transfer_at_a_time_shares_nothing():
         assert fair.repeats == 1
 
 
+@pytest.mark.slow
 def test_sharing_never_gains_and_often_loses():
     """Of equal transfers, a queue ends each k-th one first; the closed form of the queue would be wrong."""
     rng = random.Random(0)

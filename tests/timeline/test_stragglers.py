@@ -154,6 +154,7 @@ def test_bad_input_is_one_sentence(given, words):
     assert "\n" not in str(told.value)
 
 
+@pytest.mark.slow
 def test_the_command(tmp_path):
     given = [
         "timeline",

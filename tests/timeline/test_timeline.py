@@ -215,6 +215,7 @@ def without_one(graph):
         yield EventGraph(tasks, graph.costs)
 
 
+@pytest.mark.slow
 def test_acco_is_the_papers_formula():
     """acco.6, 2*Max(n*T_g/2, T_m), with T_comp = n*T_g/2: without latency, or where the latency holds the link too."""
     rng = np.random.default_rng(0)

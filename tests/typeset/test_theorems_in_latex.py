@@ -109,6 +109,7 @@ def test_tex_compiles_the_rule_of_every_method(tmp_path):
     compiled(Latex.of(block for method in ours for block in vr.rule_latex(method).blocks).document, tmp_path)
 
 
+@pytest.mark.slow
 def test_tex_compiles_theorems_proofs_and_odd_names(tmp_path):
     def measure(s, w, h):
         return vr.gap(w, s.x)

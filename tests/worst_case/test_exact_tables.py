@@ -106,6 +106,7 @@ def test_stale_rounds_again():
     assert abs(found.upper - float(row["upper"])) <= RTOL
 
 
+@pytest.mark.slow
 def test_the_figure_is_that_of_the_table():
     drawn = json.loads((DOCS / "figures" / "exact-tables.json").read_text())
     assert drawn == _script().curves(ROWS) and all(drawn.values())

@@ -80,6 +80,7 @@ def test_the_code_of_the_page_runs():
     assert printed.split() == re.findall(r"print\(.*  # (\S+)", code)
 
 
+@pytest.mark.slow
 def test_the_benchmark_runs_our_side_alone():
     command = [sys.executable, ROOT / "benchmarks" / "pepit_examples.py", "--ours", "saga"]
     assert "2 of 2 intervals are verified" in subprocess.run(command, capture_output=True, text=True, check=True).stdout

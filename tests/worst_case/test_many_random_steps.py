@@ -115,6 +115,7 @@ def test_all_rows_decide_where_the_fewer_ones_miss_a_condition(monkeypatch):
     assert solution.solved(question).lower == pytest.approx(0.977567, rel=2e-6)
 
 
+@pytest.mark.slow
 def test_a_large_random_run_from_any_start_fails_at_once_and_says_why():
     problem = {"functions": "smooth", "n": 4, "mixing": 0.5, "sigma2": 1, "zeta2_sup": 1, "initial": "none"}
     worst = vr.worst_case("oldsgd", {"gamma": 0.09, "H": 1}, steps=4, measure="consensus_error", take="mean", **problem)

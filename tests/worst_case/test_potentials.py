@@ -87,12 +87,14 @@ def test_short_and_longer_steps(gamma):
     assert_tight(potential("gd", {"gamma": gamma}, steps=10, n=1), truth)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("N", [20, pytest.param(200, marks=pytest.mark.exhaustive)])
 def test_optimized_gradient_method(N):
     """Kim, Fessler 2016, Theorem 2: L/(2 theta_N^2)."""
     assert_tight(*ogm(N))
 
 
+@pytest.mark.slow
 def test_ends_of_a_long_run(monkeypatch):
     """A run's rounding does not lift the lower end above L/(2 theta_N^2), which is 1e-4 of the units here."""
     monkeypatch.setattr("verify_rates.theory.worst_case.solution.MAX_ORDER_WITHOUT_CHAIN", 1)
@@ -114,6 +116,7 @@ def test_error_feedback_is_bounded(take, N):
     assert found.rigorous and found.upper >= exact.lower and found.upper <= 2 * exact.upper, (found.upper, exact.upper)
 
 
+@pytest.mark.slow
 def test_error_feedback_over_a_long_horizon():
     long, short = (
         potential("ef_sgd", {"gamma": 0.2}, steps=N, compressor={"delta": 0.5}, take="mean") for N in (200, 50)
