@@ -164,6 +164,6 @@ def test_a_claim_that_does_not_name_its_sample_is_not_proved_for_all_workers_ins
 @pytest.mark.parametrize("name", ["pl", "mixing"])
 def test_a_claim_is_not_read_if_its_method_has_the_name_of_a_constant_of_the_proof(name):
     hyper = NamedTuple("Hyper", [("gamma", float), (name, float)])
-    method = vr.method(state=State, hyper=hyper)(lambda s, w, h, t: s)
+    method = vr.Method("idle", lambda s, w, h, t: s, State, hyper)
     with pytest.raises(NoProof, match="names differ"):
         read(sgd(name=method), {}, "all")
