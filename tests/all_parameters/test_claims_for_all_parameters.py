@@ -132,6 +132,7 @@ def test_a_certificate_for_other_numbers_is_refused():
     assert scope_of(claim, Source({"H4": kept_of(claim)["H2"]})) is None
 
 
+@pytest.mark.slow
 def test_conditions_that_are_said_to_limit_the_step_do():
     delta, rng = symbol("delta"), random.Random(0)
     answers = set()
@@ -234,6 +235,7 @@ def test_a_false_claim_has_no_scope(bound):
     assert searched(sgd(bound)) is None
 
 
+@pytest.mark.slow
 def test_a_face_that_the_step_treats_apart_is_proved_apart():
     fields = {"bound": "3*F0/(gamma*N) + 2*L*gamma*sigma2/n", "domain": {"beta": (0.0, 0.9)}}
     scope = scope_of(sgd(name=hurries_without_beta, **fields), Source({}, 10))

@@ -64,6 +64,7 @@ def assert_prints_its_certificate(formula):
     assert formula.limit.subs(values) == min(expression(h, point) for _, h in certificate["parameters"][-1]["highs"])
 
 
+@pytest.mark.slow
 def test_the_printed_bound_is_the_one_that_was_checked():
     assert_prints_its_certificate(error_feedback())
     assert_prints_its_certificate(vr.rate("gd", {"gamma": 0.1}, L=2, **STRONG).formula())
@@ -76,6 +77,7 @@ def test_the_page_has_v_in_letters_and_fits_one_page(tmp_path):
     assert "(1 page" in compiled((tmp_path / "page.tex").read_text(), tmp_path)
 
 
+@pytest.mark.slow
 def test_the_command_stores_the_proof(tmp_path):
     path = str(tmp_path / "theorem.json")
     done = CliRunner().invoke(main, [*SGD.split(), "--certificate", path, "--json"])

@@ -129,6 +129,7 @@ def momentum(step):
     return statement(step, (1 - beta) ** 2 / 2, A * (1 - beta) / gamma, B * gamma / (n * (1 - beta)))
 
 
+@pytest.mark.slow
 def test_a_face_that_the_step_treats_apart_is_excluded():
     _, b, _ = variables(3)
     assert prove(momentum(stalls_without_momentum)).excluded == [1 - b]

@@ -51,6 +51,7 @@ def test_a_bound_that_jumps_on_a_face_has_no_scope(share, scope):
     assert searched(replace(claim, measure="distance", take="last", setting=setting)) == scope
 
 
+@pytest.mark.slow
 def test_a_measure_may_treat_a_face_apart():
     assert searched(with_weight(lambda h: 100 if h.beta == 0 else 1)) is None
     assert searched(with_weight(lambda h: 0.5 if h.beta == 0 else 1)) == "for all parameters with 0 <= beta < 1"
@@ -73,6 +74,7 @@ def test_a_step_that_fails_on_a_face_has_no_scope(size):
     assert searched(sgd(name=with_step_size("fails_without_beta", size), **ANY_BETA)) is None
 
 
+@pytest.mark.slow
 def test_a_parameter_of_the_method_does_not_pass_for_a_constant_of_the_complexity():
     class Named(NamedTuple):
         gamma: float

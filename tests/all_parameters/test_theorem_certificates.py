@@ -99,6 +99,7 @@ def test_a_proof_under_another_name_is_refused(old, new):
         confirm(changed)
 
 
+@pytest.mark.slow
 def test_a_face_that_the_step_treats_apart_is_left_out_in_print():
     step = given.stalls_without_momentum
     assert "0 < beta < 1" in confirm(certificate("a face apart"), step)

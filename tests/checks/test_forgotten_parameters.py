@@ -23,6 +23,7 @@ def checked(claim, **options):
     return vr.check([claim], jobs=1, **options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("condition", "bound", "tau"),
     [
@@ -62,6 +63,7 @@ def test_the_true_theorem_passes_names_its_ranges_and_is_attacked():
     assert result.attack.points > 100 and not result.attack.beaten
 
 
+@pytest.mark.slow
 def test_an_attack_on_an_order_finds_a_wrong_power():
     wrong = delayed(RIGHT, bound=f"O({TERMS.replace('delta**2', 'delta')})")
     assert "no C works" in attack(wrong, points=6).check.message

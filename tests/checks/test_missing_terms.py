@@ -106,6 +106,7 @@ def test_the_missing_sampling_term_is_found_and_replays():
     assert replay(stored(FEDAVG.id, found.check.witness), FEDAVG).reproduced
 
 
+@pytest.mark.slow
 def test_a_true_order_gets_its_constant():
     result = vr.check([GD])[GD.id]
     assert result.verdict is Verdict.CONSISTENT

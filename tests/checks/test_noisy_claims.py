@@ -16,6 +16,7 @@ def checked(name, **changes):
     ).results[0]
 
 
+@pytest.mark.slow
 def test_a_bound_with_a_floor_is_proved_for_every_n():
     assert "for every N of whole rounds (" in checked("khaled_2020.thm2").message
 

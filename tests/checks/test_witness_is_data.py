@@ -162,6 +162,7 @@ def write(path, entry):
     path.write_text("\n".join(rows) + "\n")
 
 
+@pytest.mark.slow
 def test_a_data_file_named_in_a_claim_is_read_again_when_it_changes(tmp_path):
     data = tmp_path / "data.txt"
     write(data, 0.1)

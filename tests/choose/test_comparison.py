@@ -215,6 +215,7 @@ def test_the_short_time_line_of_a_row_is_its_own(H):
             assert network.seconds_per_step(row) == pytest.approx(line.seconds_per_step), row
 
 
+@pytest.mark.slow
 def test_streaming_diloco_hides_its_transfers_and_is_compared(monkeypatch):
     streamed = [row for row in built_in([32], [0]) if row.is_streamed]
     monkeypatch.setattr(decision, "built_in", lambda *grid: [baseline(), *streamed])

@@ -362,6 +362,7 @@ def test_bad_places_are_one_sentence(planned, given, words):
         planned.sensitivity(**given)
 
 
+@pytest.mark.slow
 def test_the_command_surveys(tmp_path):
     given = [
         "plan",

@@ -101,6 +101,7 @@ def test_the_optimal_schedules_of_gradient_descent(steps, optimum):
     )
 
 
+@pytest.mark.slow
 def test_the_silver_rate_with_strong_convexity():
     """Altschuler and Parrilo 2023: doubling the steps takes z to z (xi + sqrt(1 + xi^2)), with xi = 1 - z."""
     z = MU

@@ -85,15 +85,15 @@ CLAIMS = [vr.Claim(f"dies.{how}", "A.", check=dies, grid=vr.product(how=how), so
 """
 
 
-@pytest.mark.parametrize(
-    ("how", "lost"), [("once", []), pytest.param("always", ["dies.always"], marks=pytest.mark.slow)]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize(("how", "lost"), [("once", []), ("always", ["dies.always"])])
 def test_a_killed_process_loses_no_other_claim(tmp_path, how, lost):
     (file := tmp_path / f"dying_{how}.py").write_text(DYING.replace("HOW", repr((how, "never"))))
     report = check(files=[file], jobs=2)
     assert [e["claim"] for e in report.errors] == lost and len(report) == 2 - len(lost)
 
 
+@pytest.mark.slow
 def test_the_index_keeps_published_statements_and_other_fields_apart():
     ids = {"zen": ["zen.4", "zen.9", "zen.12"], "het": ["het.6"], "gtopk": ["gtopk.4.readme"], "poplar": ["poplar.5"]}
     results = {r.claim.id: r for r in check([i for some in ids.values() for i in some], jobs=1)}

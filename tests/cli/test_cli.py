@@ -790,6 +790,7 @@ def test_a_worst_case_leaves_a_certificate_that_is_checked(tmp_path):
     assert unbounded.exit_code != 0 and not (tmp_path / "e.json").exists()
 
 
+@pytest.mark.slow
 def test_the_worst_instance_is_a_file_that_replays(tmp_path):
     data, picture = tmp_path / "worst.json", tmp_path / "worst.png"
     made = run(

@@ -210,6 +210,7 @@ def test_an_attack_does_not_offer_rounds_that_never_end():
     assert found.beaten and "H >=" not in found.border
 
 
+@pytest.mark.slow
 def test_every_entry_and_every_option_of_a_problem_is_explained():
     ours = {"problems": families(), "topologies": [*GRAPHS, *SWITCHING], "data": listing.names()["data"]}
     for kind, names in ours.items():

@@ -273,17 +273,20 @@ def verdicts(file, *ids):
     return [(r.verdict, r.message) for r in vr.check(ids or ["t.*"], files=[file], jobs=1).results]
 
 
+@pytest.mark.slow
 def test_what_is_declared_truly_is_believed(theory):
     (run_only, _), (exact, _) = verdicts(theory())
     assert run_only is Verdict.CONSISTENT and exact in (Verdict.HOLDS, Verdict.CERTIFIED)
 
 
+@pytest.mark.slow
 def test_a_wrong_delta_leaves_nothing_but_inconclusive(theory):
     ((verdict, message),) = verdicts(theory("delta=0.5", "delta=0.8"), "t.cgd")
     assert verdict is Verdict.INCONCLUSIVE
     assert "shrink declares delta = 0.8, but its squared error is 1.25 times (1 - delta) ||v||^2 at v = (" in message
 
 
+@pytest.mark.slow
 def test_a_wrong_delta_is_no_refutation(theory):
     """The bound is false for what the compressor does, but the claim is about compressors that keep their word."""
     file = theory("delta=0.5", "delta=1.0", 'bound="R2"', 'bound="R2*0.25**N"')
@@ -323,6 +326,7 @@ def test_a_wrong_constant_is_told_when_the_file_is_read(theory):
     )
 
 
+@pytest.mark.slow
 def test_each_object_is_tested_once(theory, monkeypatch):
     from verify_rates.checks.base import trust
     from verify_rates.problems import checks

@@ -71,6 +71,7 @@ def test_the_bound_is_reached_on_the_slowest_quadratic():
     assert proved.bound == pytest.approx(proved.mean, rel=0.05)
 
 
+@pytest.mark.slow
 def test_the_class_has_the_constants_of_each_worker():
     history = run("ef_sgd", LOGISTIC, {"gamma": 0.1}, steps=3, seeds=1, compressor="topk:10")
     constants = history.setup.problem.constants
@@ -174,6 +175,7 @@ def test_a_history_is_stored_without_its_objects():
         vr.guarantee(pickle.loads(pickle.dumps(history)))
 
 
+@pytest.mark.slow
 def test_the_command_draws_and_tells(tmp_path):
     job = ["simulate", "gd", "--problem", NOISY, "--steps", "20", "--guarantee", "--plot", str(tmp_path / "g.png")]
     done = CliRunner().invoke(main, [*job, "gamma=0.5"])

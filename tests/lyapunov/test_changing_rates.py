@@ -319,6 +319,7 @@ def test_noise_that_no_step_meets_costs_nothing():
     assert answer.factor <= one.factor + DIGITS and answer.floor <= NO_FLOOR
 
 
+@pytest.mark.slow
 def test_the_search_looks_ahead_by_itself():
     hyper, problem = {"gamma": 0.5, "p": "1/3"}, NONCONVEX | {"omega": 1, "zeta2_sup": 1}
     assert not vr.rate(warm_dasha, hyper, ahead=0, **problem).ok

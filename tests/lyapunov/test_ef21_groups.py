@@ -41,6 +41,7 @@ def test_equal_workers(kinds):
     assert abs(found.upper / truth - 1) <= APART and abs(found.lower / truth - 1) <= RTOL
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("a", "b", "eps"), UNEQUAL)
 def test_unequal_workers_are_worse_than_their_average(a, b, eps):
     """At the step that is best for workers with the average constants the ends meet strictly above

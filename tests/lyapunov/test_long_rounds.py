@@ -67,6 +67,7 @@ def mean_squared_distances(method, gamma, H, curvatures, slopes, rounds):
         yield moments[0, 0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["local_sgd", "scaffold"])
 def test_no_parabolas_pass_the_bound(method):
     answer = vr.rate(method, {"gamma": 0.01, "H": 100}, factor=0.85, rounds=60, **NOISY)

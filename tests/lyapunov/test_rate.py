@@ -342,6 +342,7 @@ def test_a_sum_gets_the_factor_of_its_contraction():
     assert vr.certify_rate(**job)["problem"]["others"] == [{"name": "h", "mu": "0", "L": None}]
 
 
+@pytest.mark.slow
 def test_an_operator_gets_a_rate_with_a_certificate_and_with_noise():
     job = {"method": "gd", "hyper": {"gamma": 0.1}, "functions": "lipschitz_monotone", "mu": 0.5, "n": 1}
     factor = 1 - 2 * 0.1 * 0.5 + 0.1**2

@@ -83,6 +83,7 @@ def test_a_rare_coin_sets_the_factor():
     assert found.factor <= 1 - 0.25 * 0.02**2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["nids", pytest.param("extra", marks=pytest.mark.slow)])
 def test_a_corrected_gossip_forgets_the_heterogeneity(method):
     found = answer("nids") if method == "nids" else vr.rate(method, {"gamma": 0.1}, **STRONG, mixing=0.5)

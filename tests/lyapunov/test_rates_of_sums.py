@@ -71,6 +71,7 @@ def own_terms(s, w, h, t):
     return s._replace(x=x, z=s.z + y - vr.spread(w, x))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("zeta2_star", [0, None])
 def test_every_worker_has_two_functions(zeta2_star):
     method = replace(get_method("douglas_rachford"), name="own_terms", step=own_terms)
@@ -96,6 +97,7 @@ def test_units_do_not_matter():
     )
 
 
+@pytest.mark.slow
 def test_a_certificate_is_bound_to_its_function():
     made = json.loads(
         json.dumps(vr.certify_contraction("douglas_rachford", {"gamma": 1}, functions=COMPOSITE, zeta2_star=None))

@@ -270,6 +270,7 @@ def test_the_same_data_give_the_same_bytes(tmp_path, frames):
     assert all((once / f.name).read_bytes() == f.read_bytes() for f in twice.iterdir())
 
 
+@pytest.mark.slow
 def test_latex_is_never_run(tmp_path, frames, monkeypatch):
     """Not even where the user's own settings ask for it."""
     from matplotlib import texmanager

@@ -66,6 +66,7 @@ def test_an_instance_is_short(instance):
     assert len(views["text/plain"]) < 100
 
 
+@pytest.mark.slow
 def test_a_picture_shows_without_pyplot(instance):
     assert "image/png" in shown(instance.plot())
 
@@ -112,6 +113,7 @@ def test_the_first_line_of_a_command_is_its_answer(command, answer):
     assert len(first) <= 100
 
 
+@pytest.mark.slow
 def test_the_report_states_the_algorithm_and_typesets_the_bound(report, tmp_path):
     page = vr.write_html(report, tmp_path / "report.html").read_text()
     assert "<h1>mine.1: refuted</h1>" in page

@@ -30,6 +30,7 @@ def test_bits_are_counted_as_the_axis_says(bits, label):
     assert figures.fig_methods(frame, figures.style()).axes[1].get_xlabel() == f"bits {label} by a worker"
 
 
+@pytest.mark.slow
 def test_short_curves_are_not_squeezed_and_noisy_ones_are_smoothed():
     frame = frame_of(rounds=600)
     by_rounds, by_bits, _ = figures.fig_methods(frame, figures.style()).axes

@@ -57,6 +57,7 @@ def test_adagrad_and_adam_outside_by_hand():
         assert np.abs(made - y).max() < ROUNDING
 
 
+@pytest.mark.slow
 def test_unclipped_steps_have_no_second_moment():
     """With a tail below 2 the sampled second moment of one step grows with the sample;
     that of a clipped one does not.

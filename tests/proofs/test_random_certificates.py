@@ -157,6 +157,7 @@ def test_a_forged_certificate_is_refused(forge, reason):
         check(made | {"sha256": checker.seal(made)})
 
 
+@pytest.mark.slow
 def test_the_checker_needs_only_the_other_checker(tmp_path):
     folder = tmp_path / "verify_rates" / "proofs_check"
     folder.mkdir(parents=True)

@@ -180,6 +180,7 @@ def test_shrinking_compressors(share):
     )
 
 
+@pytest.mark.slow
 def test_jury_decides_like_the_eigenvalues():
     rng = np.random.default_rng(0)
     seen = set()

@@ -59,6 +59,7 @@ def test_mu_and_L():
     assert found.rigorous and found.upper == pytest.approx(0.5**4 / 2, rel=1e-6)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("steps", [12, 14, pytest.param(25, marks=pytest.mark.exhaustive)])
 def test_a_method_that_diverges_has_a_finite_worst_case(steps):
     """``L/2 (1 - gamma L)^(2N)``, up to 5.6e14 here: no statement that nothing bounds it."""

@@ -141,6 +141,7 @@ def test_the_command_gives_json(run):
     assert json.loads(result.stdout)["repair"] == {"alpha": 0.7, "beta": 0.5}
 
 
+@pytest.mark.slow
 def test_float32_has_its_own_tolerance(examples):
     answer = vr.conforms(examples.adamw, "adam", {"gamma": 0.01, "wd": 0.1}, dtype="float32")
     assert answer
@@ -148,6 +149,7 @@ def test_float32_has_its_own_tolerance(examples):
     assert not vr.conforms(examples.adamw, "adam", {"gamma": 0.0101, "wd": 0.1}, dtype="float32")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "why"),
     [

@@ -403,6 +403,7 @@ def test_real_operators_meet_the_inequalities_of_three_points():
             assert worst_triple(5, 3, [(x, operator(*x)) for x in points]) <= 0
 
 
+@pytest.mark.slow
 def test_the_lojasiewicz_cubic_follows_from_a_third_point():
     def smooth(p, q):
         return (

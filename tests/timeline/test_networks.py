@@ -66,6 +66,7 @@ def test_transfers_are_exact_in_fractions(seed):
         assert trace.transfer(start, bits + 1) > end and trace.transfer(start + 1, bits) >= end
 
 
+@pytest.mark.slow
 def test_rounding_moves_nothing_across_the_rows():
     """Transfers that end just when a row does: in floats a last bit may seem to be left,
     and would wait for an outage to pass.
@@ -307,6 +308,7 @@ def test_the_summary_is_that_of_a_fine_grid(seed):
 # --- traces that are made ---------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_resampled_trace_is_like_the_measured_one():
     source = markov([0, 1e6, 9e6], 10, 400, seed=2)
     made = resampled(source, 20_000, "30s", seed=1)

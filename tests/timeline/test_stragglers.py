@@ -58,6 +58,7 @@ def test_staleness_hides_what_varies_and_no_more():
     assert paces == sorted(paces, reverse=True) and close(stragglers("gd", **given), paces[0]) and 1 < paces[-1] < 1.3
 
 
+@pytest.mark.slow
 def test_measured_times_are_drawn_with_repetition():
     found = stragglers("gd", compute=[1.0, 3.0], n=2, **FREE, **RUNS)
     assert close(found, 0.25 * 1 + 0.75 * 3) and found.at_mean == pytest.approx(2)
@@ -192,6 +193,7 @@ def test_the_command(tmp_path):
 # --- distributions as compute times of a time line --------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_time_line_of_distributions_waits_for_the_slowest_of_n():
     """H_n times the mean of exponential times, and the shift; the interval is Student's."""
     given = {"latency": 0.5, "bandwidth": 8, "size": 1}

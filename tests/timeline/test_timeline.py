@@ -555,6 +555,7 @@ def _program(seed):
     return step
 
 
+@pytest.mark.slow
 def test_random_methods(own):
     """Graph and simulation share the words' meaning, not the arithmetic:
     they agree on whatever is written in the words.

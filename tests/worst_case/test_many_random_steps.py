@@ -94,6 +94,7 @@ def test_known_values(name, problem, value):
     assert (found.lower, found.upper) == pytest.approx((value, value), rel=1e-4)
 
 
+@pytest.mark.slow
 def test_a_long_run_meets_the_closed_form_with_fewer_rows():
     exact = 0.95**48 + 0.25 * 3 / 4 * sum(0.95 ** (2 * k) for k in range(24))
     worst = vr.worst_case("gd", {"gamma": 0.5}, steps=24, mu=0.1, n=4, sigma2=3, measure="distance")
