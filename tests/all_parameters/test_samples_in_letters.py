@@ -18,7 +18,7 @@ from verify_rates.checks._all_parameters.reading import read
 from verify_rates.proofs_check._parameters.checker import check_theorem
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.solvers.method import Method
+from verify_rates.solvers.method import REGISTRY, Method
 from verify_rates.theory.lyapunov._letters.statement import NoProof, substituted
 
 pytestmark = pytest.mark.slow
@@ -163,8 +163,9 @@ def test_a_claim_that_does_not_name_its_sample_is_not_proved_for_all_workers_ins
 
 
 @pytest.mark.parametrize("name", ["pl", "mixing"])
-def test_a_claim_is_not_read_if_its_method_has_the_name_of_a_constant_of_the_proof(name):
+def test_a_claim_is_not_read_if_its_method_has_the_name_of_a_constant_of_the_proof(name, monkeypatch):
     hyper = NamedTuple("Hyper", [("gamma", float), (name, float)])
     method = Method("idle", lambda s, w, h, t: s, State, hyper)
+    monkeypatch.setitem(REGISTRY, method.name, method)
     with pytest.raises(NoProof, match="names differ"):
         read(sgd(name=method), {}, "all")
