@@ -248,10 +248,12 @@ class PolynomialProgram:
         orders = [len(matrix.orders) for matrix, block in zip(live, blocks, strict=True) for _ in block]
         rows = np.vstack([block.reshape(-1, block.shape[-1]) for block in blocks])
         gain = -sum(price * self.solved.basis[self.numbers[unknown]] for unknown, price in cost.items())
-        found = in_doubles(Program(gain, rows, np.zeros((0, rows.shape[1])), [k for k in orders if k > 1]), ACCURACY)
-        if found.z is None:
-            raise NoProof(f"the solver ended as {found.status}")
-        numbers = self.solved.completed([rational(Fraction(x)) for x in found.z])
+        no_equations = np.zeros((0, rows.shape[1]))
+        program = Program(gain, rows, no_equations, [k for k in orders if k > 1])
+        solution = in_doubles(program, ACCURACY)
+        if solution.z is None:
+            raise NoProof(f"the solver ended as {solution.status}")
+        numbers = self.solved.completed([rational(Fraction(x)) for x in solution.z])
         if not all(matrix.is_semidefinite(numbers) for matrix in self.matrices):
             raise NoProof("the solver's numbers fail the check in fractions")
         return numbers

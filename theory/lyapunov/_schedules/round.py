@@ -30,8 +30,8 @@ from verify_rates.theory.lyapunov._schedules.steps import MAX_STEPS, Schedules, 
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.rounds.scripted_round import Spans
 from verify_rates.theory.symbolic._scripts.random_round import NOTHING, RandomRound
-from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call, Word, means
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, Vec, combination, echelon
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, SAMPLES, Word
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, Vec, echelon
 from verify_rates.theory.worst_case.question import Question
 
 CHANGING = "the rate of a step that changes with t"
@@ -98,32 +98,6 @@ class ScheduledRound(RoundInLetters):
         return []
 
     # --- how far a round goes -----------------------------------------------------------------------------------------
-
-    @cached_property
-    def speed(self) -> Scalar | None:
-        """The move of a round against a constant gradient of length 1, once all fields have settled.
-
-        For SGD it is the step size.  It only guides the search.
-        """
-        directions = self.spans[0]
-        slope = Vec({len(directions): ONE}, shared=False)
-
-        def answer(call: Call, v: Vec) -> Vec:
-            if call.word is Word.PROX:
-                return v - call.step_size * slope
-            return slope if call.word in GRADIENTS else NOTHING if call.word in SAMPLES else v
-
-        before = [
-            Vec({j: direction[k] for j, direction in enumerate(directions) if k in direction}, shared=False)
-            for k in range(len(self.names))
-        ]
-        moves = [-1 * old for old in before]
-        for (probability, _), end in zip(self.outcomes, self.ends(NOTHING, before, answer), strict=True):
-            moves = [move + probability * means(new) for move, new in zip(moves, end, strict=True)]
-        *rows, pull = ({k: v.mean[j] for k, v in enumerate(moves) if j in v.mean} for j in range(len(directions) + 1))
-        along_start = {k: ONE for k, starts in enumerate(self.start) if starts}
-        shares = combination({k: -c for k, c in pull.items()}, [*rows, along_start])
-        return None if shares is None else shares.get(len(rows), ZERO)
 
     @property
     def slowing(self) -> int:

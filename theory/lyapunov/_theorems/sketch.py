@@ -24,9 +24,9 @@ from verify_rates.theory.lyapunov._letters.statement import (
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Letter
-from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call, Script, Word
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, combination
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, Script, Word
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.worst_case.question import Question
 
 GAMMA, MU = map(symbol, (STEP_SIZE, "mu"))
@@ -132,26 +132,10 @@ class Sketch:
     @cached_property
     def exact_pace(self) -> Scalar:
         """How far the mean model moves in a round, in the long run, if all gradients are 1."""
-        round = self.round
-        directions = round.spans[0]
-        slope = Vec({len(directions): ONE}, shared=False)
-
-        def on_a_slope(call: Call, v: Vec) -> Vec:
-            if call.word is Word.PROX:
-                return v - call.step_size * slope
-            return NOTHING if call.word in SAMPLES else slope if call.word in GRADIENTS else v
-
-        places = range(len(round.names))
-        before = [Vec({j: one[k] for j, one in enumerate(directions) if k in one}, shared=False) for k in places]
-        moves = [-v for v in before]
-        for outcome, end in zip(round.outcomes, round.ends(NOTHING, before, on_a_slope), strict=True):
-            moves = [move + outcome.probability * v for move, v in zip(moves, end, strict=True)]
-        *rows, pull = ({k: v.mean[j] for k, v in enumerate(moves) if j in v.mean} for j in range(len(directions) + 1))
-        drift = {k: ONE for k in places if round.start[k]}
-        shares = combination({k: -c for k, c in pull.items()}, [*rows, drift])
-        if not (shares and shares.get(len(rows))):
+        speed = self.round.speed
+        if not speed:
             raise NoProof("a constant gradient does not move the model at a constant speed")
-        return shares[len(rows)]
+        return speed
 
     @cached_property
     def pace(self) -> sp.Expr:

@@ -27,6 +27,7 @@ from verify_rates.theory.symbolic._scripts.script import (
 from verify_rates.theory.symbolic.interpreters._operator_calls import near
 from verify_rates.theory.symbolic.vectors.algebra import (
     ONE,
+    ZERO,
     Coefficients,
     Vec,
     combination,
@@ -61,6 +62,32 @@ class ReachedRound(WrittenRound):
             for row, old, new in zip(rows, before, after, strict=True):
                 row.update({(outcome, k): c for k, c in (new - old).mean.items()})
         return combination({total: ONE}, rows) or {self.model: ONE}
+
+    @cached_property
+    def speed(self) -> Fraction | None:
+        """The move of a round against a constant gradient of length 1, once all fields have settled.
+
+        For SGD it is the step size.  It only guides the search.
+        """
+        directions = self.spans[0]
+        slope = Vec({len(directions): ONE}, shared=False)
+
+        def answer(call: Call, v: Vec) -> Vec:
+            if call.word is Word.PROX:
+                return v - call.step_size * slope
+            return slope if call.word in GRADIENTS else NOTHING if call.word in SAMPLES else v
+
+        before = [
+            Vec({j: direction[k] for j, direction in enumerate(directions) if k in direction}, shared=False)
+            for k in range(len(self.names))
+        ]
+        moves = [-1 * old for old in before]
+        for (probability, _), end in zip(self.outcomes, self.ends(NOTHING, before, answer), strict=True):
+            moves = [move + probability * means(new) for move, new in zip(moves, end, strict=True)]
+        *rows, pull = ({k: v.mean[j] for k, v in enumerate(moves) if j in v.mean} for j in range(len(directions) + 1))
+        along_start = {k: ONE for k, starts in enumerate(self.start) if starts}
+        shares = combination({k: -c for k, c in pull.items()}, [*rows, along_start])
+        return None if shares is None else shares.get(len(rows), ZERO)
 
     @cached_property
     def steady(self) -> Coefficients | None:
