@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import sys
 
-from verify_rates.checks._all_parameters.scope import KEPT, Source, kept_of, scope_of
+from verify_rates.checks._by_theorem.scope import KEPT, Source, kept_of, scope_of
 from verify_rates.checks.pipeline import select
 
 SECONDS = 300.0  # of CPU time, for one claim

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import verify_rates as vr
 from verify_rates.proofs_check.certificates import confirm
-from verify_rates.theory.lyapunov._theorems.answer import RateFormula
+from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
 
 DOCS = Path(__file__).parent.parent / "docs"
 FOLDER = DOCS / "complexities"

@@ -27,9 +27,9 @@ from verify_rates.proofs_check.certificates import confirm
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.traced.latex import parameter_symbol
 from verify_rates.theory.letters.symbols import parse
-from verify_rates.theory.lyapunov._letters.statement import Parameter, Range
-from verify_rates.theory.lyapunov._theorems.bound import LetterBound
-from verify_rates.theory.lyapunov._theorems.monomials import Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, Range
+from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
+from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor, in_latex, monomials_of
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.typeset.text import Display, Latex
 

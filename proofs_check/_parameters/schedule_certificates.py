@@ -15,7 +15,7 @@ from verify_rates.proofs_check._parameters.stating import expression, formula
 from verify_rates.proofs_check._rate_fields import Data
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov._letters.statement import symbol
+from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
 from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, U, scheduled_round
 from verify_rates.theory.lyapunov._schedules.search import Function

@@ -11,10 +11,10 @@ import sympy as sp
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.checks._all_parameters.budget import VARIABLE
-from verify_rates.checks._all_parameters.reading import read
-from verify_rates.checks._all_parameters.scope import KEPT, Source, kept_of, scope_of
-from verify_rates.checks._all_parameters.signs import GAMMA, Condition, keep_below, polynomial_conditions
+from verify_rates.checks._by_theorem.budget import VARIABLE
+from verify_rates.checks._by_theorem.reading import read
+from verify_rates.checks._by_theorem.scope import KEPT, Source, kept_of, scope_of
+from verify_rates.checks._by_theorem.signs import GAMMA, Condition, keep_below, polynomial_conditions
 from verify_rates.checks.pipeline import mutated
 from verify_rates.checks.reports.store import Store
 from verify_rates.cli import main
@@ -22,7 +22,7 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, gossip, grad, mean
 from verify_rates.theory.claims import Claim, Setting, claims
-from verify_rates.theory.lyapunov._letters.statement import NoProof, Parameter, symbol
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter, symbol
 
 AT_H = "at H = 2, 4 and 8"
 ROUNDS = ", after whole rounds"

@@ -13,7 +13,7 @@ import verify_rates as vr
 from verify_rates.proofs_check._parameters.checker import check_theorem
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.lyapunov._theorems import parameters
+from verify_rates.theory.lyapunov._find_theorem import parameters
 
 pytestmark = pytest.mark.slow
 

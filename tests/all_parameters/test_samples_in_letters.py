@@ -14,12 +14,12 @@ from test_theorem_certificates import sealed
 from with_tex import compiled
 
 import verify_rates as vr
-from verify_rates.checks._all_parameters.reading import read
+from verify_rates.checks._by_theorem.reading import read
 from verify_rates.proofs_check._parameters.checker import check_theorem
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import REGISTRY, Method
-from verify_rates.theory.lyapunov._letters.statement import NoProof, substituted
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, substituted
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ from verify_rates.proofs_check._parameters.certificates import certificate_of
 from verify_rates.proofs_check._parameters.checker import check_theorem
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory.lyapunov._letters.prover import prove
+from verify_rates.theory.lyapunov._prove_theorem.prover import prove
 
 STATEMENTS = {
     "compression": given.error_feedback(),

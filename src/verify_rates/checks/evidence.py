@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from verify_rates.checks._all_parameters.budget import seconds_for
+from verify_rates.checks._by_theorem.budget import seconds_for
 from verify_rates.checks.base.meanings import shared, unused, without_start
 from verify_rates.checks.base.records import Json
 from verify_rates.checks.base.verdicts import PASSES, Check, State, Verdict, judge, kinds_in_words, outcome, undecided
@@ -18,7 +18,7 @@ from verify_rates.support.later import later
 from verify_rates.theory.claims import COVERS, Claim, claims
 
 with later():  # a stored result needs none of these
-    from verify_rates.checks._all_parameters.scope import Source, kept_of, scope_of
+    from verify_rates.checks._by_theorem.scope import Source, kept_of, scope_of
     from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, with_chosen_letters
     from verify_rates.checks.attacks.orders import check_order
     from verify_rates.checks.base.points import check_names, check_points

@@ -18,11 +18,11 @@ from fractions import Fraction
 import numpy as np
 from flint import fmpq, fmpq_poly
 
-from verify_rates.theory.lyapunov._letters.linear import UNIT, Linear, Row, Solutions, Unknown, solutions
-from verify_rates.theory.lyapunov._letters.pieces import Exchange
-from verify_rates.theory.lyapunov._letters.reading import Combination, Matrix
-from verify_rates.theory.lyapunov._letters.scalars import Laurent, fraction, laurent, rational
-from verify_rates.theory.lyapunov._letters.statement import NoProof
+from verify_rates.theory.lyapunov._prove_theorem.linear import UNIT, Linear, Row, Solutions, Unknown, solutions
+from verify_rates.theory.lyapunov._prove_theorem.pieces import Exchange
+from verify_rates.theory.lyapunov._prove_theorem.reading import Combination, Matrix
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Laurent, fraction, laurent, rational
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov.proof.rate_inequality import _semidefinite
 from verify_rates.theory.sdp.cones import triangle
 from verify_rates.theory.sdp.interior_choice import forced_to_zero

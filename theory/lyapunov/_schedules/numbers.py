@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.graph import NUMBER, SMOOTH, Path
-from verify_rates.theory.lyapunov._letters.scalars import Scalar, Sym, terms_of
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, Sym, terms_of
 from verify_rates.theory.symbolic.vectors.records import Hyper
 
 MAX_ROUND_DEGREE = 16  # the sum over a round's steps; the checker reads powers up to 64

@@ -9,7 +9,7 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import UsageError
-from verify_rates.theory.lyapunov._letters.statement import NoProof
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
 from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, scheduled_round
 from verify_rates.theory.lyapunov._schedules.search import ScheduleProof, ScheduleSearch

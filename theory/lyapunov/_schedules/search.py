@@ -12,11 +12,11 @@ from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple
 
-from verify_rates.theory.lyapunov._letters.linear import Unknown
-from verify_rates.theory.lyapunov._letters.proof import Evidence, PieceEvidence
-from verify_rates.theory.lyapunov._letters.reading import Combination
-from verify_rates.theory.lyapunov._letters.scalars import Scalar, fraction, value_at
-from verify_rates.theory.lyapunov._letters.statement import NoProof
+from verify_rates.theory.lyapunov._prove_theorem.linear import Unknown
+from verify_rates.theory.lyapunov._prove_theorem.proof import Evidence, PieceEvidence
+from verify_rates.theory.lyapunov._prove_theorem.reading import Combination
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, fraction, value_at
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov._schedules.bernstein import ACCURACY, PolynomialMatrix, PolynomialProgram
 from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, U, limit
 from verify_rates.theory.lyapunov._schedules.system import Costly, Induction, Plan, ScheduleProgram, level, weight

@@ -18,12 +18,12 @@ from verify_rates.theory.symbolic.vectors.records import Hyper, State
 from verify_rates.theory.worst_case.question import Question
 
 if TYPE_CHECKING:
-    from verify_rates.theory.lyapunov._letters.scalars import Scalar
+    from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar
 
 with later():
     import sympy as sp
 
-    from verify_rates.theory.lyapunov._letters.scalars import scalar_of, variables
+    from verify_rates.theory.lyapunov._prove_theorem.scalars import scalar_of, variables
     from verify_rates.theory.lyapunov._schedules.numbers import require_divisor, require_numbers
 
 LATER_ROUNDS = (1, 2, 3, 10**6)  # in which a user's function is compared with its trace too

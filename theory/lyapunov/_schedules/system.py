@@ -24,8 +24,8 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import NamedTuple, cast
 
-from verify_rates.theory.lyapunov._letters.linear import UNIT, Role, Unknown
-from verify_rates.theory.lyapunov._letters.reading import (
+from verify_rates.theory.lyapunov._prove_theorem.linear import UNIT, Role, Unknown
+from verify_rates.theory.lyapunov._prove_theorem.reading import (
     GRADIENTS_AT_MINIMISER,
     OF_POINTS,
     Combination,
@@ -33,7 +33,7 @@ from verify_rates.theory.lyapunov._letters.reading import (
     Matrix,
     Reading,
 )
-from verify_rates.theory.lyapunov._letters.scalars import Scalar, common_denominator
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, common_denominator
 from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, U, limit
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.lyapunov.proof.rate_program import RateProgram, _Traced

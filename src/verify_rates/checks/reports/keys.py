@@ -17,7 +17,7 @@ from importlib import metadata
 from pathlib import Path
 
 from verify_rates.arguments.userfile import digest, local_sources
-from verify_rates.checks._all_parameters.budget import seconds_for
+from verify_rates.checks._by_theorem.budget import seconds_for
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import SCHEMA_VERSION
 from verify_rates.errors import UsageError

@@ -15,7 +15,7 @@ from verify_rates.errors import Unsupported, UsageError
 
 if TYPE_CHECKING:
     from verify_rates.theory.formulas.formula import Formula
-    from verify_rates.theory.lyapunov._theorems.answer import RateFormula
+    from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
     from verify_rates.theory.typeset.text import Latex
 
 Command = TypeVar("Command", bound=Callable[..., object])

@@ -1,0 +1,199 @@
+"""A part of a claim's region, with the claim's bound there.  It says whether a theorem implies the claim."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+import sympy as sp
+
+from verify_rates.checks._by_theorem.signs import (
+    GAMMA,
+    PICKS,
+    Condition,
+    Signs,
+    is_rational,
+    keep_below,
+    polynomial_conditions,
+)
+from verify_rates.proofs_check._parameters.stating import question_for, varying
+from verify_rates.theory.claims import Claim
+from verify_rates.theory.lyapunov._prove_theorem.statement import (
+    STEP_SIZE,
+    NoProof,
+    Parameter,
+    Range,
+    RateStatement,
+    substituted,
+)
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+
+Terms = Mapping[Letter, sp.Expr]
+NEVER_HALVED = ("n", "sampled", "mu")
+HALF = sp.Rational(1, 2)
+
+
+@dataclass(frozen=True)
+class Bound:
+    """``factor^k * start + floor`` after k rounds, or ``start/k + floor`` in the mean, for steps up to the limits."""
+
+    factor: sp.Expr
+    start: Terms
+    floor: Terms
+    limits: tuple[sp.Expr, ...] = ()
+
+
+@dataclass(frozen=True)
+class Part:
+    """The claim at L = 1 and at fixed whole numbers, for parameters in their ranges that meet the conditions.
+
+    Attributes
+    ----------
+    name : tells the parts of a claim apart.
+    values : of the method's and the problem's numbers.  The step size is among them only if the claim fixes it.
+    assumed : the further arguments of the question.
+    """
+
+    claim: Claim
+    name: str
+    take: Take
+    parameters: tuple[Parameter, ...]
+    values: Mapping[str, sp.Expr]
+    assumed: Mapping[str, object]
+    conditions: tuple[Condition, ...]
+    bound: Bound
+
+    def statement(self, bound: Bound, constants: Mapping[str, float] | None = None) -> RateStatement:
+        """This bound for the claim's method and problems."""
+        step_size = self.values.get(STEP_SIZE) or bound.limits[0]
+        return RateStatement(
+            question_for(self.claim.method, self.assumed, {**self.values, STEP_SIZE: step_size}, self.parameters),
+            take=self.take,
+            parameters=self.parameters,
+            values=varying(self.values),
+            limits=() if STEP_SIZE in self.values else bound.limits,
+            factor=bound.factor,
+            start=bound.start,
+            floor=bound.floor,
+            constants=constants or {},
+            lag=int(self.claim.take == "run"),  # its mean is taken after the steps
+        )
+
+    @cached_property
+    def polynomials(self) -> list[Condition]:
+        """What follows from the conditions."""
+        return polynomial_conditions(self.parameters, self.conditions)
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether a condition is seen to fail everywhere."""
+        signs = Signs(self.parameters)
+        return any(signs.is_positive(-value) or (is_strict and value == 0) for value, is_strict in self.polynomials)
+
+    @cached_property
+    def limits(self) -> list[sp.Expr]:
+        """Of the step size, from the conditions that are affine in it."""
+        signs = Signs(self.parameters)
+        slopes = ((value, value.diff(GAMMA)) for value, _ in self.polynomials)
+        falling = ((value, slope) for value, slope in slopes if not slope.has(GAMMA) and signs.of(slope) == -1)
+        return list(dict.fromkeys(sp.factor(value.xreplace({GAMMA: 0}) / -slope) for value, slope in falling))
+
+    # --- does a theorem imply the claim? -----------------------------------------------------------------------------
+
+    def allows_only_steps_up_to(self, limit: sp.Expr) -> bool:
+        """Whether the claim's conditions are shown to keep the step size within this limit."""
+        return STEP_SIZE in self.values or keep_below(self.parameters, self.polynomials, limit)
+
+    def follows_from(self, proved: Bound, constants: Mapping[str, sp.Expr]) -> bool:
+        """Whether a theorem's bound is shown to imply the claim's, with these values for its unknown constants.
+
+        Both bounds are affine in factor^k or in 1/k, which lies between 0 and 1.  So their ends are compared.
+        """
+        own = self.bound
+        differences = [own.factor - proved.factor]
+        floors = {letter: own.floor.get(letter, 0) - proved.floor.get(letter, 0) for letter in Letter}
+        starts = {letter: own.start.get(letter, 0) - proved.start.get(letter, 0) for letter in Letter}
+        if self.bounds_noise_by_G2(proved):
+            differences += [own.floor.get(Letter.SIGMA2, 0)]
+            floors[Letter.SIGMA2] += floors[Letter.G2]
+        differences += floors.values()
+        if sp.cancel(own.factor - proved.factor) != 0:
+            differences += own.start.values()
+        if not all(map(self.allows_only_steps_up_to, proved.limits)):
+            return False
+        positive = [value for value, is_strict in self.polynomials if is_strict]
+        all_signs = [Signs(self.parameters, positive, limit) for limit in proved.limits]
+
+        def is_nonnegative(difference: sp.Expr) -> bool:
+            return any(signs.is_nonnegative(substituted(difference, constants)) for signs in all_signs)
+
+        firsts = (
+            is_nonnegative(starts[letter]) or is_nonnegative(starts[letter] + floors[letter]) for letter in Letter
+        )
+        return all(map(is_nonnegative, differences)) and all(firsts)
+
+    def bounds_noise_by_G2(self, proved: Bound) -> bool:
+        """A claim's G2 bounds the gradients with their noise.  So the variance is at most min(sigma2, G2)."""
+        noises = {Letter.SIGMA2, Letter.G2}
+        return noises <= {*self.bound.floor} and noises.isdisjoint({*proved.start, *self.bound.start})
+
+    # --- smaller parts -----------------------------------------------------------------------------------------------
+
+    def where(self, name: str, value: sp.Expr, new: Parameter | None = None, label: str = "") -> Part:
+        """The part in which a parameter has this value.  It may be a function of a new one, which takes its place."""
+        kept = (new if one.name == name else one for one in self.parameters)
+        parameters = tuple(one for one in kept if one)
+        if len({one.name for one in parameters}) < len(parameters):
+            raise NoProof("a parameter of the method has a name that the proof needs")
+        signs = Signs(parameters)
+
+        def written(expression: sp.Expr) -> sp.Expr:
+            if isinstance(expression, tuple):
+                return tuple(map(written, expression))
+            return signs.resolved(substituted(expression, {name: value}))
+
+        start, floor = (
+            {k: written(term) for k, term in terms.items()} for terms in (self.bound.start, self.bound.floor)
+        )
+        return replace(
+            self,
+            name=self.name + label,
+            parameters=parameters,
+            values={field: written(own) for field, own in self.values.items()},
+            conditions=tuple(one._replace(value=written(one.value)) for one in self.conditions),
+            bound=Bound(written(self.bound.factor), start, floor),
+        )
+
+    def scale_of(self, parameter: Parameter) -> sp.Expr:
+        """Where an unbounded parameter begins to matter: two limits cross there, or two terms of a maximum or a sum."""
+        p = parameter.symbol
+        texts = sp.Tuple(*self.bound.start.values(), *self.bound.floor.values())
+        rivals = [*(pick.args for pick in sorted(texts.atoms(*PICKS), key=str)), self.limits]
+        differences = [a - b for own in rivals for a, b in itertools.combinations(own, 2)]
+        differences += [sp.denom(limit).xreplace({p: -p}) for limit in self.limits]
+        others = Signs([one for one in self.parameters if one != parameter])
+        for top in (sp.numer(sp.cancel(difference)) for difference in differences if is_rational(difference)):
+            slope = top.diff(p)
+            if slope != 0 and not slope.has(p) and not top.has(GAMMA):
+                crossing = sp.factor(-top.xreplace({p: 0}) / slope)
+                if others.is_positive(crossing):
+                    return crossing
+        return sp.S.One
+
+    def around_scale(self, parameter: Parameter) -> list[Part]:
+        """For a parameter that may be any positive number, the parts below and above its scale."""
+        scale = self.scale_of(parameter)
+        name = parameter.name if scale == 1 else f"{parameter.name}_scaled"
+        sides = ((Parameter(name), "-low"), (Parameter(name, Range.RECIPROCAL), "-high"))
+        return [self.where(parameter.name, scale * new.symbol, new, label) for new, label in sides]
+
+    def halves(self, depth: int) -> Iterator[Part]:
+        """Two parts that cover this one; none if it has no parameter to cut."""
+        cut = [one for one in self.parameters if one.name not in NEVER_HALVED]
+        for old in cut[depth % len(cut) :][:1] if cut else ():
+            new = Parameter(old.name.removesuffix("_part") + "_part")
+            yield self.where(old.name, old.value(new.symbol * HALF), new, "-0")
+            yield self.where(old.name, old.value((1 + new.symbol) * HALF), new, "-1")

@@ -1,0 +1,131 @@
+"""Theorems that would imply a part of a claim, in forms that suit the search.  Nothing here has to be trusted."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from decimal import ROUND_CEILING, Context
+from fractions import Fraction
+from typing import cast
+
+import numpy as np
+import sympy as sp
+
+from verify_rates.checks._by_theorem.parts import Bound, Part
+from verify_rates.checks._by_theorem.signs import GAMMA, Signs, is_rational, value_at
+from verify_rates.proofs_check.checker import Refused
+from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, symbol
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+
+TINY = Fraction(1, 2**24)
+SHARES = (TINY, Fraction(1, 16), Fraction(1, 4), Fraction(1, 2), Fraction(3, 4), Fraction(1))  # where limits are read
+MAX_LIMITED = 3  # parameters on which a fitted limit depends
+SLOPE_TOLERANCE = 0.01
+MAX_DENOMINATOR = 1000
+DIGITS = 3
+ROUNDING = 1e-6  # relative, of a root in doubles
+WIDENINGS = (1, 1.02, 1.1, 1.3)  # of a fitted limit, until it is shown to be one
+N = symbol("n")
+
+
+def proposals(part: Part) -> Iterator[Bound]:
+    """The simplest first."""
+    own = part.bound
+    if not all(map(is_rational, (own.factor, *own.start.values(), *own.floor.values()))):
+        return
+    for limits in [(part.values[STEP_SIZE],)] if STEP_SIZE in part.values else dict.fromkeys(_limits(part)):
+        exact = replace(own, limits=limits)
+        if part.claim.unknown_constants:
+            yield exact
+            continue
+        flat, sloping = (_simplified(part, exact, has_slope) for has_slope in (False, True))
+        simpler = [flat] if flat == sloping else [flat, sloping]
+        yield from [bound for bound in simpler if part.follows_from(bound, {})] or [exact]
+
+
+def _simplified(part: Part, bound: Bound, has_slope: bool) -> Bound:
+    """A smaller bound.  In place of 1/x it has its value for a tiny step, or its tangent there.
+
+    Terms that grow with n take their value for one worker.
+    """
+    limits_n = sp.Tuple(*bound.limits).has(N)
+
+    def is_denominator(factor: sp.Expr) -> bool:
+        return bool(factor.is_Pow and factor.exp < 0 and factor.base.is_Add and factor.has(GAMMA))
+
+    def at_tiny_step(power: sp.Expr) -> sp.Expr:
+        first = power.base.xreplace({GAMMA: 0})
+        if first == 0 or first.has(sp.zoo, sp.nan):
+            return power
+        return ((2 * first - power.base) / first**2 if has_slope else 1 / first) ** -power.exp
+
+    def simplified(term: sp.Expr) -> sp.Expr:
+        summands = sp.Add.make_args(sp.expand_mul(term.replace(is_denominator, at_tiny_step), deep=False))
+        grows = [not limits_n and one.as_powers_dict().get(N, 0) > 0 for one in summands]
+        return sp.Add(*(one.xreplace({N: 1}) if own else one for one, own in zip(summands, grows, strict=True)))
+
+    start, floor = ({letter: simplified(term) for letter, term in own.items()} for own in (bound.start, bound.floor))
+    if part.bounds_noise_by_G2(bound):
+        floor[Letter.G2] /= 2
+        floor[Letter.SIGMA2] += floor[Letter.G2]
+    return replace(bound, start=start, floor=floor)
+
+
+# --- limits of the step size ------------------------------------------------------------------------------------------
+
+
+def _limits(part: Part) -> Iterator[tuple[sp.Expr, ...]]:
+    """A monomial above the claim's limit.  Then the claim's own limits, without those that are never the least."""
+    with suppress(Refused):
+        yield from ((limit,) for limit in itertools.islice(filter(part.allows_only_steps_up_to, _monomials(part)), 1))
+    if any(sp.degree(value, GAMMA) > 1 for value, _ in part.polynomials):
+        return
+    signs = Signs(part.parameters)
+    own = part.limits
+    if least := [one for one in own if not any(other != one and signs.is_nonnegative(one - other) for other in own)]:
+        yield tuple(least)
+
+
+def _longest_step(polynomials: Sequence[Sequence[sp.Expr]], values: Mapping[str, Fraction]) -> float:
+    """The first root of a condition, whose coefficients are given."""
+    roots = [
+        np.roots([float(cast(Fraction, value_at(c, values))) for c in coefficients]) for coefficients in polynomials
+    ]
+    real = (root.real for root in itertools.chain(*roots) if abs(root.imag) <= ROUNDING * abs(root))
+    return min((root for root in real if root > 0), default=math.inf)
+
+
+def _monomials(part: Part) -> Iterator[sp.Expr]:
+    conditions = [value for value, _ in part.polynomials if value.has(GAMMA)]
+    used: list[Parameter] = [one for one in part.parameters if sp.Tuple(*conditions).has(one.symbol)]
+    if len(used) > MAX_LIMITED:
+        return
+    polynomials = [sp.Poly(value, GAMMA).all_coeffs() for value in conditions]
+
+    def longest(shares: Sequence[Fraction]) -> float:
+        return _longest_step(polynomials, {one.name: one.value(u) for one, u in zip(used, shares, strict=True)})
+
+    powers = []
+    for k in range(len(used)):
+        far, near = (longest([u if j == k else SHARES[-2] for j in range(len(used))]) for u in (TINY, 2 * TINY))
+        if math.isinf(far * near):
+            return
+        powers.append(math.floor(math.log2(near / far) + SLOPE_TOLERANCE))
+    points = itertools.product(SHARES, repeat=len(used))
+    largest = max(longest(point) / math.prod(map(pow, point, powers)) for point in points)
+    if math.isfinite(largest):
+        shape = sp.Mul(*(one.share**power for one, power in zip(used, powers, strict=True)))
+        yield from (sp.factor(_simple_above(largest * widening) * shape) for widening in WIDENINGS)
+
+
+def _simple_above(number: float) -> sp.Expr:
+    simple = Fraction(number).limit_denominator(MAX_DENOMINATOR)
+    return sp.Rational(simple) if math.isclose(simple, number, rel_tol=ROUNDING) else rounded_up(sp.Rational(number))
+
+
+def rounded_up(number: sp.Expr) -> sp.Expr:
+    """To a few digits."""
+    return sp.Rational(Fraction(Context(DIGITS, ROUND_CEILING).divide(int(number.p), int(number.q))))

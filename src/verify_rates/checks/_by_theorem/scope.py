@@ -1,0 +1,233 @@
+"""The scope of a claim's proof: all parameters, or all at some values of H.
+
+Certificates come from the search, or from the folder ``kept``.  Either way the independent checker accepts them, the
+method is traced again, and their theorems are shown to imply the claim.
+"""
+
+from __future__ import annotations
+
+import itertools
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import NamedTuple
+
+import sympy as sp
+from sympy.polys.polyerrors import BasePolynomialError
+
+from verify_rates.checks._by_theorem.parts import Bound, Part
+from verify_rates.checks._by_theorem.proposals import proposals, rounded_up
+from verify_rates.checks._by_theorem.reading import UNITS, Reading, has_form_of_a_rate, numbers_of, read, unit_of
+from verify_rates.checks._by_theorem.signs import GAMMA
+from verify_rates.checks.attacks.summands import with_strict_conditions
+from verify_rates.checks.base.arithmetic import hides_a_constant
+from verify_rates.checks.base.records import Json
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.proofs_check._parameters.certificates import certificate_of, require_subject
+from verify_rates.proofs_check._parameters.checker import check_theorem, units_of_bound
+from verify_rates.proofs_check._parameters.region import parameters_of
+from verify_rates.proofs_check._parameters.stating import expression
+from verify_rates.proofs_check._parameters.units import Units
+from verify_rates.proofs_check.checker import Refused
+from verify_rates.proofs_check.checker import read as read_certificate
+from verify_rates.theory.claims import Claim
+from verify_rates.theory.lyapunov._prove_theorem.prover import prove
+from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, NoProof, Range, substituted, symbol
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+
+KEPT = Path(__file__).with_name("kept")
+MAX_HALVINGS = 5  # of a part
+SHARE_OF_A_TRY = 1 / 3  # of the time that is left
+LEAST_SECONDS = 1.0  # with less, no search begins
+SHARES = (0.25, 0.03125)  # that are tried for the constant which O(...) hides in an upper limit
+GUESS = 4.0  # at an unknown constant
+# A user's formula or step may fail in any of these ways when it meets functions in place of numbers.
+FAILURES = (NoProof, Unsupported, UsageError, ValueError, TypeError, ArithmeticError, BasePolynomialError)
+
+
+class Proved(NamedTuple):
+    """A part, a certificate that is about it, and that certificate's bound."""
+
+    part: Part
+    certificate: Json
+    bound: Bound
+
+
+class Scope(NamedTuple):
+    """Where a claim is proved.
+
+    Attributes
+    ----------
+    is_whole : no parameter has to keep a value, and every N is covered.
+    certificates : by the names of their parts.
+    """
+
+    text: str
+    is_whole: bool
+    certificates: Mapping[str, Json]
+
+
+@dataclass
+class Source:
+    """The certificates of a claim's parts: the kept ones, and those that a search finds within so many CPU seconds."""
+
+    kept: Mapping[str, Path]
+    seconds: float = 0.0
+    began: float = field(default_factory=time.process_time)
+
+    @property
+    def left(self) -> float:
+        """Seconds."""
+        return self.seconds - (time.process_time() - self.began)
+
+    def candidates(self, part: Part) -> Iterator[Json]:
+        """Certificates that may serve."""
+        if part.name in self.kept:
+            yield read_certificate(self.kept[part.name].read_bytes())
+        if self.left < LEAST_SECONDS or self.has_smaller(part):
+            return
+        guesses = dict.fromkeys(part.claim.unknown_constants, GUESS)
+        for bound in proposals(part):
+            with suppress(*FAILURES):
+                yield certificate_of(prove(part.statement(bound, guesses), self.left * SHARE_OF_A_TRY))
+
+    def has_smaller(self, part: Part) -> bool:
+        """Whether a half of this part is kept."""
+        return any(name.startswith((f"{part.name}-0", f"{part.name}-1")) for name in self.kept)
+
+
+def kept_of(claim: Claim) -> dict[str, Path]:
+    """The files of a claim of the catalogue, by the names of their parts."""
+    folder = next((folder for folder in KEPT.iterdir() if folder.name == claim.id), None)
+    return {path.stem: path for path in folder.glob("*.json")} if folder else {}
+
+
+def scope_of(claim: Claim, source: Source) -> Scope | None:
+    """None if the claim has no proof for all parameters.  That refutes nothing."""
+    if not (source.kept or source.seconds) or not has_form_of_a_rate(claim):
+        return None
+    if not any(map(hides_a_constant, claim.when)):
+        return _scope(claim, source, [])
+    for share in SHARES:
+        with suppress(UsageError):
+            strict = with_strict_conditions(claim, share)
+            if scope := _scope(strict, source, [text for text in strict.when if text not in claim.when]):
+                return scope
+    return None
+
+
+def _scope(claim: Claim, source: Source, conditions: Sequence[str]) -> Scope | None:
+    """The conditions stand for those that hide a constant."""
+    proved: list[Proved] = []
+    readings: dict[int, Reading] = {}
+    with suppress(*FAILURES):
+        count, values, numbers = numbers_of(claim)
+        for value in values:
+            name = f"{count}{value}" if count else "all"
+            reading = read(claim, numbers | ({count: sp.Integer(value)} if count else {}), name)
+            if all(part.is_empty for part in reading.parts):
+                continue
+            own = [one for part in reading.parts for one in _covered(part, reading, source)]
+            constants = _constants([*proved, *own])
+            proved += own
+            readings[value] = reading
+    if not readings:
+        return None
+    places = [f"{count} = {_listed(list(map(str, readings)))}"] * bool(count)
+    places += [f"{name} = {value}" for name, value in numbers.items()]
+    ranges = list(dict.fromkeys(text for reading in readings.values() for text in reading.ranges))
+    has_rounds = any(reading.steps_per_round > 1 for reading in readings.values())
+    text = "for all parameters" + f" with {_listed(ranges)}" * bool(ranges) + f" at {', '.join(places)}" * bool(places)
+    if choices := [*conditions, *(f"{name} = {float(value):g}" for name, value in constants.items())]:
+        text += f", where {_listed(choices)} will do"
+    text += ", after whole rounds" * has_rounds
+    certificates = {one.part.name: one.certificate for one in proved}
+    return Scope(text, not (places or has_rounds), certificates)
+
+
+def _listed(texts: Sequence[str]) -> str:
+    return " and ".join(filter(None, (", ".join(texts[:-1]), *texts[-1:])))
+
+
+def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> list[Proved]:
+    """Theorems that imply the claim on this part.  NoProof if there are none."""
+    if part.is_empty:
+        return []
+    is_tried = False
+    for certificate in source.candidates(part):
+        is_tried = True
+        with suppress(*FAILURES):
+            proved = _accepted(part, reading, certificate)
+            faces = _faces_left_out(part, certificate)
+            return [proved, *(one for face in faces for one in _covered(face, reading, source, depth))]
+    may_gain = source.has_smaller(part) or (source.left >= LEAST_SECONDS and not is_tried and any(proposals(part)))
+    halves = list(part.halves(depth)) if may_gain and depth < MAX_HALVINGS else []
+    if not halves:
+        raise NoProof(f"no certificate was found for the part {part.name}")
+    return [one for half in halves for one in _covered(half, reading, source, depth + 1)]
+
+
+def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
+    """Refused unless the certificate proves a theorem that implies the claim on this part, for every L."""
+    check_theorem(certificate)
+    steps_per_round = 1 if "coins" in certificate else len(certificate["steps"])
+    if "first" in certificate or steps_per_round != reading.steps_per_round:
+        raise Refused("it counts its rounds in another way")
+    parameters = parameters_of(certificate["parameters"])
+    if STEP_SIZE not in parameters or any(one.unit != UNITS.get(one.name, 0) for one in parameters.values()):
+        raise Refused("its parameters scale differently with L")
+    needed = units_of_bound(certificate, Units({one.name: one.unit for one in parameters.values()}))
+    units = ((letter, unit_of(term)) for letter, terms in reading.scaled.items() for term in terms)
+    if any(unit is None or unit != needed.get(letter, unit) for letter, unit in units):
+        raise Refused("the claim's bound does not scale with L")
+    symbols = {name: symbol(name) for name in parameters} | {"L": sp.S.One}
+    stated = certificate["bound"]
+    start, floor = (
+        {Letter(name): expression(text, symbols) for name, text in stated[side].items()} for side in ("start", "floor")
+    )
+    limits = tuple(expression(high.formula, symbols) for high in parameters[STEP_SIZE].highs)
+    proved = Proved(part, certificate, Bound(expression(stated["factor"], symbols), start, floor, limits))
+    require_subject(certificate, lambda: part.statement(proved.bound))
+    _constants([proved])
+    return proved
+
+
+def _faces_left_out(part: Part, certificate: Json) -> Iterator[Part]:
+    """Those that the step treats apart."""
+    parameters = parameters_of(certificate["parameters"])
+    step_size = parameters[STEP_SIZE]
+    is_one_step = step_size.low in step_size.highs and STEP_SIZE not in part.values
+    if is_one_step or not all(high.is_included for high in step_size.highs):
+        raise Refused("it leaves out some step sizes")
+    for one in part.parameters:
+        own = parameters[one.name]
+        if not (own.highs[0] if one.range is Range.SHARE else own.low).is_included:
+            yield part.where(one.name, one.value(sp.S.One), label=f"-{one.name}")
+
+
+def _constants(proved: Sequence[Proved]) -> dict[str, sp.Expr]:
+    """Values of the claim's unknown constants.  Refused unless all theorems imply the claim with them."""
+    each = list(map(_own_constants, proved))
+    largest = {name: rounded_up(max(own[name] for own in each)) for name in itertools.chain(*each[:1])}
+    checked = proved if largest or len(proved) == 1 else ()
+    if not all(one.part.follows_from(one.bound, largest) for one in checked):
+        raise Refused("its theorem is not shown to imply the claim")
+    return largest
+
+
+def _own_constants(proved: Proved) -> dict[str, sp.Expr]:
+    """Those at which the claim's bound is the theorem's."""
+    part, _, bound = proved
+    unknowns = list(map(symbol, part.claim.unknown_constants))
+    if not unknowns:
+        return {}
+    sides = ((part.bound.start, bound.start), (part.bound.floor, bound.floor))
+    differences = [term - theirs.get(letter, 0) for own, theirs in sides for letter, term in own.items()]
+    variables = [GAMMA, *(one.symbol for one in part.parameters)]
+    tops = (sp.Poly(sp.numer(sp.cancel(difference)), *variables) for difference in differences)
+    for values in sp.linsolve([c for top in tops for c in top.coeffs()], unknowns):
+        free = dict.fromkeys(part.claim.unknown_constants, 1)
+        return {one.name: substituted(value, free) for one, value in zip(unknowns, values, strict=True)}
+    raise Refused("its bound is not the claim's, whatever the constants are")

@@ -1,0 +1,259 @@
+"""How the least floor depends on the step size and the parameters: sums of monomials, fitted to solves."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+import numpy as np
+import sympy as sp
+from flint import fmpq
+from scipy.optimize import nnls
+
+from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, Sketch
+from verify_rates.theory.lyapunov._find_theorem.step_law import (
+    BELOW_TRIVIAL,
+    GENEROUS,
+    HETEROGENEITY,
+    START,
+    StepLaw,
+    dyadic,
+    first_term,
+    floor_unit,
+)
+from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
+from verify_rates.theory.lyapunov._prove_theorem.family import ROOM, Centre, Family
+from verify_rates.theory.lyapunov._prove_theorem.linear import Role, Unknown
+from verify_rates.theory.lyapunov._prove_theorem.reading import Form
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, RateStatement, symbol
+from verify_rates.theory.lyapunov._prove_theorem.system import System
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+
+SPREAD = 5  # by this factor a further term must narrow the ratios of a sum to the data
+MAX_TERMS = 4
+BEAM = 60  # sums that get one more term
+PRICE_OF_START = 0.3  # in the product of the bound's parts that is made least, a floor has the exponent 1
+MAX_REPRICINGS = 4
+SETTLED = 4  # prices that are off by less than this factor are good enough
+DEEPEST = 9  # a variable is 2^-depth
+SHALLOWER = 5  # if doubles fail at that depth
+STRIDE = 2.7
+HARDNESS = 2  # on the way, the parts may grow by this power of every share
+LEAST_SOLVED = 0.6  # the share of the points that a fit needs
+POWERS_OF_STEP = range(4)
+POWERS_OF_OTHERS = range(-5, 3)
+GUESS_AT_START = 4.0
+
+
+class Part(NamedTuple):
+    """A letter's multiple in the start or in the floor.  A floor has one for very many workers, and one for one."""
+
+    letter: Letter
+    in_floor: bool
+    over_n: bool = False
+
+    @property
+    def name(self) -> str:
+        return f"{self.letter} {self.in_floor} {self.over_n}"
+
+    @property
+    def hardness(self) -> int:
+        return 0 if self.letter is Letter.G2 else HARDNESS
+
+    @property
+    def unknown(self) -> Unknown:
+        return Unknown(Role.CONSTANT, (self.name,))
+
+
+class Term(NamedTuple):
+    """A monomial in the step size and the shares of the scaled parameters, with guesses at its constant.
+
+    The second is for short steps, where it does not depend on how near the limit is to the longest step.
+    """
+
+    part: Part
+    exponents: Exponents
+    guess: float
+    for_short_steps: float
+
+
+def _parts(sketch: Sketch) -> list[Part]:
+    """Those that a theorem would most like to be without come first."""
+    kinds = (False, True) if sketch.question.setting.n != 1 else (False,)
+    floors = [Part(letter, True, over_n) for letter in sketch.letters for over_n in kinds]
+    return floors + [Part(letter, False) for letter in sketch.letters if letter in HETEROGENEITY]
+
+
+def _unit(sketch: Sketch, part: Part) -> sp.Expr:
+    if part.letter is Letter.DELTA2 and not sketch.units[part.letter]:
+        return floor_unit(sketch) / GAMMA**2
+    return floor_unit(sketch) if part.in_floor else first_term(sketch)
+
+
+def _family(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None) -> tuple[Family, list[Part]]:
+    """The parts of the bound are unknown numbers.  Those that can be 0 are left out."""
+    start = {Letter.D: START * first_term(sketch)}
+    floor: dict[Letter, sp.Expr] = {}
+    parts = _parts(sketch)
+    shares = sp.Mul(*(one.share for one in sketch.own))
+    over_n = sketch.workers.share
+    for part in parts:
+        terms = floor if part.in_floor else start
+        is_split = part.in_floor and sketch.question.setting.n != 1
+        share = (over_n if part.over_n else 1 - over_n) if is_split else 1
+        terms[part.letter] = (
+            terms.get(part.letter, 0) + symbol(part.name) * share * _unit(sketch, part) / shares**part.hardness
+        )
+    guesses = {part.name: float(BELOW_TRIVIAL) / ROOM if part.letter is Letter.G2 else GENEROUS for part in parts}
+    statement = sketch.statement((law.limit(sketch),), start, floor, guesses)
+    form = Form(law.reads, 1 + (sketch.take is Take.LAST), True, sketch.scales_mu)
+    system = System(Chart(statement), form)
+    if like is not None:
+        needed = {term.part._replace(over_n=over_n) for term in like for over_n in (term.part.over_n, True)}
+        vanishing = [part.unknown for part in parts if part not in needed]
+        return Family(system, vanishing=vanishing), [part for part in parts if part in needed]
+    gone: list[Part] = []
+    family = None
+    for part in parts:
+        with suppress(NoProof):
+            family = Family(system, vanishing=[one.unknown for one in (*gone, part)])
+            gone.append(part)
+    return family or Family(system), [part for part in parts if part not in gone]
+
+
+def _tour(count: int, deepest: int) -> Iterator[np.ndarray]:
+    """Depths in short steps: along the corners of a box, and back through its middle."""
+    ends = [(1 + (k > 0), deepest - k % 3 // 2) for k in range(count)]
+    grays = (number ^ (number >> 1) for number in range(2**count))
+    corners = [np.array([end[gray >> k & 1] for k, end in enumerate(ends)]) for gray in grays]
+    yield corners[0]
+    for first, last in itertools.pairwise([*corners, *[np.full(count, deepest // 2 + 1)] * (count > 1)]):
+        yield from np.linspace(first, last, 1 + math.ceil(np.abs(last - first).max() / STRIDE))[1:]
+
+
+def _least(
+    family: Family, parts: Sequence[Part], point: Sequence[fmpq], near: Centre, before: np.ndarray
+) -> np.ndarray:
+    """The parts of the solution with about their least product.  ``before`` is a guess at them."""
+    for _ in range(MAX_REPRICINGS):
+        prices = {
+            part.unknown: (1 if part.in_floor else PRICE_OF_START) / one
+            for part, one in zip(parts, before, strict=True)
+        }
+        near = family.centre(point, near, prices=prices)
+        after = np.array([family.value(part.unknown, near) for part in parts])
+        changes, before = after / before, after
+        if changes.max() < SETTLED * changes.min():
+            break
+    return before
+
+
+def _sums(ratios: np.ndarray) -> Iterator[tuple[float, tuple[int, ...], np.ndarray]]:
+    """For each length the best sum of columns: its spread, its columns, and weights with which it is at least 1."""
+    beam: list[tuple[int, ...]] = [()]
+    for _ in range(MAX_TERMS):
+        covered = np.array([ratios[:, list(chosen)].sum(axis=1) for chosen in beam])
+        gaps = -np.log(covered[:, :, None] + ratios)
+        misfits = gaps.max(axis=1) + gaps.mean(axis=1)
+        ranked = zip(*np.unravel_index(np.argsort(misfits, axis=None)[: MAX_TERMS * BEAM], misfits.shape), strict=True)
+        beam = list(dict.fromkeys(tuple(sorted({*beam[i], int(j)})) for i, j in ranked))[:BEAM]
+        fits = []
+        for chosen in beam:
+            weights, _ = nnls(ratios[:, chosen], np.ones(len(ratios)))
+            model = ratios[:, chosen] @ weights
+            fits.append((model.max() / model.min() if weights.all() else math.inf, chosen, weights / model.min()))
+        yield min(fits, key=lambda fit: fit[0])
+
+
+def fitted(logs: np.ndarray, values: np.ndarray, ranges: Sequence[range]) -> dict[Exponents, float]:
+    """A short sum of monomials that fits the values, and is not below them.
+
+    >>> points = np.array(list(itertools.product([-1, -4, -8], repeat=2)))
+    >>> sorted(fitted(points, 2.0 ** points[:, 0] + 3 * 4.0 ** (points @ [1, -1]), [range(4), range(-3, 1)]))
+    [(1, 0), (2, -2)]
+    """
+    dictionary = np.array(list(itertools.product(*ranges)))
+    ratios = 2.0 ** (logs @ dictionary.T) / values[:, None]
+    scales = ratios.max(axis=0)
+    fits = []
+    for fit in _sums(ratios / scales):
+        fits.append(fit)
+        if fit[0] < SPREAD:
+            break
+    _, chosen, weights = min(fits, key=lambda fit: fit[0] * SPREAD ** len(fit[1]))
+    return {tuple(map(int, dictionary[j])): float(w / scales[j]) for j, w in zip(chosen, weights, strict=True)}
+
+
+def floor_terms(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None = None, deepest: int = DEEPEST) -> list[Term]:
+    """The terms of a conjecture.  The parts that are missing in ``like`` are 0."""
+    family, parts = _family(sketch, law, like)
+    if not parts:
+        return []
+    powers = np.array([1 + one.root for one in sketch.scaled])
+    of_limit = np.array([float(law.exponents[one.name]) for one in sketch.scaled])
+    near = family.walk([1] * family.count)
+    logs, values, are_short = [], [], []
+    least = np.ones(len(parts))
+    tour = list(_tour(family.count, deepest))
+    for depths in tour:
+        point = [dyadic(-depth) for depth in depths / [1, *powers]]
+        try:
+            near = family.centre(point, near)
+            least = _least(family, parts, point, near, least)
+        except NoProof:
+            continue
+        are_short.append(bool(depths[0] == deepest))
+        of_shares = near.logs[1:] * powers
+        logs.append([math.log2(law.constant) + near.logs[0] + of_limit @ of_shares, *of_shares])
+        values.append(least / 2 ** (np.array([part.hardness for part in parts]) * of_shares[: len(sketch.own)].sum()))
+    if len(values) < LEAST_SOLVED * len(tour):
+        if deepest > SHALLOWER:
+            return floor_terms(sketch, law, like, SHALLOWER)
+        raise NoProof("too few points of the region have a proof")
+    ranges = [POWERS_OF_STEP, *[POWERS_OF_OTHERS] * len(powers)]
+    terms = []
+    for part, column in zip(parts, np.transpose(values), strict=True):
+        fit = fitted(np.array(logs), column, ranges)
+        model = 2.0 ** (np.array(logs) @ np.transpose(list(fit))) @ list(fit.values())
+        share = float((column / model)[are_short].max(initial=0.0)) or 1.0
+        terms += [Term(part, exponents, guess, share * guess) for exponents, guess in fit.items()]
+    return _merged(terms, law, of_limit)
+
+
+def _merged(terms: list[Term], law: StepLaw, of_limit: np.ndarray) -> list[Term]:
+    """A term that another one bounds in the whole region is left to that one."""
+
+    def on_the_box(term: Term) -> np.ndarray:
+        of_step, *others = term.exponents
+        return np.array([term.part.over_n, of_step, *(others + of_step * of_limit)])
+
+    kept: list[Term] = []
+    for term in sorted(terms, key=lambda term: on_the_box(term).sum()):
+        alike = (k for k, other in enumerate(kept) if other.part[:2] == term.part[:2])
+        larger = next((k for k in alike if (on_the_box(term) >= on_the_box(kept[k])).all()), None)
+        if larger is None:
+            kept.append(term)
+            continue
+        guess = term.guess * float(law.constant) ** (term.exponents[0] - kept[larger].exponents[0])
+        kept[larger] = kept[larger]._replace(guess=max(guess, kept[larger].guess))
+    return kept
+
+
+def conjecture(sketch: Sketch, limits: tuple[sp.Expr, ...], terms: Sequence[Term]) -> RateStatement:
+    """Every term has an unknown constant."""
+    constants = {"C0": GUESS_AT_START}
+    start = {Letter.D: symbol("C0") * first_term(sketch)}
+    floor: dict[Letter, sp.Expr] = {}
+    bases = [GAMMA, *(one.share for one in sketch.scaled)]
+    for number, (part, exponents, guess, _) in enumerate(terms, 1):
+        constants[f"C{number}"] = guess
+        term = symbol(f"C{number}") * _unit(sketch, part) * sp.Mul(*map(pow, bases, exponents))
+        term *= sketch.workers.share ** int(part.over_n)
+        own = floor if part.in_floor else start
+        own[part.letter] = own.get(part.letter, 0) + term
+    return sketch.statement(limits, start, floor, constants)

@@ -1,0 +1,170 @@
+"""Which numbers of a question become parameters, and over which ranges."""
+
+from __future__ import annotations
+
+import enum
+import itertools
+import math
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from fractions import Fraction
+from typing import NamedTuple
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory.lyapunov._find_theorem.sketch import FIRST, LAST, SHARE, Sketch, Values
+from verify_rates.theory.lyapunov._find_theorem.step_law import Steps
+from verify_rates.theory.lyapunov._prove_theorem.statement import OF_THE_DOWNLINK, STEP_SIZE, NoProof, Parameter, Range
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import MIXINGS, Word
+from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory.symbolic.interpreters.steps import at_exact
+
+MAX_OWN = 3  # parameters besides the step size, mu and n
+OF_THE_SETTING = ("delta", "omega", "pl", "mixing", "sampled", "consensus", *OF_THE_DOWNLINK)
+SHARE_OF_STEPS = "share_of_steps"  # at least 1 - 1/H
+# A theorem uses these names, so such a hyper-parameter stays.
+RESERVED = (*FIRST, *LAST, "t", "s", "W", SHARE_OF_STEPS, *OF_THE_SETTING)
+CONSENSUS = ("P", "Q", "R")  # the first that the method does not use
+TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
+
+
+class Freed(enum.IntEnum):
+    """The last numbers that become parameters."""
+
+    CONSTANTS = enum.auto()
+    FURTHER_CONSTANTS = enum.auto()
+    HYPERS = enum.auto()
+
+
+class Constant(NamedTuple):
+    """Of the problem: its parameter, the fields that depend on it, and its share u at the numbers of the question."""
+
+    parameter: Parameter
+    values: Values
+    share: Fraction
+
+
+def _of_compressor(setting: Setting, link: str = "") -> Iterator[Constant]:
+    if setting.omega is not None:
+        omega = Parameter(f"omega{link}", Range.ODDS)
+        yield Constant(omega, {omega.name: omega.symbol}, 1 / (1 + setting.omega))
+    elif setting.delta is not None:
+        delta = Parameter(f"delta{link}")
+        yield Constant(delta, {delta.name: delta.symbol}, setting.delta)
+
+
+def _constants(sketch: Sketch) -> Iterator[Constant]:
+    setting = sketch.question.setting
+    words = ScriptedRound(sketch.question).words
+    if Word.COMPRESS in words or (Word.COMPRESS_SHARED in words and not setting.downlink):
+        yield from _of_compressor(setting)
+    if setting.consensus:
+        return
+    if setting.mixing and not words.isdisjoint(MIXINGS) and max(map(abs, setting.mixing)) < 1:
+        s = Parameter("s", Range.COMPLEMENT)
+        low = -s.symbol if setting.mixing[0] < 0 or not setting.mixing[1] else sp.S.Zero
+        yield Constant(s, {"mixing": (low, s.symbol)}, 1 - max(map(abs, setting.mixing)))
+
+
+def _further_constants(sketch: Sketch) -> Iterator[Constant]:
+    """Like hyper-parameters, they keep their numbers if they stand in the way."""
+    setting = sketch.question.setting
+    if length := ScriptedRound(sketch.question).tau * any(
+        kind.is_queue for kind in sketch.question.method.kinds.values()
+    ):
+        tau = Parameter("tau", Range.RECIPROCAL)
+        yield Constant(tau, {"tau": tau.symbol}, Fraction(1, length))
+    if setting.consensus:
+        consensus = Parameter(sketch.unused(CONSENSUS) or "consensus")
+        yield Constant(consensus, {"consensus": consensus.symbol}, setting.consensus)
+    if setting.sampled:
+        yield from _of_sample(sketch)
+    if setting.downlink and Word.COMPRESS_SHARED in ScriptedRound(sketch.question).words:
+        yield from _of_compressor(setting.compressing(shared=True), "_down")
+
+
+def _of_sample(sketch: Sketch) -> Iterator[Constant]:
+    """The share m/n.  If the step samples by itself, its probability must be a hyper-parameter, which is that share."""
+    question = sketch.question
+    share = Parameter(SHARE)
+    number = question.setting.sampled_share
+    values = {"n": sketch.workers.symbol / share.symbol}
+    if question.setting.sampled_means:
+        yield Constant(share, values, number)
+        return
+    hypers = {name: value for name, value in question.hyper._asdict().items() if not isinstance(value, int)}
+    for name in (name for name, value in hypers.items() if name not in RESERVED and math.isclose(value, number)):
+        own = {**values, name: share.symbol}
+        with suppress(Unsupported, UsageError):
+            if sketch.with_parameter(share, own).round.participation != 1:
+                yield Constant(share, own, number)
+                return
+
+
+def shared_names(sketch: Sketch) -> list[str]:
+    """The hyper-parameters that have the name of a parameter of the problem."""
+    setting = sketch.question.setting
+    taken = {"L", *["mu"] * bool(setting.mu), *["n"] * (setting.n != 1)}
+    taken |= {"mu", "pl"} if setting.pl else set()
+    taken |= {SHARE, "sampled"} if setting.sampled else set()
+    taken |= {"consensus"} if setting.consensus else set()
+    taken |= set(OF_THE_DOWNLINK if setting.downlink else ())
+    for parameter, values, _ in _constants(sketch):
+        taken |= {parameter.name, *values}
+    return [name for name in sketch.question.hyper._fields if name in taken]
+
+
+def free_hypers(sketch: Sketch) -> dict[str, Fraction]:
+    """Those between 0 and 1 that the step reads."""
+    question = sketch.question
+    read: set[str] = set()
+    for t in range(question.steps):
+        for graph, _ in question.method.program.exact_paths(at_exact(question.hyper, 0), t):
+            read = read.union(*(graph.reads[i] for i in (*graph.results, *graph.decisions)))
+    read -= {STEP_SIZE, *RESERVED}
+    return {name: value for name, value in question.hyper._asdict().items() if name in read and 0 < value < 1}
+
+
+def _first_viable(candidates: Iterable[Sketch]) -> Sketch | None:
+    """The first whose newest parameter has proofs at both ends of its range."""
+    for candidate in candidates:
+        with suppress(NoProof, Unsupported):
+            Steps(candidate).require_ends(candidate.own[-1].name)
+            return candidate
+    return None
+
+
+def _with_ties(sketch: Sketch, constant: Constant, hypers: dict[str, Fraction]) -> Iterator[Sketch]:
+    """The hyper-parameters stay, or else one of them shrinks with the constant, as DIANA's does."""
+    parameter, values, share = constant
+    yield sketch.with_parameter(parameter, values)
+    for power, (name, value) in itertools.product(TIES, hypers.items()):
+        earlier = sketch.values.get(name, sp.Rational(value.numerator, value.denominator))
+        size, rest = sp.S(earlier).as_coeff_Mul()
+        tied = min(sp.S.One, size / share**power) * rest * parameter.share**power
+        yield sketch.with_parameter(parameter, {**values, name: tied})
+
+
+def freedoms(sketch: Sketch) -> list[Freed]:
+    """Those that are worth a try, the widest first."""
+    has_further = any(_further_constants(sketch))
+    return [Freed.HYPERS, *[Freed.FURTHER_CONSTANTS] * has_further, Freed.CONSTANTS]
+
+
+def with_parameters(sketch: Sketch, freed: Freed = Freed.HYPERS) -> Sketch:
+    """The constants of the compressor and of the network come first, and the hyper-parameters last."""
+    hypers = free_hypers(sketch)
+    for constant in _constants(sketch):
+        candidates = _with_ties(sketch, constant, hypers)
+        sketch = (_first_viable(candidates) or sketch) if hypers else next(candidates)
+    for constant in _further_constants(sketch) if freed >= Freed.FURTHER_CONSTANTS else ():
+        if len(sketch.own) < MAX_OWN:
+            others = {name: value for name, value in hypers.items() if name not in constant.values}
+            sketch = _first_viable(_with_ties(sketch, constant, others)) or sketch
+    for name in hypers if freed is Freed.HYPERS else ():
+        if name not in sketch.values and len(sketch.own) < MAX_OWN:
+            parameters = (Parameter(name, kind) for kind in (Range.SHARE, Range.COMPLEMENT))
+            sketch = _first_viable(sketch.with_parameter(one, {name: one.symbol}) for one in parameters) or sketch
+    return sketch

@@ -1,0 +1,87 @@
+"""A longer step than one monomial allows: a minimum of several, such as ``min(1/L, n/(L (1 + omega)))``."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+
+import numpy as np
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.lyapunov._find_theorem.floor_law import conjecture
+from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, with_roots
+from verify_rates.theory.lyapunov._find_theorem.step_law import HETEROGENEITY, Steps, in_halves, rays
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic._scripts.script import SAMPLES
+
+SHARE_OF_TIME = 0.4  # of what is left
+MOST_VARIABLES = 3  # besides the step size
+MOST_LIMITS = 2  # besides that in L alone
+HELP = (0, -1, -2)  # halves: the powers of mu and 1/n in a term of 1/gamma
+Halves = tuple[int, ...]
+
+
+def _helpers(finding: Finding) -> list[Parameter]:
+    """Many workers average a variance away.  With a small mu, a memory has more rounds in which to settle."""
+    sketch = finding.sketch
+    setting = sketch.question.setting
+    averages = setting.n != 1 and (setting.omega is not None or not sketch.round.words.isdisjoint(SAMPLES))
+    is_exact = not any(letter in finding.statement.floor for letter in HETEROGENEITY)
+    settles = sketch.take is Take.LAST and is_exact and not sketch.scales_mu
+    return [Parameter("mu")] * settles + [sketch.workers] * averages
+
+
+def covering(slopes: Mapping[Halves, int], choices: Sequence[Sequence[int]]) -> Sequence[Halves]:
+    """The fewest monomials that give 1/gamma these slopes along the rays, beside a constant.  All count halves.
+
+    >>> covering({(1, 0): 2, (0, 1): 0, (1, 1): 0}, [range(3), HELP])
+    ((2, -2),)
+    """
+    directions, wanted = np.array(list(slopes)), np.array(list(slopes.values()))
+    for tolerance, count in itertools.product((0, 1), range(1, MOST_LIMITS + 1)):
+        highest = wanted + tolerance * (directions.sum(axis=1) > 1)  # the limit in L alone may flatten a slope
+        fitting = [one for one in itertools.product(*choices) if (directions @ one <= highest).all()]
+        for chosen in sorted(itertools.combinations(fitting, count), key=lambda chosen: -np.sum(chosen)):
+            if ((directions @ np.transpose(chosen)).max(axis=1, initial=0) >= wanted).all():
+                return chosen
+    raise NoProof("no few monomials fit the longest step")
+
+
+def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
+    sketch = finding.sketch
+    steps = Steps(sketch, helpers)
+    shares = {one.name: one.share for one in (*sketch.scaled, *helpers)}
+    most = {name: int(2 * finding.law.exponents.get(name, 0)) for name in steps.names}
+    slopes = {}
+    for ray in rays(len(steps.names)):
+        limit = sum(itertools.compress(most.values(), ray))
+        slopes[ray] = limit if sum(ray) == 1 or not limit else min(limit, max(0, in_halves(steps.slope(ray))))
+    chosen = covering(slopes, [range(most[name] + 1) if name in finding.law.exponents else HELP for name in most])
+    if chosen == (tuple(most.values()),):
+        raise NoProof("one monomial fits the longest step")
+    constant = sp.cancel(finding.statement.limits[0] / finding.law.limit(sketch)) * finding.law.constant
+    powers = ([shares[name] ** sp.Rational(half, 2) for name, half in zip(most, one, strict=True)] for one in chosen)
+    limits = [constant * sp.Mul(*factors) for factors in powers]
+    return (constant, *limits) if all(min(one) < 0 for one in chosen) else tuple(limits)
+
+
+def sharper(finding: Finding, clock: Clock) -> Finding:
+    """A theorem with the same terms on a larger region, if one is proved in time.  Otherwise the given one."""
+    helpers = _helpers(finding)
+    hard = sum(map(bool, finding.law.exponents.values()))
+    if not hard or hard + len(helpers) < 2 or len(finding.sketch.scaled) + len(helpers) > MOST_VARIABLES:
+        return finding
+    with suppress(NoProof, OutOfTime, Unsupported):
+        clock.report("searching for a longer step")
+        with time_limit(SHARE_OF_TIME * clock.left):
+            limits = _limits(finding, helpers)
+        sketch = with_roots(finding.sketch, limits)
+        wider = Finding(sketch, finding.law, finding.terms, conjecture(sketch, limits, finding.terms), "")
+        wider = decided(wider, clock, SHARE_OF_TIME)
+        if wider.certificate:
+            return wider
+    return finding

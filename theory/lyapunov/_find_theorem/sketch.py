@@ -1,0 +1,221 @@
+"""A theorem before its limit and its bound are known: the parameters, and what follows from the step alone."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from functools import cached_property
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, expression_of, monomial, order_of, value_at
+from verify_rates.theory.lyapunov._prove_theorem.statement import (
+    STEP_SIZE,
+    NoProof,
+    Parameter,
+    Range,
+    RateStatement,
+    substituted,
+    symbol,
+)
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, Script, Word
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
+from verify_rates.theory.worst_case.question import Question
+
+GAMMA, MU = map(symbol, (STEP_SIZE, "mu"))
+SHARE = "share"  # of the workers that a sample of a fixed size has
+SIZES = ("m", "S", "M")  # of a sample; the first that the method does not use
+# The names that every theorem may use, as they stand in a product: before the method's own, and after them.
+FIRST = ("c", "C", STEP_SIZE, "L")
+LAST = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2", "D", "F0", "mu", "n", "k", "eps")
+Values = Mapping[str, sp.Expr | tuple[sp.Expr, sp.Expr]]
+Bound = Mapping[Letter, sp.Expr]
+
+
+@dataclass(frozen=True)
+class Sketch:
+    """A question with L = 1.  mu and n are parameters wherever they count, and ``own`` are the others."""
+
+    question: Question
+    take: Take
+    own: tuple[Parameter, ...] = ()
+    values: Values = field(default_factory=dict)
+    one_matrix: bool = False
+    scales_mu: bool = False
+    roots: frozenset[str] = frozenset()
+
+    def with_parameter(self, parameter: Parameter, values: Values) -> Sketch:
+        """One more, and what depends on it."""
+        return replace(self, own=(*self.own, parameter), values={**self.values, **values})
+
+    def with_roots(self, names: Iterable[str]) -> Sketch:
+        """The variables of these parameters are the square roots of their shares."""
+        return replace(self, roots=frozenset(names))
+
+    def _rooted(self, parameters: Iterable[Parameter]) -> tuple[Parameter, ...]:
+        return tuple(parameter._replace(root=parameter.name in self.roots) for parameter in parameters)
+
+    @property
+    def scaled(self) -> tuple[Parameter, ...]:
+        """Those on which the limit and the floor may depend by any power."""
+        return self._rooted([*self.own, *[Parameter("mu")] * self.scales_mu])
+
+    def unused(self, names: Iterable[str]) -> str | None:
+        """The first that is neither a field nor a hyper-parameter of the method."""
+        taken = {*self.question.hyper._fields, *self.question.method.kinds}
+        return next((name for name in names if name not in taken), None)
+
+    @property
+    def workers(self) -> Parameter:
+        """n, or the size of the sample.  Then n is that over a share, so the size runs from 1 to n."""
+        size = self.unused(SIZES) or "sampled"
+        return Parameter(size if self.question.setting.sampled else "n", Range.RECIPROCAL)
+
+    @property
+    def frees_share(self) -> bool:
+        """Whether the share of a sample of a fixed size is a parameter."""
+        return bool(self.question.setting.sampled) and any(one.name == SHARE for one in self.own)
+
+    def in_sizes(self, expression: sp.Expr) -> sp.Expr:
+        """With m/n in place of the sample's share, as a theorem is printed."""
+        return substituted(expression, {SHARE: self.workers.symbol / symbol("n")} if self.frees_share else {})
+
+    @property
+    def letters(self) -> list[Letter]:
+        """The constants of noise and heterogeneity that are not 0."""
+        setting = self.question.setting
+        letters = [Letter.ZETA2_STAR, Letter.ZETA2_SUP] * (setting.n != 1) + [Letter.G2, Letter.SIGMA2, Letter.DELTA2]
+        return [letter for letter in letters if getattr(setting, letter)]
+
+    def _bare(self, limits: tuple[sp.Expr, ...]) -> RateStatement:
+        setting = self.question.setting
+        parameters = [*self.own]
+        values = dict(self.values)
+        if setting.mu or setting.pl:
+            parameters.append(Parameter("mu"))
+            values["pl" if setting.pl else "mu"] = MU
+        if setting.n != 1:
+            parameters.append(self.workers)
+            values.setdefault("n", self.workers.symbol * sp.Rational(*(1 / setting.sampled_share).as_integer_ratio()))
+        if setting.sampled:
+            values["sampled"] = self.workers.symbol
+        bare = RateStatement(self.question, self.take, self._rooted(parameters), values, limits, sp.S.One, {}, {})
+        return replace(bare, one_matrix=self.one_matrix)
+
+    def statement(
+        self, limits: tuple[sp.Expr, ...], start: Bound, floor: Bound, constants: Mapping[str, float] | None = None
+    ) -> RateStatement:
+        """Its factor makes half the progress that the flattest quadratic would allow a distance."""
+        statement = replace(self._bare(limits), start=start, floor=floor, constants=constants or {})
+        if self.take is not Take.LAST:
+            return statement
+        return replace(statement, factor=1 - self.pace * MU / 2, lag=self.round.delay)
+
+    @cached_property
+    def _chart(self) -> Chart:
+        """Its first variable is the step size."""
+        return Chart(self._bare((sp.S.One,)))
+
+    @property
+    def round(self) -> ScriptedRound:
+        """The step, read on the parameters."""
+        return self._chart.round
+
+    def require_readable(self) -> None:
+        """Unsupported for a step that does not scale with L, or that compares gamma with a number."""
+        _ = self.units, self._chart.tested()
+
+    @cached_property
+    def exact_pace(self) -> Scalar:
+        """How far the mean model moves in a round, in the long run, if all gradients are 1."""
+        speed = self.round.speed
+        if not speed:
+            raise NoProof("a constant gradient does not move the model at a constant speed")
+        return speed
+
+    @cached_property
+    def pace(self) -> sp.Expr:
+        """A monomial that is at most that at the corners of the box."""
+        count = self._chart.count
+        leading = monomial(order_of(self.exact_pace, count))
+        try:
+            size = min(value_at(self.exact_pace / leading, at) for at in itertools.product((ZERO, ONE), repeat=count))
+        except ZeroDivisionError:
+            size = ZERO
+        if size <= 0 or order_of(leading, count)[0] != 1:
+            raise NoProof("the progress of a round is no monomial in the parameters")
+        return expression_of(size * leading, [GAMMA, *(parameter.variable for parameter in self._chart.parameters)])
+
+    @cached_property
+    def units(self) -> dict[Letter | None, int]:
+        """The power of L by which each constant grows if the functions do, and for None that of the measure."""
+        round = self.round
+        units = _Units(round.start, self._chart.count)
+        for _ in range(len(round.names) + 1):
+            for step in (*round.first_steps, *round.all_steps):
+                units.follow(step)
+        of_letters: dict[Letter | None, int] = dict.fromkeys(Letter, 2)
+        of_letters[Letter.D] = int(not round.setting.minimiser)
+        if Letter.DELTA2 in self.letters:
+            of_letters[Letter.DELTA2] = 2 * (_only(units.compressed) or 0)
+        return of_letters | {None: units.of_measure(round.measure)}
+
+
+def _only(units: set[int]) -> int | None:
+    if len(units) > 1:
+        raise Unsupported("a theorem for all L, if the step adds lengths to gradients without the factor gamma")
+    return min(units, default=None)
+
+
+class _Units:
+    """A length has the unit 0, a gradient 1, and the step size -1."""
+
+    def __init__(self, start: list[int], count: int) -> None:
+        self.count = count
+        self.first_call = 1 + len(start)
+        self.places = {k: 0 for k, starts in enumerate([1, *start]) if starts}
+        self.compressed: set[int] = set()
+
+    def _of_number(self, c: Fraction) -> int:
+        point = [Fraction(1, 3 + k) for k in range(self.count)]
+        power = order_of(c, self.count)[0]
+        if value_at(c, [2 * point[0], *point[1:]]) != Fraction(2) ** power * value_at(c, point):
+            _only({power, power + 1})
+        return -power
+
+    def _of_vector(self, v: Vec, registers: Mapping[int, int]) -> set[int]:
+        return {self._of_number(c) + registers[k] for side in v.sides for k, c in side.items() if k in registers}
+
+    def _registers(self, script: Script) -> dict[int, int]:
+        registers = dict(self.places)
+        for k, call in enumerate(script.calls, self.first_call):
+            own = self._of_vector(call.argument, registers)
+            if call.word in (*GRADIENTS, Word.PROX):
+                _only(own | {0})
+                own = {int(call.word in GRADIENTS)}
+            if call.word in COMPRESSIONS:
+                self.compressed |= own
+            if (unit := _only(own)) is not None:
+                registers[k] = unit
+        return registers
+
+    def follow(self, step: Script) -> None:
+        registers = self._registers(step)
+        for k, v in enumerate(step.vectors, 1):
+            known = {self.places[k]} if k in self.places else set()
+            if (unit := _only(known | self._of_vector(v, registers))) is not None:
+                self.places[k] = unit
+
+    def of_measure(self, measure: Script) -> int:
+        registers = self._registers(measure)
+        (form,) = measure.forms
+        units = {self._of_number(c) + 1 for c in form.f.values()}
+        units |= {self._of_number(c) + 2 * unit for c, v in form.squares for unit in self._of_vector(v, registers)}
+        return _only(units) or 0

@@ -1,0 +1,210 @@
+"""How the longest step with a proof depends on the parameters, from solves at a few points."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from fractions import Fraction
+
+import sympy as sp
+from flint import fmpq
+
+from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, MU, Sketch
+from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
+from verify_rates.theory.lyapunov._prove_theorem.family import Centre, Family
+from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
+from verify_rates.theory.lyapunov._prove_theorem.scalars import rational
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter, substituted
+from verify_rates.theory.lyapunov._prove_theorem.system import System
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+
+START = 8  # the first term may be so many times D q^k, or D/(pace k)
+GENEROUS = 2**10  # a floor over its constant, where all parameters are moderate
+MODEST = 8  # the floor over the heterogeneity at the longest step; beyond, it saturates and is no monomial
+BELOW_TRIVIAL = sp.Rational(1, 2)  # the floor over G2, which bounds the squared gradient without any method
+FIRST_PACES = (sp.Rational(1, 16), sp.Rational(1, 256))  # one of them must have a proof at moderate parameters
+HETEROGENEITY = (Letter.ZETA2_STAR, Letter.ZETA2_SUP)
+NEAR, FAR = 4, 8  # the depths between which a slope is taken; a variable is 2^-depth
+LESS_FAR = 6  # if the solver fails at the far depth
+TOP = Fraction(15, 16)  # a variable at the depth 0
+CLOSED_END = Fraction(255, 256)
+COLLAPSE = 2.5  # bits that the step may lose between these two
+MAX_SLOPE = 4
+RESOLUTION = 0.3  # bits
+MARGIN = 1.3  # between the limit and the longest step
+
+
+@dataclass(frozen=True)
+class StepLaw:
+    """``gamma <= constant * prod u^exponent`` over the sketch's scaled parameters, with a V that ``reads`` so much.
+
+    The exponents are multiples of 1/2.  ``tail`` is the logarithm of the largest constant where a share is tiny.
+    With ``is_exact``, the heterogeneity leaves no floor.
+    """
+
+    constant: sp.Rational
+    exponents: Mapping[str, sp.Rational]
+    reads: int = FIELDS
+    tail: float = 0.0
+    is_exact: bool = False
+
+    def limit(self, sketch: Sketch) -> sp.Expr:
+        """In the parameters."""
+        return self.constant * sp.Mul(*(one.share ** self.exponents[one.name] for one in sketch.scaled))
+
+
+def first_term(sketch: Sketch) -> sp.Expr:
+    """The size of the start's multiples."""
+    return sp.S.One if sketch.take is Take.LAST else 1 / sketch.pace
+
+
+def floor_unit(sketch: Sketch) -> sp.Expr:
+    """The size of the floor's multiples."""
+    return 1 / MU if sketch.take is Take.LAST else sp.S.One
+
+
+class Steps:
+    """Which step sizes have a proof with a bounded first term.  Step sizes are given by their logarithms."""
+
+    def __init__(self, sketch: Sketch, helpers: Sequence[Parameter] = (), like: StepLaw | None = None) -> None:
+        """The ``helpers`` are further parameters that are scaled.  Only a proof ``like`` that law's is tried."""
+        self.like = like
+        self.sketch = sketch
+        self.helpers = helpers
+        self.form = Form(depends_on_n=True, scales_mu=sketch.scales_mu)
+        self.family, self.unit = self._family()
+        self.names = [one.name for one in self.family.system.chart.parameters][: self.family.count - 1]
+        self._near: Centre | None = None
+        self._longest: dict[tuple[int, ...], float] = {}
+
+    def _family(self) -> tuple[Family, float]:
+        """If the heterogeneity need not leave a floor, the step must be short enough for that."""
+        sketch = self.sketch
+        size = GENEROUS / sp.Mul(*(one.share**2 for one in sketch.own))
+        varied = [letter for letter in sketch.letters if letter in HETEROGENEITY]
+        start = {Letter.D: START * first_term(sketch)} | dict.fromkeys(varied, size * first_term(sketch))
+        floor = dict.fromkeys(sketch.letters, size * floor_unit(sketch))
+        if Letter.G2 in floor:
+            floor[Letter.G2] = BELOW_TRIVIAL * floor_unit(sketch)
+        if Letter.DELTA2 in floor:
+            floor[Letter.DELTA2] /= GAMMA ** (2 - sketch.units[Letter.DELTA2])
+        exact = {letter: term for letter, term in floor.items() if letter not in varied}
+        modest = floor | dict.fromkeys(varied, MODEST * floor_unit(sketch))
+        speed = substituted(sketch.pace, {"gamma": 1} | {one.name: one.value(sp.S.One) for one in sketch.own})
+        levels = [FIELDS, *[GRADIENTS_AT_MINIMISER] * (Letter.ZETA2_STAR in varied), ALL_FEATURES]
+        floors = [exact] * bool(varied) + [modest]
+        if self.like:
+            levels, floors = [self.like.reads], [exact if self.like.is_exact else modest]
+        for pace, own in itertools.product(FIRST_PACES, floors):
+            limits = (pace / speed, *(pace / speed / one.share for one in self.helpers))  # the first is the least
+            chart = Chart(sketch.statement(limits, start, own))
+            for reads in levels:
+                with suppress(NoProof):
+                    return Family(System(chart, self.form._replace(reads=reads))), math.log2(pace / speed)
+        raise NoProof("no Lyapunov function was found at moderate parameters")
+
+    def works(self, step: float, point: Sequence[Fraction]) -> bool:
+        """At this point of the scaled parameters' box."""
+        try:
+            self._near = self.family.centre([dyadic(step - self.unit), *map(rational, point)], self._near)
+        except NoProof:
+            return False
+        return True
+
+    def _below(self, guess: float, least: float, point: Sequence[Fraction]) -> tuple[float, bool]:
+        """A step that works, and whether a somewhat longer one has failed."""
+        step, drop = guess, 1
+        while not self.works(step, point):
+            if step < least:
+                raise NoProof("no step size has a proof near an end of a parameter's range")
+            step, drop = step - drop, min(2 * drop, FAR // 2)
+        return step, step < guess
+
+    def longest(self, depths: Sequence[int]) -> float:
+        """To within the resolution."""
+        if tuple(depths) not in self._longest:
+            self._longest[tuple(depths)] = self._search(depths)
+        return self._longest[tuple(depths)]
+
+    def _search(self, depths: Sequence[int]) -> float:
+        guess, least = self.unit, self.unit - FAR
+        if any(depths):
+            top = self.longest([0] * len(depths))
+            before = self.longest([max(0, depth - NEAR) for depth in depths])
+            guess = 2 * before - top if max(depths) > NEAR else top - NEAR
+            least = before - MAX_SLOPE * NEAR
+        point = _point(depths)
+        try:
+            low, _ = self._below(guess, least, point)
+        except NoProof:
+            if sum(map(bool, depths)) < 2:
+                raise
+            with suppress(NoProof):  # the last centre lay on an axis, too far away; come from moderate parameters
+                self._near = self.family.walk([max(1, depth) for depth in (round(self.unit - least) - NEAR, *depths)])
+            low, _ = self._below(guess, least, point)
+        while low < FAR and self.works(low + 1, point):
+            low += 1
+        width = 1.0
+        while width > RESOLUTION:
+            width /= 2
+            low += width * self.works(low + width, point)
+        return low
+
+    def slope(self, ray: Sequence[int]) -> float:
+        """The exponent of the longest step along a ray of zeros and ones."""
+        near = self.longest([NEAR * k for k in ray])
+        with suppress(NoProof):
+            return (near - self.longest([FAR * k for k in ray])) / (FAR - NEAR)
+        return (near - self.longest([LESS_FAR * k for k in ray])) / (LESS_FAR - NEAR)
+
+    def require_ends(self, name: str) -> None:
+        """NoProof unless both ends of a parameter's range have proofs, and the closed end is the easy one."""
+        top = self.longest([0] * len(self.names))
+        if not self.works(top - COLLAPSE, [CLOSED_END if other == name else TOP for other in self.names]):
+            raise NoProof(f"the step size tends to 0 at both ends of the range of {name}")
+        deep = _point([(NEAR + 2) * (other == name) for other in self.names])
+        self._below(top - 2 * NEAR, top - 3 * (NEAR + 2), deep)
+
+    def law(self) -> StepLaw:
+        """One monomial.  Where several parameters are small at once, the first of them pays for any loss."""
+        count = len(self.names)
+        halves = [0] * count
+        top = self.longest([0] * count)
+        for ray in rays(count):
+            expected = sum(itertools.compress(halves, ray)) / 2
+            if sum(ray) == 1 or not self.works(top - expected * NEAR - COLLAPSE, _point([NEAR * k for k in ray])):
+                halves[ray.index(1)] += max(0, in_halves(self.slope(ray) - expected))
+        rooms = {
+            depths: step - sum(half * math.log2(u) for half, u in zip(halves, _point(depths), strict=True)) / 2
+            for depths, step in self._longest.items()
+        }
+        constant = sp.Integer(2) ** math.floor(min(rooms.values()) - math.log2(MARGIN))
+        exponents = {name: sp.Rational(half, 2) for name, half in zip(self.names, halves, strict=True)}
+        tail = min((room for depths, room in rooms.items() if FAR in depths), default=top)
+        system = self.family.system
+        is_exact = system.chart.statement.floor.keys().isdisjoint(HETEROGENEITY)
+        return StepLaw(constant, exponents, system.form.reads, tail, is_exact)
+
+
+def dyadic(log: float) -> fmpq:
+    """A short fraction near 2 to this power."""
+    share, power = math.frexp(2**log)
+    return fmpq(round(share * 64), 64) * fmpq(2) ** power
+
+
+def _point(depths: Sequence[int]) -> list[Fraction]:
+    return [Fraction(1, 2**depth) if depth else TOP for depth in depths]
+
+
+def rays(count: int) -> list[tuple[int, ...]]:
+    """All with entries 0 and 1, the axes first."""
+    return sorted(itertools.product((0, 1), repeat=count), key=sum)[1:]
+
+
+def in_halves(slope: float) -> int:
+    """The nearest number of halves."""
+    return math.ceil(2 * slope - 1 / 2)

@@ -1,0 +1,324 @@
+"""Every unknown is its monomial times a polynomial of low degree.  One program makes all Bernstein coefficients of all
+matrices semidefinite.  The Bernstein polynomials are not negative on the box, so the matrices are semidefinite there.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from fractions import Fraction
+from typing import NamedTuple
+
+import numpy as np
+from flint import fmpq
+
+from verify_rates.theory.lyapunov._prove_theorem.barrier import Iterate, interior_point, symmetric
+from verify_rates.theory.lyapunov._prove_theorem.family import Family, Scales
+from verify_rates.theory.lyapunov._prove_theorem.linear import (
+    UNIT,
+    Entries,
+    Linear,
+    Role,
+    Row,
+    Solutions,
+    Unknown,
+    add_product,
+    as_laurent,
+    divides,
+    inverse,
+    plus,
+    solutions,
+)
+from verify_rates.theory.lyapunov._prove_theorem.pieces import Piece
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents, Laurent, bernstein_share, indices, rational
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
+from verify_rates.theory.lyapunov.proof.rate_inequality import _semidefinite
+
+SLOPE_TOLERANCE = 0.35  # a slope so far above a whole number still counts as that number
+MAX_EXPONENT = 20
+RELAXED = 1e-8  # added to every diagonal while rows that must vanish are sought
+TIGHTENED = 0.03  # the share of it that is left in the second solve
+SHRUNK = 0.4  # a diagonal entry that falls below this share of itself then must vanish
+MAX_REDUCTIONS = 8
+MAX_DENOMINATOR, KERNEL_TOLERANCE = 32, 2e-4  # of a vector in a kernel
+ROUNDING = 1e-13  # smaller coefficients are 0
+MAX_CONSTANT = 200  # times its guess
+DIGITS = (4, 7, 11)  # of the free numbers; the fewest that pass are kept
+MAX_ENTRIES = 3 * 10**7  # of the program in doubles
+
+
+def settled(scales: Scales) -> list[Exponents]:
+    """One monomial for each size.  A sum of monomials gets their common divisor, and a minimum their multiple."""
+    orders = []
+    for slopes in np.swapaxes(scales.slopes, 0, 1):
+        own = np.clip(np.ceil(slopes - SLOPE_TOLERANCE), -MAX_EXPONENT, MAX_EXPONENT)
+        smallness = own @ scales.depths.T  # of each point's monomial, at each point
+        is_sum = (np.diag(smallness) - smallness.mean(axis=0)).sum() < 0
+        orders.append(tuple(map(int, own.min(axis=0) if is_sum else own.max(axis=0))))
+    return orders
+
+
+@dataclass
+class Scaled:
+    """A piece whose rows and columns are multiplied by monomials, and then all entries by a common one."""
+
+    piece: Piece
+    of_columns: dict[int, Exponents]
+    common: Exponents
+    entries: Entries
+    degrees: Exponents = ()
+    # By the degrees and the place of a coefficient: its columns that are combinations of the others.
+    dependent: dict[tuple[Exponents, Exponents], list[int]] = field(default_factory=lambda: defaultdict(list))
+
+
+class _Coefficient(NamedTuple):
+    """A Bernstein coefficient, and its columns that are not zero."""
+
+    matrix: Scaled
+    place: Exponents
+    columns: list[int]
+
+
+class _Program(NamedTuple):
+    solutions: Solutions
+    groups: list[np.ndarray]
+    coefficients: list[list[_Coefficient]]  # of each group; limits of the constants may follow them
+
+    def relaxed(self, amount: float) -> list[np.ndarray]:
+        groups = [group.copy() for group in self.groups]
+        for group, own in zip(groups, self.coefficients, strict=True):
+            group[-1, : len(own)] += amount * np.eye(group.shape[-1])
+        return groups
+
+
+class Ansatz:
+    """The polynomials have this degree, and their matrices are written in a degree that is ``elevation`` higher."""
+
+    def __init__(self, family: Family, orders: Sequence[Exponents], degree: int, elevation: int) -> None:
+        self.family = family
+        self.elevation = elevation
+        self.orders = dict(zip(family.unknowns, orders, strict=False))
+        extras = [e for e in indices([degree] * family.count) if sum(e) <= max(degree, 2)]
+        self.polynomials: dict[Unknown, Linear] = {}
+        for unknown, order in self.orders.items():
+            terms = [(unknown._replace(power=e), plus(order, e)) for e in extras]
+            self.polynomials[unknown] = dict.fromkeys([(unknown, family.zero)] if unknown.is_number else terms, fmpq(1))
+        self.equations: list[Row] = [{u: fmpq(1), UNIT: fmpq(-1)} for u in self.orders if u.role is Role.SHARE]
+        for equation in self._without_largest_terms():
+            self._vanish(self._written(equation))
+        diagonal = iter(orders[len(family.unknowns) :])
+        self.matrices = [self._scaled(piece, {k: next(diagonal) for k in piece.alive}) for piece in family.live]
+        self.unknowns = list(dict.fromkeys(term for linear in self.polynomials.values() for term, _ in linear))
+        self._numbers = {unknown: k for k, unknown in enumerate(self.unknowns)}
+        self.guesses = {u: guess for u, guess in family.system.guesses.items() if u.role is Role.CONSTANT}
+        self.guesses = {u: guess for u, guess in self.guesses.items() if u in self._numbers}
+
+    def _without_largest_terms(self) -> list[Linear]:
+        """Solve equations for their largest term, which thus gets the monomials of the others.  Returns the rest."""
+        waiting = [dict(equation) for equation in self.family.equations]
+        left: list[Linear] = []
+        solved = []
+        while waiting:
+            equation = waiting.pop(min(range(len(waiting)), key=lambda k: len(waiting[k])))
+            counts = Counter(unknown for unknown, _ in equation)
+            sizes = {(unknown, e): plus(self.orders[unknown], e) for unknown, e in equation}
+            largest = tuple(map(min, zip(*sizes.values(), strict=True)))
+            pivots = [(u, e) for (u, e), size in sizes.items() if size == largest and counts[u] == 1]
+            pivots = [(unknown, e) for unknown, e in pivots if not unknown.is_number]
+            if not pivots:
+                left.append(equation)
+                continue
+            pivot, exponents = pivots[-1]
+            lead = equation.pop((pivot, exponents))
+            solution = add_product({}, equation, {inverse(exponents): -1 / lead})
+            solved.append((pivot, solution))
+            for other in (*waiting, *left):
+                add_product(other, solution, {e: other.pop((u, e)) for u, e in list(other) if u == pivot})
+        for pivot, solution in reversed(solved):
+            self.polynomials[pivot] = self._written(solution)
+        return left
+
+    def _written(self, linear: Linear) -> Linear:
+        total: Linear = {}
+        for (unknown, exponents), c in linear.items():
+            add_product(total, self.polynomials[unknown], {exponents: c})
+        return total
+
+    def _vanish(self, linear: Linear, least: Exponents | None = None) -> None:
+        """Take out the terms that this monomial does not divide, or all.  They must cancel."""
+        rows: dict[Exponents, Row] = defaultdict(dict)
+        for unknown, exponents in [key for key in linear if least is None or not divides(least, key[1])]:
+            rows[exponents][unknown] = linear.pop((unknown, exponents))
+        self.equations += rows.values()
+
+    def _scaled(self, piece: Piece, orders: Mapping[int, Exponents]) -> Scaled:
+        of_columns = {k: tuple(-(power // 2) for power in order) for k, order in orders.items()}
+        common = tuple(-min(power % 2 for power in powers) for powers in zip(*orders.values(), strict=True))
+        entries = {}
+        for (i, j), entry in piece.entries.items():
+            written = self._written(entry)
+            self._vanish(written, tuple((power + 1) // 2 for power in plus(orders[i], orders[j])))
+            entries[i, j] = add_product({}, written, {plus(common, plus(of_columns[i], of_columns[j])): fmpq(1)})
+        return Scaled(piece, of_columns, common, entries)
+
+    # --- in doubles --------------------------------------------------------------------------------------------------
+
+    def _bernstein(self, matrix: Scaled, basis: np.ndarray) -> np.ndarray:
+        """(*places, order, order, free unknowns).  It sets the degrees of the matrix."""
+        column = {k: j for j, k in enumerate(matrix.piece.alive)}
+        terms = [
+            (*exponents, column[i], column[j], self._numbers[unknown], float(c))
+            for (i, j), entry in matrix.entries.items()
+            for (unknown, exponents), c in entry.items()
+        ]
+        table = np.array(terms).reshape(-1, self.family.count + 4)
+        places = table[:, :-1].astype(int)
+        shape = (*places[:, :-3].max(axis=0, initial=0) + 1, len(column), len(column), basis.shape[1])
+        if math.prod(shape) > MAX_ENTRIES:
+            raise NoProof("the polynomials have too many terms")
+        powers = np.zeros(shape)
+        np.add.at(powers, tuple(places[:, :-1].T), table[:, -1:] * basis[places[:, -1]])
+        powers[np.abs(powers) < ROUNDING] = 0
+        used = np.argwhere(powers.any(axis=(-1, -2, -3))).max(axis=0, initial=0)
+        matrix.degrees = tuple(int(degree + self.elevation * (degree > 0)) for degree in used)
+        coefficients = powers[tuple(slice(degree + 1) for degree in used)]
+        for axis, degree in enumerate(matrix.degrees):
+            change = [
+                [math.comb(k, a) / math.comb(degree, a) for a in range(used[axis] + 1)] for k in range(degree + 1)
+            ]
+            coefficients = np.moveaxis(np.tensordot(change, coefficients, (1, axis)), 0, axis)
+        return coefficients
+
+    def _row_vanishes(self, matrix: Scaled, place: Exponents, column: int) -> None:
+        for entry in (entry for where, entry in matrix.entries.items() if column in where):
+            row: Row = defaultdict(fmpq)
+            for (unknown, exponents), c in entry.items():
+                if divides(exponents, place):
+                    row[unknown] += c * bernstein_share(exponents, matrix.degrees, place)
+            self.equations.append(row)
+
+    def _vector_vanishes(self, matrix: Scaled, place: Exponents, vector: Mapping[int, fmpq]) -> None:
+        """The coefficient maps this vector to 0."""
+        rows: dict[int, Row] = defaultdict(lambda: defaultdict(fmpq))
+        for where, entry in matrix.entries.items():
+            for (i, j), ((unknown, exponents), c) in itertools.product({where, where[::-1]}, entry.items()):
+                if j in vector and divides(exponents, place):
+                    rows[i][unknown] += vector[j] * c * bernstein_share(exponents, matrix.degrees, place)
+        self.equations += rows.values()
+
+    def _coefficients(self, basis: np.ndarray) -> Iterator[tuple[_Coefficient, np.ndarray]]:
+        """Without their rows of zeros.  Where only the diagonal is 0, the row gets equations."""
+        for matrix in self.matrices:
+            coefficients = self._bernstein(matrix, basis)
+            alive = np.array(matrix.piece.alive)
+            for place in indices(matrix.degrees):
+                own = symmetric(np.moveaxis(coefficients[place], -1, 0))
+                present = np.abs(own).max(axis=0) > ROUNDING
+                kept = np.diag(present)
+                for column in alive[present.any(axis=0) & ~kept]:
+                    self._row_vanishes(matrix, place, column)
+                kept = kept & ~np.isin(alive, matrix.dependent.get((matrix.degrees, place), []))
+                if kept.any():
+                    yield _Coefficient(matrix, place, list(alive[kept])), own[:, kept][:, :, kept]
+
+    def _program(self) -> _Program:
+        known = -1
+        while known < len(self.equations):
+            known = len(self.equations)
+            solved = solutions(self.unknowns, self.equations)
+            by_order = defaultdict(list)
+            labels = defaultdict(list)
+            entries = 0
+            for label, coefficient in self._coefficients(solved.basis):
+                by_order[len(label.columns)].append(coefficient)
+                labels[len(label.columns)].append(label)
+                entries += coefficient.size
+                if entries > MAX_ENTRIES:
+                    raise NoProof("the polynomials have too many terms")
+        for unknown, guess in self.guesses.items():
+            limit = MAX_CONSTANT * guess * solved.basis[self._numbers[UNIT]] - solved.basis[self._numbers[unknown]]
+            by_order[1].append(limit[:, None, None])
+        groups = [np.stack(matrices, axis=1) for matrices in by_order.values()]
+        return _Program(solved, groups, [labels[order] for order in by_order])
+
+    def _interior(self) -> tuple[_Program, Iterate]:
+        """Rows that vanish in every proof become equations."""
+        for _ in range(MAX_REDUCTIONS):
+            program = self._program()
+            first = interior_point(program.relaxed(RELAXED))
+            second = first and interior_point(program.relaxed(TIGHTENED * RELAXED), near=first)
+            if not (first and second):
+                break
+            known = len(self.equations)
+            slacks = zip(program.coefficients, first.slacks(), second.slacks(), strict=True)
+            compared = list(itertools.chain(*(zip(*one, strict=False) for one in slacks)))
+            for (matrix, place, columns), old, new in compared:
+                for column in np.array(columns)[np.diag(new) < SHRUNK * np.diag(old)]:
+                    self._row_vanishes(matrix, place, column)
+            for (matrix, place, columns), old, new in compared if len(self.equations) == known else ():
+                for pivot, vector in _kernel(old, new).items():
+                    matrix.dependent[matrix.degrees, place].append(columns[pivot])
+                    self._vector_vanishes(matrix, place, {k: c for k, c in zip(columns, vector, strict=True) if c})
+            if len(self.equations) == known:
+                return program, second
+        raise NoProof("each point that was tried has a proof, but no polynomials join them")
+
+    def solve(self) -> dict[Unknown, fmpq]:
+        """The exact coefficients, with nearly the least constants."""
+        program, centre = self._interior()
+        basis = program.solutions.basis
+        rows = [basis[self._numbers[unknown], :-1] / guess for unknown, guess in self.guesses.items()]
+        cost = np.sum(rows, axis=0) if np.any(rows) else None
+        best = interior_point(program.groups, cost, near=centre) or interior_point(program.groups, cost)
+        if best is None:
+            raise NoProof("the polynomials leave no room for rounding")
+        for digits in DIGITS:
+            numbers = program.solutions.completed([rational(Fraction(f"{x:.{digits}g}")) for x in best.y])
+            if all(_is_semidefinite(matrix, numbers) for matrix in self.matrices):
+                return numbers
+        raise NoProof("the polynomials leave no room for rounding")
+
+    def functions(self, numbers: Mapping[Unknown, fmpq]) -> dict[Unknown, Laurent]:
+        """The unknowns of the system, in all variables."""
+        padding = (0,) * len(self.family.system.plain)
+        functions: dict[Unknown, Linear] = defaultdict(dict)
+        for unknown, linear in self.polynomials.items():
+            own = {(UNIT, exponents + padding): c for exponents, c in as_laurent(linear, numbers).items()}
+            add_product(functions[unknown.whole], own, self.family.basis_of(unknown))
+        return {unknown: as_laurent(linear) for unknown, linear in functions.items()}
+
+
+def _kernel(old: np.ndarray, new: np.ndarray) -> dict[int, list[fmpq]]:
+    """Simple vectors along which a slack shrinks with the relaxation, by their pivots.  A tight bound leaves them."""
+    values, vectors = np.linalg.eigh(new)
+    rows = vectors[:, (values < RELAXED) & (values < SHRUNK * np.linalg.eigvalsh(old))].T
+    pivots = []
+    for k in range(len(rows)):
+        pivot = int(np.abs(rows[k]).argmax())
+        pivots.append(pivot)
+        row = rows[k] / rows[k, pivot]
+        rows -= np.outer(rows[:, pivot], row)
+        rows[k] = row
+    simple = [[Fraction(x).limit_denominator(MAX_DENOMINATOR) for x in row] for row in rows]
+    is_simple = np.allclose(np.array(simple, float).reshape(rows.shape), rows, rtol=0, atol=KERNEL_TOLERANCE)
+    return {pivot: list(map(rational, row)) for pivot, row in zip(pivots, simple, strict=True) if is_simple}
+
+
+def _is_semidefinite(matrix: Scaled, numbers: Mapping[Unknown, fmpq]) -> bool:
+    """Whether all its Bernstein coefficients are, in fractions."""
+    polynomials = {place: as_laurent(entry, numbers) for place, entry in matrix.entries.items()}
+    if not all(divides(exponents, matrix.degrees) for one in polynomials.values() for exponents in one):
+        return False
+    alive = matrix.piece.alive
+    for place in indices(matrix.degrees):
+        shares = {e: bernstein_share(e, matrix.degrees, place) for e in indices(place)}
+        upper = {
+            where: sum((c * shares[e] for e, c in one.items() if e in shares), fmpq(0))
+            for where, one in polynomials.items()
+        }
+        if not _semidefinite([[upper.get((min(i, j), max(i, j)), fmpq(0)) for j in alive] for i in alive]):
+            return False
+    return True

@@ -1,0 +1,333 @@
+"""A statement on the box (0, 1]^m, and the reading of its step there.
+
+The first variable is t, with ``gamma = t * limit``.  Each parameter has one more.  A cut (i, j) keeps the part of the
+box where variable i is at most variable j, and stretches it to a whole box again.  There a minimum or a sum of
+monomials is one monomial times a function that stays away from 0.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from functools import cached_property
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.solvers.measures import get_measure
+from verify_rates.solvers.traced.graph import Graph, Path
+from verify_rates.solvers.traced.measure import TracedMeasure, _exact_paths
+from verify_rates.theory.lyapunov._prove_theorem.linear import divides
+from verify_rates.theory.lyapunov._prove_theorem.sample import SampleInLetters
+from verify_rates.theory.lyapunov._prove_theorem.scalars import (
+    Exponents,
+    Scalar,
+    Sym,
+    monomial,
+    order_of,
+    scalar_of,
+    sign,
+    terms_of,
+    value_at,
+)
+from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, RateStatement, with_values
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds._summed import two_paths
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
+from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
+from verify_rates.theory.symbolic._scripts.random_round import Condition, Point, Products, RandomRound
+from verify_rates.theory.symbolic.assumptions.classes import get_class
+from verify_rates.theory.symbolic.interpreters._sample import SampleMap
+from verify_rates.theory.symbolic.interpreters.steps import at_exact
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
+from verify_rates.theory.symbolic.vectors.elimination import added, scaled
+from verify_rates.theory.worst_case.question import Question
+
+PLAIN_FIELDS = ("mu", "n")  # a proof is often a polynomial in mu and 1/n, which then need no scales
+LEAST_SETTLING = Fraction(1, 4)  # 1 - r where all variables are 1
+ROUNDINGS = (1, Fraction(5, 4), Fraction(3, 2), 2)  # of a limit's largest value at the corners
+COMPARISONS = ("eq", "ne", "lt", "le", "gt", "ge")
+Cut = tuple[int, int]
+
+
+class WorldInLetters(RandomRound):
+    """Two weaker inequalities stand for that of a smooth strongly convex function, which divides by L - mu.
+
+    "pair" is that of smooth convex functions, and "strong" that of strongly convex ones.  Every gradient is an unknown
+    of its own, so a point that no inequality uses leaves no column behind.
+    """
+
+    strong: Fraction = ZERO
+
+    def _new_gradient(self, at: Vec, function: int) -> Vec:
+        return self.unknown(at, deviation=bool(at.dev) or not self._is_common(function))
+
+    def _other_noise(self, first: Vec) -> Vec:
+        """An unknown of its own, as in the checker."""
+        return self.unknown()
+
+    def _new_sample(self, p: Fraction) -> SampleMap:
+        """The checker gives a sample a number among the unknowns, and a certificate names columns by these."""
+        next(self.unknowns)
+        n = self.setting.n
+        if self.setting.sampled and isinstance(n, Sym):
+            return SampleInLetters(self.past, p, n, lambda like, has_mean: self.unknown(like, mean=has_mean))
+        return super()._new_sample(p)
+
+    def _sampled(self, call: int, v: Vec) -> Vec:
+        if not isinstance(self.sample, SampleInLetters):
+            return super()._sampled(call, v)
+        image, identities = self.sample.applied(call, v)
+        self.matrix_conditions += self.sample.conditions(identities)
+        return image
+
+    def _across(self, relation: Relation, p: Point, q: Point) -> Products:
+        """Where n is a parameter, the inequality for any number of workers."""
+        setting = self.setting
+        if isinstance(setting.n, Sym):
+            self.setting = replace(setting, n=None)
+        rise = super()._across(relation, p, q)
+        self.setting = setting
+        return rise
+
+    def interpolation(self, band: int) -> Iterator[Condition]:
+        yield from super().interpolation(band)
+        if not self.strong:
+            return
+        smooth = self.relations
+        self.relations = [relations_of(self.terms[0]._replace(functions=get_class("strongly_convex"), mu=self.strong))]
+        conditions = list(super().interpolation(band))
+        self.relations = smooth
+        names = {"pair": "strong", "across": "strong across"}
+        for condition in conditions:
+            kind, *points = condition.name
+            if kind in names:
+                yield condition._replace(name=(names[str(kind)], *points))
+
+
+@dataclass(frozen=True)
+class RoundInLetters(ScriptedRound):
+    """Its setting has no mu.  That is ``strong``."""
+
+    strong: Fraction = ZERO
+
+    @property
+    def period(self) -> int:
+        return self.question.steps
+
+    def world(self) -> RandomRound:
+        world = WorldInLetters(self.setting, self.one_matrix)
+        world.strong = self.strong
+        return world
+
+    @property
+    def centred_spans(self) -> Spans:
+        """The directions of the state's unknowns.  None of them moves the virtual model."""
+        start = {k: ONE for k, starts in enumerate(self.start) if starts}
+        of_means = []
+        for direction in self._directions[0]:
+            move = sum((c * direction.get(k, ZERO) for k, c in self.virtual.items()), ZERO)
+            of_means.append(added(direction, scaled(start, move), -1))
+        return of_means, self.spans[1]
+
+
+def _names_in(*expressions: sp.Expr | tuple[sp.Expr, ...]) -> set[str]:
+    return {s.name for s in sp.Tuple(*expressions).free_symbols}
+
+
+@dataclass(frozen=True)
+class Chart:
+    """A part of a statement's region.  With ``rounded``, its limit of the step is a monomial, and may be longer."""
+
+    statement: RateStatement
+    cuts: tuple[Cut, ...] = ()
+    rounded: bool = False
+
+    @cached_property
+    def plain(self) -> dict[str, Parameter]:
+        """The parameters that stand for mu and for n and do nothing else, by their field.
+
+        With a sample of a fixed size, that of n is the size: n is then the size over a share.
+        """
+        statement = self.statement
+        plain = {}
+        for field, parameter in itertools.product(PLAIN_FIELDS, statement.parameters):
+            others = [value for name, value in statement.values.items() if name not in (field, "sampled")]
+            is_alone = parameter.name not in _names_in(*others, *statement.limits)
+            value = statement.values.get("sampled" if field == "n" and "sampled" in statement.values else field)
+            if is_alone and getattr(value, "name", None) == parameter.name:
+                plain[field] = parameter
+        return plain
+
+    @cached_property
+    def parameters(self) -> list[Parameter]:
+        """In the order of their variables, which follow t.  The plain ones come last."""
+        plain = list(self.plain.values())
+        return [*(parameter for parameter in self.statement.parameters if parameter not in plain), *plain]
+
+    @property
+    def count(self) -> int:
+        """Of the variables."""
+        return 1 + len(self.parameters)
+
+    @cached_property
+    def images(self) -> list[Exponents]:
+        """The variables of the whole box, as monomials in those of the chart."""
+        images = [[int(i == j) for j in range(self.count)] for i in range(self.count)]
+        for (i, j), image in itertools.product(self.cuts, images):
+            image[j] += image[i]
+        return list(map(tuple, images))
+
+    @cached_property
+    def _of_parameters(self) -> dict[str, Scalar]:
+        pairs = zip(self.parameters, self.images[1:], strict=True)
+        return {parameter.name: parameter.value(monomial(image)) for parameter, image in pairs}
+
+    @cached_property
+    def _limits(self) -> list[Scalar]:
+        return [scalar_of(limit, self._of_parameters) for limit in self.statement.limits]
+
+    @cached_property
+    def limit(self) -> Scalar:
+        """Of the step size.  It is at least one of the statement's limits."""
+        if not self._limits:
+            own = self.statement.values.get(STEP_SIZE, getattr(self.statement.question.hyper, STEP_SIZE, ONE))
+            return scalar_of(own, self._of_parameters)
+        near_zero = [Fraction(1, 2**10)] * self.count
+        least = min(self._limits, key=lambda limit: value_at(limit, near_zero))
+        if not self.rounded:
+            return least
+        leading = monomial(order_of(least, self.count))
+        corners = itertools.product((ZERO, ONE), repeat=self.count)
+        try:
+            largest = max(value_at(least / leading, corner) for corner in corners)
+        except ZeroDivisionError:
+            return least
+        candidates = (rounding * largest * leading for rounding in ROUNDINGS)
+        return next((limit for limit in candidates if sign(limit - least) in (0, 1)), least)
+
+    @cached_property
+    def values(self) -> dict[str, Scalar]:
+        """Of the parameters and the step size."""
+        share = monomial(self.images[0]) if self._limits else ONE
+        return {"L": ONE, **self._of_parameters, STEP_SIZE: share * self.limit}
+
+    def scalar(self, expression: sp.Expr) -> Scalar:
+        """An expression of the statement."""
+        return scalar_of(expression, self.values)
+
+    @cached_property
+    def _fields(self) -> dict[str, object]:
+        return {
+            name: tuple(map(self.scalar, value)) if isinstance(value, tuple) else self.scalar(value)
+            for name, value in self.statement.values.items()
+        }
+
+    @cached_property
+    def question(self) -> Question:
+        """The statement's, with functions in place of its numbers."""
+        question = self.statement.question
+        step_size = {STEP_SIZE: self.values[STEP_SIZE]} if STEP_SIZE in question.hyper._fields else {}
+        return with_values(question, self._fields | step_size)
+
+    @cached_property
+    def round(self) -> RoundInLetters:
+        """The method on its problems."""
+        statement = self.statement
+        question = self.question.assuming(mu=ZERO)
+        return RoundInLetters(question, statement.ahead, statement.one_matrix, True, strong=self.question.setting.mu)
+
+    def factors(self, count: int) -> tuple[Scalar, ...]:
+        """q, and perhaps a faster one: about the q of the longest step at mu = L."""
+        statement = self.statement
+        if statement.take is not Take.LAST:
+            return (ONE,)
+        q = self.scalar(statement.factor)
+        if count == 1:
+            return (q,)
+        strongest = dict.fromkeys(_names_in(*(statement.values.get(name, sp.S.One) for name in ("mu", "pl"))), ONE)
+        limit = self.limit
+        if "tau" in statement.values:  # a delay shortens the step, but the fields settle as fast as without it
+            limits = (scalar_of(one, self._of_parameters | {"tau": ONE}) for one in statement.limits)
+            limit = min(limits, key=lambda one: value_at(one, [Fraction(1, 2**10)] * self.count))
+        progress = 1 - scalar_of(statement.factor, self.values | strongest | {STEP_SIZE: limit})
+        order = order_of(progress, self.count)
+        leading = monomial(order)
+        size = value_at(progress / leading, [ZERO] * self.count)
+        settling = min(ONE, max(LEAST_SETTLING, size)) * leading
+        return q, 1 - (settling if sign(q - 1 + settling) == 1 else progress)
+
+    # --- cuts --------------------------------------------------------------------------------------------------------
+
+    def cut(self, cut: Cut) -> list[Chart]:
+        """Two charts that cover this one."""
+        return [replace(self, cuts=(*self.cuts, side)) for side in (cut, cut[::-1])]
+
+    @property
+    def needed_cut(self) -> Cut | None:
+        """One that leads towards a chart in which the step size and all denominators have one leading monomial."""
+        fields = [value for value in self._fields.values() if isinstance(value, Sym)]
+        limits = [limit for limit in self._limits if isinstance(limit, Sym)]
+        polynomials = [*(value.bottom for value in (*fields, *limits)), *(limit.top for limit in limits)]
+        sums = [list(terms_of(polynomial)) for polynomial in polynomials]
+        sums.append([order_of(1 / limit, self.count) for limit in self._limits])
+        for first, *others in (sorted(terms, key=sum) for terms in sums if terms):
+            for other in (other for other in others if not divides(first, other)):
+                differences = [a - b for a, b in zip(first, other, strict=True)]
+                return differences.index(max(differences)), differences.index(min(differences))
+        return None
+
+    # --- faces -------------------------------------------------------------------------------------------------------
+
+    def tested(self) -> list[Scalar]:
+        """The functions that the step or the measure compares with 0 or divides by, and that vanish somewhere.
+
+        The reading does not hold there.
+        """
+        round = self.round
+        hyper = at_exact(round.question.hyper, 0)
+        if round.first_rounds > (self.statement.take == "last") or len(round.first_outcomes) > 1:
+            raise Unsupported(
+                "a rate for all parameters with first rounds that differ, beyond one before the last state"
+            )
+        tested: list[Scalar] = []
+        for t in range(round.period + len(round.first_steps)):
+            for graph, numbers in round.question.method.program.exact_paths(hyper, t):
+                tested += _tested(graph, numbers)
+        of_round = [] if round.setting.summed is None else two_paths(round.question)
+        for graph, numbers in (*of_round, *_paths_of_measure(round.question)):
+            tested += _tested(graph, numbers)
+        top = [ONE] * self.count
+        return list(dict.fromkeys(one for one in tested if sign(one) is None or not value_at(one, top)))
+
+
+def _paths_of_measure(question: Question) -> list[Path]:
+    """Those of a user's measure.  Ours compare nothing."""
+    measure = get_measure(question.measure)
+    if not isinstance(measure, TracedMeasure):
+        return []
+    hyper = at_exact(question.hyper, 0)
+    paths = _exact_paths(measure, question.method.state, hyper, lambda: float(question.setting.delta or ONE))
+    if not paths:
+        raise Unsupported("a rate for all parameters, if the measure hands one to code that cannot be traced")
+    return paths
+
+
+def _tested(graph: Graph, numbers: list[Scalar]) -> Iterator[Sym]:
+    for node in graph.nodes:
+        operands = [numbers[k] for k in node.args]
+        if node.op == "chance" or not any(isinstance(operand, Sym) for operand in operands):
+            continue
+        if node.op in ("pin", "ufunc"):
+            raise Unsupported("a rate for all parameters, if the step hands one to code that cannot be traced")
+        if node.op == "truediv" and isinstance(operands[1], Sym):
+            yield operands[1]
+        if node.op == "pow" and isinstance(operands[0], Sym) and operands[1] < 0:
+            yield operands[0]
+        if node.op in (*COMPARISONS, "test"):
+            first, *second = (Fraction(one) if isinstance(one, float) else one for one in operands)
+            difference = first - sum(second)
+            if isinstance(difference, Sym):
+                yield difference

@@ -1,0 +1,321 @@
+"""Matrix inequalities in the variables that may go to 0, and what solves at a few points say about their scales.
+
+Analytic centres show which rows vanish in every proof, a basis in which each slack is nearly diagonal, and the monomial
+that gives the size of each unknown and of each diagonal entry.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+import numpy as np
+from flint import fmpq
+
+from verify_rates.theory.lyapunov._prove_theorem.barrier import MAX_STEPS, Iterate, interior_point, symmetric
+from verify_rates.theory.lyapunov._prove_theorem.linear import (
+    UNIT,
+    Linear,
+    Role,
+    Row,
+    Unknown,
+    add_product,
+    bernstein_basis,
+    inverse,
+    plus,
+    solutions,
+)
+from verify_rates.theory.lyapunov._prove_theorem.pieces import Piece, pieces_of
+from verify_rates.theory.lyapunov._prove_theorem.reading import Functional
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents, Laurent, indices
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint
+from verify_rates.theory.lyapunov._prove_theorem.system import System
+
+ROOM = 16  # while scales are learnt, unknown constants are so many times their guesses
+RELAXED = 1e-9  # added to every diagonal while rows that must vanish are sought
+MODERATE = (11, 9, 7, 10, 8, 6)  # sixteenths: the coordinates of a point without special relations
+MAX_REDUCTIONS = 20
+WARM_STEPS = 40
+PARALLEL = 0.8  # the squared cosine from which two columns count as parallel
+LEAST_GAIN = 0.7  # of an exchange, in bits of the slack's condition
+DEEP, SHALLOW = 10, 4  # a variable is 2^-depth
+MAX_STRAIGHTENINGS = 4
+BEYOND = fmpq(9, 8)  # a step so much longer than the limit must have a proof at numbers
+
+
+class Centre(NamedTuple):
+    """The analytic centre at one point.
+
+    Attributes
+    ----------
+    logs : of the point's coordinates.
+    roots : for each piece, a root of its slack's inverse.
+    values, sizes : of all unknowns.  The sizes of the diagonal entries follow theirs.
+    """
+
+    iterate: Iterate
+    logs: np.ndarray
+    diagonals: list[np.ndarray]
+    roots: list[np.ndarray]
+    values: np.ndarray
+    sizes: np.ndarray
+
+
+class Scales(NamedTuple):
+    """The depths of some points, and the exponents of all sizes near each: (points, sizes, variables)."""
+
+    depths: np.ndarray
+    slopes: np.ndarray
+
+
+def _at(depths: Sequence[int]) -> list[fmpq]:
+    return [fmpq(1, 2**depth) for depth in depths]
+
+
+class Family:
+    """A system after the Bernstein expansion in its plain variables.
+
+    The given terms of its bound are ``room`` times as large, and the ``vanishing`` constants are 0.
+    """
+
+    def __init__(self, system: System, room: int = 1, vanishing: Iterable[Unknown] = ()) -> None:
+        self.system = system
+        self.room = room
+        self.count = count = system.chart.count - len(system.plain)
+        self.zero = (0,) * count
+        self.equations: list[Linear] = [{(constant, self.zero): fmpq(1)} for constant in vanishing]
+        for equation in map(self._expanded, system.equations):
+            by_power: dict[Exponents, Linear] = defaultdict(dict)
+            for (unknown, exponents), c in equation.items():
+                by_power[exponents[count:]][unknown, exponents[:count]] = c
+            self.equations += by_power.values()
+        complements = [image[:count] for image in system.chart.images[:count]]
+        self.pieces: list[Piece] = []
+        for source, matrix in enumerate(system.matrices):
+            entries = {place: self._expanded(entry) for place, entry in matrix.entries.items()}
+            self.pieces += pieces_of(source, entries, matrix.functionals, count, complements)
+        self._tidy()
+        self._reduce()
+
+    def basis_of(self, unknown: Unknown) -> Laurent:
+        """The polynomial in the plain variables that multiplies an unknown."""
+        degrees = self.system.degrees(unknown.whole) if unknown.place else ()
+        polynomial = bernstein_basis(degrees, unknown.place)
+        padding = (0,) * (len(self.system.plain) - len(degrees))
+        return {self.zero + exponents + padding: c for exponents, c in polynomial.items()}
+
+    def _expanded(self, linear: Linear) -> Linear:
+        by_unknown: dict[Unknown, Laurent] = defaultdict(dict)
+        for (unknown, exponents), c in linear.items():
+            if min(exponents[self.count :], default=0) < 0:
+                raise NoProofAtPoint("mu or 1/n stands in a denominator")
+            by_unknown[unknown][exponents] = c
+        total: Linear = {}
+        for whole, polynomial in by_unknown.items():
+            places = [()] if whole.is_number else indices(self.system.degrees(whole))
+            for unknown in (whole._replace(place=place) for place in places):
+                add_product(total, {(unknown, e): c for e, c in polynomial.items()}, self.basis_of(unknown))
+        return total
+
+    @property
+    def _linears(self) -> list[Linear]:
+        return [*self.equations, *(entry for piece in self.pieces for entry in piece.entries.values())]
+
+    def _tidy(self) -> None:
+        """Remove the unknowns that an equation sets to 0, and the rows whose diagonal is then empty."""
+        while True:
+            for piece in self.pieces:
+                for column in [k for k in piece.alive if not piece.entries.get((k, k))]:
+                    self.equations += piece.drop(column)
+            held = [{unknown for unknown, _ in equation} for equation in self.equations]
+            gone = {unknown for unknowns in held if len(unknowns) == 1 for unknown in unknowns}
+            if UNIT in gone:
+                raise NoProofAtPoint("no V of this form pays for the measure")
+            if not gone:
+                break
+            for linear in self._linears:
+                for key in [key for key in linear if key[0] in gone]:
+                    del linear[key]
+        self.equations = [equation for equation in self.equations if equation]
+        self.unknowns = list(dict.fromkeys([UNIT, *(unknown for linear in self._linears for unknown, _ in linear)]))
+        self._numbers = {unknown: k for k, unknown in enumerate(self.unknowns)}
+        self.live = sorted((piece for piece in self.pieces if piece.alive), key=lambda piece: len(piece.alive))
+        self._tables = list(map(self._table, self.live))
+
+    def _table(self, piece: Piece) -> np.ndarray:
+        """For each term: its unknown, its row, its column, its coefficient and its exponents."""
+        column = {k: j for j, k in enumerate(piece.alive)}
+        return np.array(
+            [
+                (self._numbers[unknown], column[i], column[j], float(c), *exponents)
+                for (i, j), entry in piece.entries.items()
+                for (unknown, exponents), c in entry.items()
+            ]
+        )
+
+    # --- centres -----------------------------------------------------------------------------------------------------
+
+    def _equations_at(self, point: Sequence[fmpq], free: Collection[Unknown]) -> Iterator[Row]:
+        for linear in self.equations:
+            row: Row = defaultdict(fmpq)
+            for (unknown, exponents), c in linear.items():
+                row[unknown] += math.prod(map(pow, point, exponents), start=c)
+            yield row
+        for unknown, guess in self.system.guesses.items():
+            if unknown in self._numbers and unknown not in free:
+                value = self.room if unknown.role is Role.SHARE else ROOM * guess
+                yield {unknown: fmpq(1), UNIT: -fmpq(*value.as_integer_ratio())}
+
+    def centre(
+        self,
+        point: Sequence[fmpq],
+        near: Centre | None = None,
+        relaxed: float = 0.0,
+        prices: Mapping[Unknown, float] | None = None,
+    ) -> Centre:
+        """NoProof if there is no interior here.  Constants with ``prices`` are free, and their cost is least."""
+        sizes = dict(zip(self.unknowns, near.sizes, strict=False)) if near else None
+        _, free, basis = solutions(self.unknowns, self._equations_at(point, prices or ()), sizes)
+        cost = np.dot(list(prices.values()), basis[[self._numbers[one] for one in prices], :-1]) if prices else None
+        logs = np.log2([float(x) for x in point])
+        by_order = defaultdict(list)
+        for piece, table in zip(self.live, self._tables, strict=True):
+            order = len(piece.alive)
+            rows, i, j = table[:, :3].T.astype(int)
+            triangles = np.zeros((len(table), order * order))
+            triangles[np.arange(len(table)), i * order + j] = table[:, 3] * 2 ** (table[:, 4:] @ logs)
+            matrices = symmetric((basis[rows].T @ triangles).reshape(-1, order, order))
+            matrices[-1] += relaxed * np.eye(order)
+            by_order[order].append(matrices)
+        groups = [np.stack(matrices, axis=1) for matrices in by_order.values()]
+        iterate = None
+        if near:
+            first = near.iterate._replace(y=near.values[[self._numbers[unknown] for unknown in free[:-1]]])
+            iterate = interior_point(groups, cost, first, MAX_STEPS if prices else WARM_STEPS)
+        iterate = iterate or interior_point(groups, cost)
+        if not iterate:
+            raise NoProofAtPoint("at some parameters no V of this form has the bound")
+        diagonals = [np.diag(slack) for group in iterate.slacks() for slack in group]
+        scalings = zip(itertools.chain(*iterate.scalings), itertools.chain(*iterate.values), strict=True)
+        values = basis @ np.append(iterate.y, 1)
+        widths = np.linalg.norm(basis[:, :-1] @ iterate.inverse_root, axis=1)
+        own_sizes = np.concatenate([np.hypot(values, widths) + np.finfo(float).tiny, *diagonals])
+        return Centre(iterate, logs, diagonals, [R / np.sqrt(v)[:, None] for R, v in scalings], values, own_sizes)
+
+    def value(self, unknown: Unknown, centre: Centre) -> float:
+        """At a centre."""
+        return float(centre.values[self._numbers[unknown]])
+
+    def walk(self, depths: Sequence[int]) -> Centre:
+        """The centre at these depths.  Each solve on the way there starts from the one before."""
+        count = math.ceil(max(depths) / 2)
+        points = (_at([math.ceil(depth * step / count) for depth in depths]) for step in range(1, count + 1))
+        centre = self.centre(next(points))
+        for point in points:
+            centre = self.centre(point, centre)
+        return centre
+
+    def try_corners(self, longest: fmpq = BEYOND) -> None:
+        """NoProof unless the longest step has a proof at both ends of the other variables."""
+        for is_small in itertools.product((True, False), repeat=self.count - 1):
+            near = self.walk([2, *(6 if small else 1 for small in is_small)])
+            self.centre([longest, *(fmpq(1, 64) if small else fmpq(15, 16) for small in is_small)], near)
+
+    def _reduce(self) -> None:
+        """Drop the rows that vanish in every proof.  Their diagonals shrink with the relaxation."""
+        point = [fmpq(k, 16) for k in itertools.islice(itertools.cycle(MODERATE), self.count)]
+        for _ in range(MAX_REDUCTIONS):
+            first = self.centre(point, relaxed=RELAXED)
+            second = self.centre(point, first, RELAXED / 16)
+            vanishing = [
+                (piece, column)
+                for piece, old, new in zip(self.live, first.diagonals, second.diagonals, strict=True)
+                for column, ratio in zip(piece.alive, new / old, strict=True)
+                if ratio < 1 / 2
+            ]
+            if not (vanishing or self._straighten([second])):
+                return
+            for piece, column in vanishing:
+                self.equations += piece.drop(column)
+            self._tidy()
+        raise NoProof("the rows that must vanish were not all found")
+
+    # --- bases -------------------------------------------------------------------------------------------------------
+
+    def _regressions(self, piece: Piece, roots: list[np.ndarray], centres: Sequence[Centre]) -> Iterator[Functional]:
+        """Column i less a monomial times column j, where the two are nearly parallel at all points."""
+        if len(centres) <= self.count:
+            return
+        products = np.array([root.T @ root for root in roots])
+        logs = np.array([[*centre.logs, 1] for centre in centres])
+        for i, j in itertools.combinations(range(len(piece.alive)), 2):
+            ratios = products[:, i, j] / products[:, j, j]
+            if (ratios * products[:, i, j] / products[:, i, i]).min() > PARALLEL:
+                exponents = np.linalg.lstsq(logs, np.log2(np.abs(ratios)))[0][:-1].round()
+                size = np.median(ratios / 2 ** (logs[:, :-1] @ exponents))
+                c = int(np.sign(size)) * fmpq(2) ** round(math.log2(abs(size)))
+                yield {piece.alive[i]: {self.zero: fmpq(1)}, piece.alive[j]: {tuple(map(int, exponents)): -c}}
+
+    def _improve(self, piece: Piece, roots: list[np.ndarray], centres: Sequence[Centre]) -> bool:
+        """Make the exchange that brings the slack nearest to a diagonal one, if any gains."""
+        usable = [one for one in piece.functionals if len(one.keys() & piece.alive) > 1]
+        usable += self._regressions(piece, roots, centres)
+        if not usable:
+            return False
+        columns = {k: j for j, k in enumerate(piece.alive)}
+        terms = [(k, j, terms) for k, one in enumerate(usable) for j, terms in one.items() if j in columns]
+        table = np.array([(k, columns[j], float(c), *e) for k, j, one in terms for e, c in one.items()])
+        places = tuple(table[:, :2].T.astype(int))
+        counts, gains = np.zeros((2, len(usable), len(columns)))
+        np.add.at(counts, places, 1)
+        at_centres = np.zeros((len(centres), *gains.shape))
+        for rows, root, centre in zip(at_centres, roots, centres, strict=True):
+            np.add.at(rows, places, table[:, 2] * 2 ** (table[:, 3:] @ centre.logs))
+            with np.errstate(divide="ignore", invalid="ignore"):
+                lengths = np.linalg.norm(rows @ root.T, axis=1)[:, None]
+                gains += np.log2(np.abs(rows) * np.linalg.norm(root, axis=0) / lengths)
+        gains = np.where((counts == 1) & ~np.isnan(gains), gains, -np.inf)
+        best, column = np.unravel_index(gains.argmax(), gains.shape)
+        if gains[best, column] < LEAST_GAIN:
+            return False
+        for root, rows in zip(roots, at_centres, strict=True):
+            root[:, column] = root @ rows[best]
+        i = piece.alive[column]
+        ((exponents, lead),) = usable[best][i].items()
+        back = inverse(exponents)
+        row = {j: {plus(e, back): -c / lead for e, c in one.items()} for j, one in usable[best].items() if j in columns}
+        piece.exchange(i, row | {i: {back: 1 / lead}})
+        return True
+
+    def _straighten(self, centres: Sequence[Centre]) -> bool:
+        """Exchange columns for vectors of the reading.  Returns whether any were."""
+        has_changed = False
+        for k, piece in enumerate(self.live):
+            roots = [centre.roots[k].copy() for centre in centres]
+            for _ in range(3 * len(piece.alive) - 3):
+                if not self._improve(piece, roots, centres):
+                    break
+                has_changed = True
+        if has_changed:
+            self._tidy()
+        return has_changed
+
+    def scales(self) -> Scales:
+        """Where all variables are small, and where one is much smaller than the others."""
+        depths = [[DEEP if k == j else SHALLOW for k in range(self.count)] for j in range(self.count)]
+        if self.count > 1:
+            depths.insert(0, [(DEEP + SHALLOW) // 2 + (self.count == 2)] * self.count)
+        centres = list(map(self.walk, depths))
+        for _ in range(MAX_STRAIGHTENINGS):
+            if not self._straighten(centres):
+                break
+            centres = list(map(self.walk, depths))
+        slopes = []
+        for depth, centre in zip(depths, centres, strict=True):
+            deeper = ([k + (i == j) for i, k in enumerate(depth)] for j in range(self.count))
+            sizes = [self.centre(_at(point), centre).sizes for point in deeper]
+            slopes.append(np.log2(centre.sizes / np.array(sizes)).T)
+        return Scales(np.array(depths), np.array(slopes))

@@ -1,0 +1,176 @@
+"""Prove a statement for all values of its parameters.  A fixed ladder tries richer and richer forms of the proof."""
+
+from __future__ import annotations
+
+import itertools
+import logging
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from decimal import ROUND_CEILING, Context
+from fractions import Fraction
+
+import numpy as np
+from flint import fmpq
+
+from verify_rates.errors import Unsupported
+from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, settled
+from verify_rates.theory.lyapunov._prove_theorem.charts import Chart, Cut
+from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
+from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, LetterProof
+from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint, RateStatement
+from verify_rates.theory.lyapunov._prove_theorem.system import System
+from verify_rates.theory.lyapunov._prove_theorem.tidying import tidied
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+
+MAX_SECONDS = 60.0  # of CPU time
+MAX_NEEDED_CUTS = 4  # in a row, for the limits of the step size
+MAX_FURTHER_CUTS = 2  # in a row, for sizes that are no monomials
+TRIAL_DEPTH = 8  # a form must have a proof where all variables are 2^-depth
+DIFFERENT_SLOPES = 0.5
+CONSTANT_DIGITS = 2
+NEARLY_LONGEST = fmpq(63, 64)  # a given limit may leave no room at all
+_log = logging.getLogger(__name__)
+
+
+def prove(statement: RateStatement, seconds: float = MAX_SECONDS, divisors: Sequence[int] = (1,)) -> LetterProof:
+    """The proof, with the unknown constants nearly least.  Otherwise NoProof, with the reason.
+
+    The limits of the step size are divided by the first of the ``divisors`` that has a proof of the simplest form.
+    """
+    try:
+        with time_limit(seconds):
+            return ladder(statement, divisors)
+    except OutOfTime:
+        raise NoProof(f"the search gave up after {seconds:g} s") from None
+    except Unsupported as why:
+        raise NoProof(f"not supported: {why}") from None
+
+
+def ladder(statement: RateStatement, divisors: Sequence[int]) -> LetterProof:
+    """The same, within the caller's time limit."""
+    excluded = Chart(statement).tested()
+    reasons = []
+    for form in _forms(statement):
+        try:
+            charts = _attempt(statement, form, divisors)
+        except NoProof as why:
+            _log.debug("%s: %s", form, why)
+            reasons.append(why)
+            continue
+        largest = {name: _rounded_up(max(one.constants[name] for one in charts)) for name in statement.constants}
+        return LetterProof(charts[0].chart.statement.with_constants(largest), charts, excluded)
+    raise _furthest(reasons)
+
+
+def _furthest(reasons: Sequence[NoProof]) -> NoProof:
+    return min(reversed(reasons), key=lambda why: isinstance(why, NoProofAtPoint))
+
+
+def _rounded_up(value: Fraction) -> Fraction:
+    return Fraction(Context(CONSTANT_DIGITS, ROUND_CEILING).divide(value.numerator, value.denominator))
+
+
+def _forms(statement: RateStatement) -> Iterator[Form]:
+    """The simplest first."""
+    plain = Chart(statement).plain
+    reads = [FIELDS, ALL_FEATURES]
+    if Letter.ZETA2_STAR in {*statement.start, *statement.floor}:
+        reads.insert(1, GRADIENTS_AT_MINIMISER)
+    functions = (1, 2) if statement.take is Take.LAST else (1,)
+    of_mu, of_n = ((False, True) if field in plain else (False,) for field in ("mu", "n"))
+    for scales_mu, read, depends_on_n, count in itertools.product(of_mu, reads, of_n, functions):
+        yield Form(read, count, depends_on_n, scales_mu)
+
+
+def _resolved(chart: Chart) -> list[Chart]:
+    """Charts that cover this one, and need no cut."""
+    cut = chart.needed_cut
+    if cut is None or len(chart.cuts) == MAX_NEEDED_CUTS:
+        return [chart]
+    return [one for half in chart.cut(cut) for one in _resolved(half)]
+
+
+def _tried(chart: Chart, form: Form) -> Family:
+    family = Family(System(chart, form))
+    family.walk([TRIAL_DEPTH] * family.count)
+    return family
+
+
+def _leanest(chart: Chart, form: Form) -> Family:
+    """Idle features would leave sizes that are no monomials."""
+    family = _tried(chart, form)
+    for feature in range(len(chart.round.features.vectors) if form.reads == ALL_FEATURES else 0):
+        with suppress(NoProof):
+            family = _tried(chart, form._replace(without=(*family.system.form.without, feature)))
+    return family
+
+
+def _attempt(statement: RateStatement, form: Form, divisors: Sequence[int]) -> list[ChartProof]:
+    """With the longest step that has a proof of this form."""
+    whole = Chart(statement.shortened(divisors[-1]), rounded=bool(statement.constants))
+    shortest = [_leanest(chart, form) for chart in _resolved(whole)]
+    reasons = []
+    for divisor in divisors:
+        try:
+            families = shortest
+            if divisor != divisors[-1]:
+                own = statement.shortened(divisor)
+                systems = (System(replace(one.system.chart, statement=own), one.system.form) for one in shortest)
+                families = list(map(Family, systems))
+            for family in families:
+                family.try_corners(BEYOND if len(divisors) > 1 else NEARLY_LONGEST)
+            return [proof for family in families for proof in _covered(family, MAX_FURTHER_CUTS)]
+        except NoProof as why:
+            _log.debug("the step over %d: %s", divisor, why)
+            reasons.append(why)
+    raise _furthest(reasons)
+
+
+def _covered(family: Family, cuts_left: int) -> list[ChartProof]:
+    """Proofs on charts that cover the family's."""
+    scales = family.scales()
+    system = family.system
+    try:
+        return [_proof(family, scales)]
+    except NoProof:
+        cut = _telling_cut(family, scales)
+        if cut is None or not cuts_left:
+            raise
+    _log.debug("cut %s after %s", cut, system.chart.cuts)
+    halves = (Family(System(half, system.form)) for half in system.chart.cut(cut))
+    return [proof for half in halves for proof in _covered(half, cuts_left - 1)]
+
+
+def _telling_cut(family: Family, scales: Scales) -> Cut | None:
+    """The two variables whose order matters most to the sizes of the diagonal entries."""
+    diagonals = scales.slopes[-family.count :, len(family.unknowns) :]
+    pairs = itertools.combinations(range(family.count), 2)
+    differences = {(i, j): np.abs(diagonals[i] - diagonals[j]).max() for i, j in pairs}
+    cut = max(differences, key=differences.__getitem__, default=None)
+    return cut if cut and differences[cut] > DIFFERENT_SLOPES else None
+
+
+def _ansatzes(family: Family, scales: Scales) -> Iterator[Ansatz]:
+    """A given bound gets higher degrees too, and the scales of a looser one."""
+    yield Ansatz(family, settled(scales), degree=1, elevation=0)
+    if not family.system.chart.statement.constants:
+        yield Ansatz(family, settled(scales), degree=2, elevation=1)
+        roomy = Family(family.system, ROOM)
+        yield Ansatz(roomy, settled(roomy.scales()), degree=2, elevation=1)
+
+
+def _proof(family: Family, scales: Scales) -> ChartProof:
+    reasons = []
+    for ansatz in _ansatzes(family, scales):
+        try:
+            numbers = ansatz.solve()
+        except NoProof as why:
+            _log.debug("polynomials: %s", why)
+            reasons.append(why)
+            continue
+        return tidied(ansatz, numbers)
+    raise _furthest(reasons)

@@ -1,0 +1,1 @@
+"""State a theorem that the checker has accepted: in words, as JSON and on a page."""

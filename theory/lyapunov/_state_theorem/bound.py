@@ -1,0 +1,182 @@
+"""The limit and the bound of a theorem for every L, and the iteration complexity that follows from them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from fractions import Fraction
+
+import sympy as sp
+
+from verify_rates.theory.lyapunov._find_theorem.every_h import DRIFT, is_weighted
+from verify_rates.theory.lyapunov._find_theorem.search import Finding
+from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
+from verify_rates.theory.lyapunov._state_theorem.monomials import LAST, Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic._scripts.random_round import Letter
+
+Writer = Callable[[Monomial, bool], str]
+
+
+@dataclass(frozen=True)
+class LetterBound:
+    """If gamma is at most all limits, the bound is ``(1 - progress)^(k - first) * start + floor``.
+
+    A mean has no progress, and its bound is ``start/k + floor``.
+    """
+
+    limits: Sequence[Monomial]
+    progress: Monomial | None
+    first: int | str
+    start: Sequence[Monomial]
+    floor: Sequence[Monomial]
+
+    def without_numbers(self) -> LetterBound:
+        """A conjecture says that some small c and some large C will do."""
+
+        def times(name: str, terms: Iterable[Monomial]) -> list[Monomial]:
+            return [factor(name) * term**1 for term in terms]
+
+        return replace(self, limits=times("c", self.limits), start=times("C", self.start), floor=times("C", self.floor))
+
+    def for_every(self, count: str) -> LetterBound:
+        """From the bound of a summed round, whose step size is gamma H and whose variance is sigma2/H."""
+
+        def written(term: Monomial) -> Monomial:
+            drift = term.power(DRIFT.name)
+            of_count = term.power(STEP_SIZE) - term.power("sigma2") - drift
+            return term * factor(DRIFT.name, -drift) * factor(count, of_count) * factor(f"{count} - 1", drift)
+
+        start, floor = (list(map(written, terms)) for terms in (self.start, self.floor))
+        limits = [written(limit) / factor(count) for limit in self.limits]
+        return LetterBound(limits, self.progress and written(self.progress), self.first, start, floor)
+
+    @property
+    def expression(self) -> sp.Expr:
+        """The bound in SymPy."""
+        start, floor = (sp.Add(*(term.expression for term in terms)) for terms in (self.start, self.floor))
+        if self.progress is None:
+            return start / symbol("k") + floor
+        first = symbol(self.first) if isinstance(self.first, str) else self.first
+        return (1 - self.progress.expression) ** (symbol("k") - first) * start + floor
+
+    @property
+    def first_in_latex(self) -> str:
+        """The first round, which may be the letter tau."""
+        return in_latex(self.first) if isinstance(self.first, str) else str(self.first)
+
+    def limit(self, latex: bool = False) -> str:
+        """Of the step size."""
+        texts = [limit.latex() if latex else limit.text() for limit in self.limits]
+        if len(texts) == 1:
+            return texts[0]
+        return rf"\min\bigl\{{{', '.join(texts)}\bigr\}}" if latex else f"min({', '.join(texts)})"
+
+    def terms(self, latex: bool = False) -> list[str]:
+        """Of the bound."""
+        written: Writer = Monomial.latex if latex else Monomial.text
+        floor = [written(term, True) for term in self.floor]
+        if self.progress is None:
+            return [*(written(term / factor("k"), True) for term in self.start), *floor]
+        start = " + ".join(written(term, True) for term in self.start)
+        rounds = f"k - {self.first_in_latex if latex else self.first}" if self.first else "k"
+        if latex:
+            start = rf"\Bigl({start}\Bigr)" if len(self.start) > 1 else rf"\cdot {start}"
+            return [rf"\Bigl(1 - {self.progress.latex()}\Bigr)^{{{rounds}}} {start}", *floor]
+        start = f"({start})" if len(self.start) > 1 else start
+        return [f"(1 - {self.progress.text()})^{f'({rounds})' if self.first else rounds} * {start}", *floor]
+
+    # --- the complexity ----------------------------------------------------------------------------------------------
+
+    @property
+    def lasting(self) -> list[Monomial]:
+        """The terms of the floor that a shorter step does not lessen.  The accuracy cannot go below them."""
+        return [term for term in self.floor if term.power(STEP_SIZE) == 0]
+
+    @property
+    def rounds(self) -> list[Monomial]:
+        """The terms of the complexity, apart from a logarithm.  There are none if a shorter step raises the floor.
+
+        The step size is the longest one with which every term of the floor is a share of eps.
+        """
+        if any(term.power(STEP_SIZE) < 0 for term in self.floor):
+            return []
+        steps = list(map(_bare, self.limits))
+        for term, power in ((term, term.power(STEP_SIZE)) for term in self.floor if term not in self.lasting):
+            rest = _bare(term) / factor(STEP_SIZE, power)
+            steps.append((factor("eps") / rest) ** (1 / Fraction(power)))
+        needs = [self.progress**-1] if self.progress else [term / factor("eps") for term in self.start]
+        terms = []
+        for need in map(_bare, needs):
+            terms += [_at(need, step) for step in (steps if need.power(STEP_SIZE) < 0 else steps[:1])]
+        return [term for k, term in enumerate(terms) if term not in terms[:k]]
+
+    def complexity(self, latex: bool = False) -> str:
+        """The rounds to the accuracy eps, as O(...)."""
+        written: Writer = Monomial.latex if latex else Monomial.text
+        total = " + ".join(written(term, False) for term in self.rounds)
+        if not total:
+            return ""
+        if self.progress:
+            first = [_at(_bare(term), _bare(self.limits[0])) / factor("eps") for term in self.start]
+            argument = " + ".join(written(term, False) for term in first)
+            left, right, log = (r"\bigl(", r"\bigr)", r"\log") if latex else ("(", ")", "log")
+            total = f"{left}{total}{right}" if len(self.rounds) > 1 else total
+            total += f" {log}{left}{argument}{right}"
+        return rf"O\Bigl({total}\Bigr)" if latex else f"O({total})"
+
+    def least_accuracy(self, latex: bool = False) -> str:
+        """Twice the lasting floor."""
+        written: Writer = Monomial.latex if latex else Monomial.text
+        return " + ".join(written(Monomial(term.powers, 2 * term.size), True) for term in self.lasting)
+
+
+def _bare(term: Monomial) -> Monomial:
+    return Monomial({name: power for name, power in term.powers.items() if name not in ("c", "C")})
+
+
+def _at(term: Monomial, step: Monomial) -> Monomial:
+    power = term.power(STEP_SIZE)
+    return term * factor(STEP_SIZE, -power) * step**power
+
+
+def printed(expression: sp.Expr, finding: Finding) -> list[Monomial]:
+    """The terms of an expression of the statement."""
+    return monomials_of(finding.sketch.in_sizes(expression), finding.statement.parameters)
+
+
+def bound_of(finding: Finding) -> LetterBound:
+    """What a statement with L = 1 says for every L.  Its constants are rounded up."""
+    statement, units = finding.statement, finding.sketch.units
+    is_conjecture = bool(statement.constants)
+    statement = statement.with_constants(dict.fromkeys(statement.constants, Fraction(1)))
+    chart_round = finding.sketch.round
+
+    def single(expression: sp.Expr, unit: int) -> Monomial:
+        (monomial,) = printed(expression, finding)
+        return monomial.with_unit(unit)
+
+    def terms(multiples: Mapping[Letter, sp.Expr]) -> list[Monomial]:
+        own = []
+        for letter, multiple in multiples.items():
+            name = "F0" if letter is Letter.D and not chart_round.setting.minimiser else str(letter)
+            scaled = (one.with_unit(units[None] - units[letter]) for one in printed(multiple, finding))
+            own += [(one * factor(name)).rounded_up() for one in scaled]
+        return sorted(own, key=_order)
+
+    is_last = statement.take is Take.LAST
+    bound = LetterBound(
+        limits=[single(limit, -1) for limit in statement.limits],
+        progress=single(1 - statement.factor, 0) if is_last else None,
+        first=(statement.lag + 1 if chart_round.first_steps else statement.lag) if is_last else 1,
+        start=terms(statement.start),
+        floor=terms(statement.floor),
+    )
+    if chart_round.setting.summed is not None:
+        bound = bound.for_every("W" if is_weighted(finding.sketch) else "H")
+    return bound.without_numbers() if is_conjecture else bound
+
+
+def _order(term: Monomial) -> tuple[object, ...]:
+    is_first = bool(term.power("D") or term.power("F0"))
+    return not is_first, term.power(STEP_SIZE), [-term.power(name) for name in LAST], term.text()

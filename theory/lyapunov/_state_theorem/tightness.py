@@ -1,0 +1,151 @@
+"""Which exponents of a theorem quadratics reach, so that they cannot be improved.  This is seen at numbers."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Mapping
+from fractions import Fraction
+from itertools import product
+from typing import cast
+
+import numpy as np
+
+from verify_rates.theory.lyapunov._find_theorem.sketch import SHARE
+from verify_rates.theory.lyapunov._prove_theorem.scalars import scalar_of
+from verify_rates.theory.lyapunov._prove_theorem.statement import (
+    STEP_SIZE,
+    Parameter,
+    Range,
+    RateStatement,
+    with_values,
+)
+from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
+from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, monomials_of
+from verify_rates.theory.lyapunov.proof.rate_on_quadratics import MEASURES, Quadratics
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Letter
+from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, MIXINGS, Call, Word, combined
+from verify_rates.theory.symbolic.assumptions._sentences import listed
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
+
+NEAR, FAR = Fraction(1, 4), Fraction(1, 64)  # two values of a share
+SHORT = Fraction(1, 16)  # the step size over the least limit on the way; higher orders then do not count
+TOO_LONG = 128  # a step of so many limits must diverge
+TOLERANCE = 0.25  # of an exponent
+DOUBLINGS = 48  # of the rounds, on the way to a fixed point
+SMALLEST = 1e-24  # a floor below this is rounding
+Shares = Mapping[str, Fraction]
+
+
+def _values(statement: RateStatement, shares: Shares) -> dict[str, Fraction]:
+    return {name: Parameter(name, kind).value(shares[name]) for name, kind, _ in statement.parameters}
+
+
+def _limit(statement: RateStatement, shares: Shares) -> Fraction:
+    return cast(Fraction, min(scalar_of(limit, _values(statement, shares)) for limit in statement.limits))
+
+
+def _round_at(statement: RateStatement, shares: Shares, gamma: Fraction) -> ScriptedRound:
+    values = _values(statement, shares)
+    fields: dict[str, object] = {
+        name: tuple(scalar_of(end, values) for end in value) if isinstance(value, tuple) else scalar_of(value, values)
+        for name, value in statement.values.items()
+    }
+    counts = {name: cast(Fraction, fields[name]) for name in ("n", "sampled") if name in fields}
+    multiple = math.lcm(*(count.denominator for count in counts.values()))
+    fields |= {name: int(multiple * count) for name, count in counts.items()}
+    fields |= {"tau": int(cast(Fraction, fields["tau"]))} if "tau" in fields else {}
+    return ScriptedRound(with_values(statement.question, fields | {STEP_SIZE: gamma}))
+
+
+def _squared_bias(round: ScriptedRound, scalings: tuple[Fraction, ...]) -> float:
+    """Two workers have the curvatures L and L/2, and the gradients 1 and -1 at x*.  Their compressors scale."""
+    size = len(round.names)
+    one = 2 * size
+
+    def by_worker(v: Vec, first: Fraction, second: Fraction) -> Vec:
+        middle, half = (first + second) / 2, (first - second) / 2
+        return Vec(combined([(middle, v.mean), (half, v.dev)]), combined([(half, v.mean), (middle, v.dev)]), False)
+
+    def answer(call: Call, v: Vec) -> Vec:
+        if call.word in GRADIENTS:
+            return by_worker(v, ONE, ONE / 2) + Vec({}, {one: ONE}, False)
+        if call.word in MIXINGS:
+            return (round.setting.mixing or (ZERO,))[-1] * v
+        return by_worker(v, *scalings) if call.word is Word.COMPRESS else v
+
+    ends = round.run(NOTHING, [Vec({k: ONE}, {size + k: ONE}, False) for k in range(size)], answer)
+    rows = [*(v.mean for v in ends), *(v.dev for v in ends), {one: ONE}]
+    power = np.array([[float(row.get(k, 0)) for k in range(one + 1)] for row in rows])
+    with np.errstate(all="ignore"):
+        for _ in range(DOUBLINGS):
+            power = power @ power
+        return float(power[round.model, one] ** 2)
+
+
+def _floor_of_heterogeneity(round: ScriptedRound) -> float:
+    if round.has_coins or not round.words <= {*GRADIENTS, *COMPRESSIONS, Word.GOSSIP}:
+        return 0.0
+    delta = round.setting.delta
+    least = ONE if delta is None else delta * (1 + delta) / 2  # then (1 - least)^2 <= 1 - delta
+    return max(_squared_bias(round, scalings) for scalings in product({least, ONE}, repeat=2))
+
+
+def _reached(statement: RateStatement, term: Monomial, floor: Callable[[ScriptedRound], float]) -> list[str]:
+    """The factors of a term whose powers the floor of quadratics has too."""
+    near = {parameter.name: NEAR for parameter in statement.parameters}
+    gamma = SHORT * min(_limit(statement, near | {name: FAR}) for name in (*near, ""))
+    base = floor(_round_at(statement, near, gamma))
+
+    def matches(shares: Shares, step: Fraction, power: Fraction | int) -> bool:
+        moved = floor(_round_at(statement, shares, step))
+        are_resolved = all(SMALLEST < one < 1 / SMALLEST for one in (base, moved))
+        return are_resolved and abs(math.log(moved / base, FAR / NEAR) - power) < TOLERANCE
+
+    if not matches(near, gamma * FAR / NEAR, term.power(STEP_SIZE)):
+        return []
+    names = [STEP_SIZE] * bool(term.power(STEP_SIZE))
+    if statement.question.setting.sampled and term.power("n"):  # a larger sample of the same share moves n too
+        return names
+    for parameter in statement.parameters:
+        (share,) = monomials_of(parameter.share, [parameter])
+        ((name, sign),) = share.powers.items()
+        if term.power(name) and matches(near | {parameter.name: FAR}, gamma, sign * term.power(name)):
+            names.append(name)
+    return names
+
+
+def _diverges(statement: RateStatement, parameter: Parameter) -> bool:
+    """Whether a fixed multiple of the limit is too long at two small shares, although it is far below 1/L."""
+    others = {one.name: Fraction(1, 4) for one in statement.parameters}
+    for share in (FAR**2, FAR**3):
+        shares = others | {parameter.name: share}
+        gamma = TOO_LONG * _limit(statement, shares)
+        if gamma > NEAR:
+            return False
+        quadratics = Quadratics(_round_at(statement, shares, gamma))
+        apart = quadratics.disagreement if statement.floor else None
+        if max(quadratics.slowest.factor, apart.factor if apart else 0) < 1 + gamma / TOO_LONG:
+            return False
+    return True
+
+
+def remarks(statement: RateStatement, bound: LetterBound) -> Iterator[str]:
+    """One for the step size, and one for the floor."""
+    if statement.question.measure not in MEASURES or statement.question.setting.G2 is not None:
+        return
+    own = (one for one in statement.parameters if one.range is not Range.RECIPROCAL and one.name not in ("mu", SHARE))
+    if hard := [parameter for parameter in own if _diverges(statement, parameter)]:
+        factors = listed([name for one in hard for name in monomials_of(one.share, [one])[0].powers])
+        yield f"the limit's power of {factors} cannot be improved: quadratics diverge at {TOO_LONG} times the limit"
+    floors: dict[Letter, Callable[[ScriptedRound], float]] = {
+        Letter.SIGMA2: lambda round: Quadratics(round).floor(statement.take),
+        Letter.ZETA2_STAR: _floor_of_heterogeneity,
+    }
+    for letter, floor in floors.items():
+        terms = [term for term in bound.floor if term.power(letter)]
+        lowest = min((term.power(STEP_SIZE) for term in terms), default=0)
+        leading = [term for term in terms if term.power(STEP_SIZE) == lowest]  # it hides the others
+        if len(leading) == 1 and (names := _reached(statement, leading[0], floor)):
+            subject = f"the power{'s' * (len(names) > 1)} of {listed(names)} in {(leading[0] ** 1).text()}"
+            yield f"{subject} cannot be improved: quadratics have such a floor, as seen at numbers"

@@ -1,1 +1,0 @@
-"""Find the theorem behind a rate at numbers: its parameters, its step limit and its floor.  _letters proves it."""
