@@ -8,11 +8,11 @@ import math
 import subprocess
 import sys
 import warnings
-from pathlib import Path
 from xml.etree import ElementTree as ET
 
 import jsonschema
 import pytest
+from waiting import wait_until
 
 from verify_rates.arguments import userfile
 from verify_rates.checks.base.verdicts import Check, Verdict, judge
@@ -299,7 +299,7 @@ def test_a_disk_that_refuses_costs_a_warning(tmp_path):
 def test_a_killed_writer_leaves_no_half_entry(tmp_path):
     """A process is killed while it writes entry after entry; what is there afterwards is whole."""
     code = f"""
-import sys; sys.path.insert(0, {str(Path(__file__).parent)!r})
+import sys; sys.path[:0] = {sys.path!r}
 from test_report import Store, holds
 store, r = Store({str(tmp_path)!r}), holds()
 print("ready", flush=True)
@@ -309,10 +309,7 @@ while True:
 """
     process = subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, text=True)
     assert process.stdout.readline() == "ready\n"
-    for _ in range(200):
-        if (tmp_path / "04" / "04.json").exists():
-            break
-        process.poll() is None and __import__("time").sleep(0.02)
+    wait_until((tmp_path / "04" / "04.json").exists, process)
     process.kill()
     process.wait()
     with warnings.catch_warnings():

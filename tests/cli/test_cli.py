@@ -5,11 +5,9 @@ from __future__ import annotations
 import json
 import os
 import re
-import resource
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -17,6 +15,7 @@ import jsonschema
 import pytest
 from click.testing import CliRunner
 from shipped import shipped
+from waiting import HUNG, wait_until
 
 from verify_rates.arguments.values import hyper, number, split
 from verify_rates.checks import pipeline
@@ -28,7 +27,6 @@ from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
 
-HELP_SECONDS = 0.3  # of issue 2
 THEORY = """
 import verify_rates as vr
 
@@ -626,32 +624,23 @@ def test_malformed_pairs_are_refused(pair):
 
 def process(*args, **more):
     return subprocess.run(
-        [sys.executable, "-m", "verify_rates.cli", *args], capture_output=True, text=True, timeout=120, **more
+        [sys.executable, "-m", "verify_rates.cli", *args], capture_output=True, text=True, timeout=HUNG, **more
     )
 
 
-def test_help_is_quick():
-    """In processor time, which a busy machine does not stretch; on an idle one it is the time that passes."""
-
-    def used():
-        spent = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return spent.ru_utime + spent.ru_stime
-
-    times = []
-    for _ in range(3):
-        before = used()
-        assert process("--help").returncode == 0
-        times.append(used() - before)
-    assert min(times) < HELP_SECONDS
+def modules_after(code):
+    listing = f"import sys\n{code}\nprint(*sys.modules, file=sys.stderr)"
+    done = subprocess.run([sys.executable, "-c", listing], capture_output=True, text=True, check=True)
+    return set(done.stderr.split())
 
 
-def test_help_imports_nothing_heavy():
-    code = (
-        "import sys; from verify_rates.cli import main; sys.argv=['x','--help']\ntry: main()\nexcept SystemExit: "
-        "pass\nprint(*sys.modules)"
-    )
-    loaded = set(subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout.split())
-    assert not loaded & {"numpy", "scipy", "sympy", "numba", "cvxpy", "matplotlib", "sklearn", "networkx", "rich"}
+def test_help_imports_no_library_but_click_and_no_analysis():
+    """This is what keeps it quick.  ``benchmarks/start.py`` takes the time."""
+    helping = "from verify_rates.cli import main\ntry: main(['--help'])\nexcept SystemExit: pass"
+    loaded = modules_after(helping) - modules_after("import sysconfig; sysconfig.get_config_vars()")
+    assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names == {"click", "verify_rates"}
+    analyses = ("theory.lyapunov", "theory.worst_case", "theory.papers", "checks", "solvers.engine", "solvers.methods")
+    assert not loaded & {f"verify_rates.{name}" for name in analyses}
 
 
 def test_listing_claims_imports_no_library():
@@ -676,6 +665,8 @@ def test_a_reader_that_goes_away_is_no_traceback(files):
 
 
 SLOW_THEORY = """
+import gc
+import os
 import time
 import verify_rates as vr
 
@@ -685,8 +676,9 @@ CLAIMS = [vr.Claim(f"slow.{i}", "s", check="slow_theory:wait", grid=({"i": i},),
 def wait(i):
     from verify_rates.theory.protocols.evidence import Found
     if i == 2:
-        open("started", "w").close()
-        for _ in range(600):  # a signal that comes just before a sleep is handled only after it
+        gc.disable()  # Python drops an interrupt that lands in a finaliser
+        os.mkdir("started")
+        for _ in range(6000):  # a signal that comes just before a sleep is handled only after it
             time.sleep(0.1)
     return Found(1.0, 1.0, 1.0, "==", proves=True)
 """
@@ -705,12 +697,9 @@ def test_an_interrupt_keeps_what_is_finished(files):
     running = subprocess.Popen(
         command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, preexec_fn=_hears_interrupts
     )
-    for _ in range(600):
-        if (files / "started").exists() or running.poll() is not None:
-            break
-        time.sleep(0.05)
+    wait_until((files / "started").exists, running)
     running.send_signal(signal.SIGINT)
-    _, err = running.communicate(timeout=60)
+    _, err = running.communicate(timeout=HUNG)
     assert running.returncode == 130, err
     assert "Traceback" not in err and "the same command goes on from there" in err
     data = json.loads((files / "out.json").read_text())
@@ -727,10 +716,7 @@ def test_kill_loses_at_most_the_running_check(files):
     running = subprocess.Popen(
         [sys.executable, "-m", "verify_rates.cli", *args], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
     )
-    for _ in range(600):
-        if (files / "started").exists() or running.poll() is not None:
-            break
-        time.sleep(0.05)
+    wait_until((files / "started").exists, running)
     running.kill()
     running.wait()
     again = json.loads(process("check", "slow.[01]", "--from", "slow_theory.py", "--jobs", "1", "--json", "-").stdout)

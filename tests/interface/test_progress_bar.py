@@ -5,6 +5,7 @@ import sys
 import time
 
 import pytest
+from waiting import wait_until
 
 import verify_rates as vr
 from verify_rates.support import _progress
@@ -28,10 +29,7 @@ def quick(monkeypatch):
 
 
 def wait_for(text, screen):
-    deadline = time.monotonic() + 60
-    while text not in screen.getvalue() and time.monotonic() < deadline:
-        time.sleep(0.01)
-    assert text in screen.getvalue()
+    wait_until(lambda: text in screen.getvalue())
 
 
 def test_a_terminal_sees_what_is_tried_and_the_best_answer(quick, monkeypatch):

@@ -139,12 +139,12 @@ def test_refused_with_one_sentence(text, monkeypatch):
 
     for module, name in ((os, "system"), (subprocess, "Popen"), (builtins, "eval")):
         monkeypatch.setattr(module, name, caught)
-    begun = time.perf_counter()
+    begun = time.process_time()
     with pytest.raises(UsageError) as error:
         parse(text)
     sentence = str(error.value)
     assert "\n" not in sentence and sentence.endswith((".", "?")) and len(sentence) < 400
-    assert time.perf_counter() - begun < 2  # the slowest takes 0.05 s; the attacks would take hours
+    assert time.process_time() - begun < 2  # of the CPU; the slowest takes 0.05 s; the attacks would take hours
 
 
 def test_not_text():

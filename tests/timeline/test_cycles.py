@@ -1,8 +1,7 @@
 """Howard's algorithm against the enumeration of all cycles, on small random graphs, interpreted and compiled;
-its speed on large ones.
+its few rounds on large ones.
 """
 
-import time
 from fractions import Fraction
 
 import networkx as nx
@@ -15,7 +14,7 @@ from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
 
 GRAPHS = 1_000
 ROUNDING = 16 * 2.0**-52  # a cycle of at most 7 edges: 6 sums and one division, twice over
-SECONDS = 0.1  # the aim for 10,000 nodes and 30,000 edges
+ROUNDS = 100  # of Howard's algorithm on 10,000 nodes; benchmarks/timeline.py takes the time
 
 
 def draw(rng):
@@ -67,17 +66,12 @@ def test_a_cycle_without_delay_names_its_nodes():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
-def test_large_graphs_compiled_and_interpreted_are_the_same_bits_and_quick(monkeypatch, seed):
+def test_large_graphs_compiled_and_interpreted_are_the_same_bits_in_few_rounds(monkeypatch, seed):
     rng = np.random.default_rng(seed)
     u, v = rng.integers(0, 10_000, (2, 30_000))
     arguments = (10_000, u, v, rng.uniform(0, 1, 30_000), np.where(v > u, 0, 1))
     found = cycle_ratio(*arguments)
-    took = []
-    for _ in range(5):
-        start = time.thread_time()
-        cycle_ratio(*arguments)
-        took.append(time.thread_time() - start)
-    assert min(took) <= SECONDS
+    monkeypatch.setattr(cycles, "MOST_ROUNDS", ROUNDS)
     monkeypatch.setattr(cycles, "COMPILED_FROM", 10**9)
     assert cycle_ratio(*arguments) == found
 
