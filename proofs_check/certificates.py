@@ -16,15 +16,16 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.errors import UsageError
-from verify_rates.proofs_check._parameters.checker import FORMAT as THEOREM
-from verify_rates.proofs_check._parameters.schedule_checker import FORMAT as SCHEDULE
+from verify_rates.proofs_check._checker.long_rounds import FORMATS as LONG_RATES
+from verify_rates.proofs_check._checker.long_rounds import check_long_rate
+from verify_rates.proofs_check._checker.rates import FORMATS as RATES
+from verify_rates.proofs_check._checker.schedules import FORMAT as SCHEDULE
+from verify_rates.proofs_check._checker.theorems import FORMAT as THEOREM
 from verify_rates.proofs_check.chain_checker import FORMAT as CHAIN
 from verify_rates.proofs_check.checker import FORMAT, Refused, Statement, Sum, read, seal
 from verify_rates.proofs_check.checker import check as check_settled
 from verify_rates.proofs_check.exactly import multipliers
 from verify_rates.proofs_check.flat import all_cancelled, on_flattest_quadratic
-from verify_rates.proofs_check.long_checker import FORMATS as LONG_RATES
-from verify_rates.proofs_check.long_checker import check_long_rate
 from verify_rates.proofs_check.lyapunov import Stated
 from verify_rates.proofs_check.multipliers import (
     INFLATION,
@@ -40,7 +41,6 @@ from verify_rates.proofs_check.multipliers import (
 )
 from verify_rates.proofs_check.random_checker import FORMAT as RANDOM_FORMAT
 from verify_rates.proofs_check.random_checker import Expectation, check_random
-from verify_rates.proofs_check.rate_checker import FORMATS as RATES
 from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, also_with_binary_literals
 from verify_rates.proofs_check.trace import arguments, conditions, read_number, trace
 from verify_rates.solvers.method import Method, get_method
@@ -49,8 +49,8 @@ from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.vectors.algebra import typed
 
 with later():
-    from verify_rates.proofs_check._parameters.certificates import confirm_theorem
-    from verify_rates.proofs_check._parameters.schedule_certificates import confirm_schedule
+    from verify_rates.proofs_check._writers.schedules import confirm_schedule
+    from verify_rates.proofs_check._writers.theorems import confirm_theorem
     from verify_rates.proofs_check.chains import confirm_chain
     from verify_rates.proofs_check.rates import certificate_of_contraction, confirm_rate
     from verify_rates.theory.lyapunov.contraction import ChainedContraction, contraction

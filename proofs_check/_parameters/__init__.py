@@ -1,1 +1,1 @@
-"""Certificates of theorems for all parameters, and their independent checker."""
+"""Two released ways to run the checker of rates."""

@@ -10,7 +10,7 @@ import itertools
 
 import sympy as sp
 
-from verify_rates.proofs_check._operators import known
+from verify_rates.proofs_check._checker.steps import known
 from verify_rates.proofs_check.scripts.proof import Proof, proof
 
 # After each of the five steps of Newton and Schulz, a singular value is at least this level times min(1, s/first).

@@ -10,7 +10,7 @@ from test_theorem_certificates import sealed
 from with_tex import compiled
 
 import verify_rates as vr
-from verify_rates.proofs_check._parameters.checker import check_theorem
+from verify_rates.proofs_check._checker.theorems import check_theorem
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.theory.lyapunov._find_theorem import parameters

@@ -15,7 +15,7 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.checks._by_theorem.reading import read
-from verify_rates.proofs_check._parameters.checker import check_theorem
+from verify_rates.proofs_check._checker.theorems import check_theorem
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import REGISTRY, Method

@@ -10,8 +10,8 @@ from click.testing import CliRunner
 from test_given_statements import A, B, C, E, gamma, mu, n, omega, statement
 
 from verify_rates.cli import main
-from verify_rates.proofs_check._parameters.certificates import certificate_of
-from verify_rates.proofs_check._parameters.checker import check_theorem
+from verify_rates.proofs_check._checker.theorems import check_theorem
+from verify_rates.proofs_check._writers.theorems import certificate_of
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.theory.lyapunov._prove_theorem.prover import prove

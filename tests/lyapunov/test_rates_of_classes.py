@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check._rate_fields import _checkers_relation
-from verify_rates.proofs_check._rates import classes as of_checker
+from verify_rates.proofs_check._checker.steps import classes as of_checker
+from verify_rates.proofs_check._writers.fields import _checkers_relation
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import NO_MU, Refused, seal
 from verify_rates.proofs_check.rate_checker import Problem, check_rate, told

@@ -8,7 +8,7 @@ import bounded_steps as steps
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check._operators import known
+from verify_rates.proofs_check._checker.steps import known
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.proofs_check.scripts.proof import proofs, run_proofs

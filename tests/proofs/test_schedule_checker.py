@@ -15,7 +15,7 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.proofs_check._parameters.schedule_checker import check_schedule
+from verify_rates.proofs_check._checker.schedules import check_schedule
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.theory.typeset.text import Latex

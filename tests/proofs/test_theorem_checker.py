@@ -8,12 +8,12 @@ from fractions import Fraction
 
 import pytest
 
-from verify_rates.proofs_check._parameters import polynomials
-from verify_rates.proofs_check._parameters.checker import FORMAT, check_theorem
-from verify_rates.proofs_check._parameters.formulas import value_of
-from verify_rates.proofs_check._parameters.matrices import is_shown_semidefinite
-from verify_rates.proofs_check._parameters.region import Piece, covers, parameters_of, piece_of
-from verify_rates.proofs_check._parameters.scalars import OPEN, Box, Ends, is_shown
+from verify_rates.proofs_check._checker.algebra import polynomials
+from verify_rates.proofs_check._checker.algebra.formulas import value_of
+from verify_rates.proofs_check._checker.algebra.matrices import is_shown_semidefinite
+from verify_rates.proofs_check._checker.algebra.region import Piece, covers, parameters_of, piece_of
+from verify_rates.proofs_check._checker.algebra.scalars import OPEN, Box, Ends, is_shown
+from verify_rates.proofs_check._checker.theorems import FORMAT, check_theorem
 from verify_rates.proofs_check.checker import Refused, seal, semidefinite
 
 DISTANCE = [[[0, "-1"], [1, "1"]], []]
@@ -170,7 +170,7 @@ def test_a_broken_seal_and_another_statement_are_refused():
 
 def test_the_checker_needs_the_standard_library_alone():
     code = (
-        "import sys, verify_rates.proofs_check._parameters.checker\n"
+        "import sys, verify_rates.proofs_check._checker.theorems\n"
         "print(*(name for name in sys.modules if name.startswith(('numpy', 'flint', 'sympy', 'verify_rates.theory'))))"
     )
     assert not subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.strip()

@@ -6,8 +6,8 @@ from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._parameters.checker import check_every_H
-from verify_rates.proofs_check._parameters.stating import stated
+from verify_rates.proofs_check._checker.theorems import check_every_H
+from verify_rates.proofs_check._writers.stating import stated
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.theory.formulas.field import OutOfTime
 from verify_rates.theory.lyapunov._find_theorem.parameters import SHARE_OF_STEPS

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._parameters.certificates import Data, Refused, certificate_of
+from verify_rates.proofs_check._writers.theorems import Data, Refused, certificate_of
 from verify_rates.support._progress import doing
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._find_theorem.floor_law import Term, conjecture, floor_terms

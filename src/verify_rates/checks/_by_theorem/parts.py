@@ -18,7 +18,7 @@ from verify_rates.checks._by_theorem.signs import (
     keep_below,
     polynomial_conditions,
 )
-from verify_rates.proofs_check._parameters.stating import question_for, varying
+from verify_rates.proofs_check._writers.stating import question_for, varying
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
     STEP_SIZE,

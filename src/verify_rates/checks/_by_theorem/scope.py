@@ -25,11 +25,11 @@ from verify_rates.checks.attacks.summands import with_strict_conditions
 from verify_rates.checks.base.arithmetic import hides_a_constant
 from verify_rates.checks.base.records import Json
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.proofs_check._parameters.certificates import certificate_of, require_subject
-from verify_rates.proofs_check._parameters.checker import check_theorem, units_of_bound
-from verify_rates.proofs_check._parameters.region import parameters_of
-from verify_rates.proofs_check._parameters.stating import expression
-from verify_rates.proofs_check._parameters.units import Units
+from verify_rates.proofs_check._checker.algebra.region import parameters_of
+from verify_rates.proofs_check._checker.steps.units import Units
+from verify_rates.proofs_check._checker.theorems import check_theorem, units_of_bound
+from verify_rates.proofs_check._writers.stating import expression
+from verify_rates.proofs_check._writers.theorems import certificate_of, require_subject
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.checker import read as read_certificate
 from verify_rates.theory.claims import Claim

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import sympy as sp
 
-from verify_rates.proofs_check._parameters.scalars import Box, Ends, Scalar, is_shown
+from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, Scalar, is_shown
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, symbol
 

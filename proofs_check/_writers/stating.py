@@ -17,14 +17,14 @@ from typing import cast
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check import _rate_fields
-from verify_rates.proofs_check._parameters import checker
-from verify_rates.proofs_check._parameters.checker import ANY, ERRORS, NONE, OF_THE_PROBLEM, OPTIONAL_FORMULAS
-from verify_rates.proofs_check._parameters.formulas import value_of
-from verify_rates.proofs_check._parameters.region import parameters_of
-from verify_rates.proofs_check._parameters.scalars import Box, Ends, is_shown
-from verify_rates.proofs_check._parameters.units import Units
-from verify_rates.proofs_check._rate_fields import Data, Measure
+from verify_rates.proofs_check._checker import theorems as checker
+from verify_rates.proofs_check._checker.algebra.formulas import value_of
+from verify_rates.proofs_check._checker.algebra.region import parameters_of
+from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, is_shown
+from verify_rates.proofs_check._checker.steps.units import Units
+from verify_rates.proofs_check._checker.theorems import ANY, ERRORS, NONE, OF_THE_PROBLEM, OPTIONAL_FORMULAS
+from verify_rates.proofs_check._writers import fields as _rate_fields
+from verify_rates.proofs_check._writers.fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart

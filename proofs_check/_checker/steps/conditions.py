@@ -7,20 +7,8 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import cast
 
-from verify_rates.proofs_check._operators.known import Inequality
-from verify_rates.proofs_check._rates.classes import FunctionClass
-from verify_rates.proofs_check._rates.matrices import is_clearly_definite, outer_sum
-from verify_rates.proofs_check._rates.problem import (
-    SMOOTH,
-)
-from verify_rates.proofs_check._rates.running import Running
-from verify_rates.proofs_check._rates.scripts import (
-    COMPRESSIONS,
-    MIXINGS,
-    SAMPLES,
-)
-from verify_rates.proofs_check._rates.summed import LOOP
-from verify_rates.proofs_check._rates.vectors import (
+from verify_rates.proofs_check._checker.algebra.definite import is_clearly_definite, outer_sum
+from verify_rates.proofs_check._checker.algebra.vectors import (
     BOTH,
     DEVIATION,
     MEAN,
@@ -34,6 +22,18 @@ from verify_rates.proofs_check._rates.vectors import (
     added,
     combined,
 )
+from verify_rates.proofs_check._checker.steps.classes import FunctionClass
+from verify_rates.proofs_check._checker.steps.known import Inequality
+from verify_rates.proofs_check._checker.steps.problem import (
+    SMOOTH,
+)
+from verify_rates.proofs_check._checker.steps.running import Running
+from verify_rates.proofs_check._checker.steps.scripts import (
+    COMPRESSIONS,
+    MIXINGS,
+    SAMPLES,
+)
+from verify_rates.proofs_check._checker.steps.summed import LOOP
 from verify_rates.proofs_check.checker import (
     Refused,
     _index,

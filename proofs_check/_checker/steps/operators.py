@@ -21,7 +21,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import NamedTuple, Protocol
 
-from verify_rates.proofs_check._operators.known import (
+from verify_rates.proofs_check._checker.steps.known import (
     BUILT_IN,
     Inequality,
     Known,

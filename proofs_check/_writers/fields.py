@@ -8,9 +8,9 @@ from decimal import ROUND_CEILING, Context
 from fractions import Fraction
 from typing import Any, cast
 
-from verify_rates.proofs_check._operators.stating import problem_of, spec_of
+from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, NAMING_FIELDS
+from verify_rates.proofs_check._writers.operators import problem_of, spec_of
 from verify_rates.proofs_check.checker import RELATIONS, Refused
-from verify_rates.proofs_check.rate_checker import CONSTANTS, NAMING_FIELDS
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
 from verify_rates.theory.lyapunov.proof.rate_program import Proof

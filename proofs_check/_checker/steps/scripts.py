@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from verify_rates.proofs_check._operators import checker as operators
-from verify_rates.proofs_check._rates.stated import Requirement, requirement_of
-from verify_rates.proofs_check._rates.summed import Drift, Summed
-from verify_rates.proofs_check._rates.vectors import (
+from verify_rates.proofs_check._checker.algebra.vectors import (
     OWN,
     ZERO,
     Form,
     Number,
     Vector,
 )
+from verify_rates.proofs_check._checker.steps import operators
+from verify_rates.proofs_check._checker.steps.stated import Requirement, requirement_of
+from verify_rates.proofs_check._checker.steps.summed import Drift, Summed
 from verify_rates.proofs_check.checker import (
     _index,
     _keys,

@@ -22,8 +22,8 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import NamedTuple, cast
 
-from verify_rates.proofs_check._parameters.formulas import NAME, names_in, value_of
-from verify_rates.proofs_check._parameters.scalars import Box, Ends, Scalar, is_shown
+from verify_rates.proofs_check._checker.algebra.formulas import NAME, names_in, value_of
+from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, Scalar, is_shown
 from verify_rates.proofs_check.checker import Refused, _keys, _list, _need, fraction
 
 RELATIONS = ("<", "<=")

@@ -14,8 +14,8 @@ from contextlib import contextmanager
 from fractions import Fraction
 from typing import NamedTuple
 
-from verify_rates.proofs_check._parameters import polynomials
-from verify_rates.proofs_check._parameters.polynomials import MAX_DEGREE, MAX_VARIABLES, Polynomial
+from verify_rates.proofs_check._checker.algebra import polynomials
+from verify_rates.proofs_check._checker.algebra.polynomials import MAX_DEGREE, MAX_VARIABLES, Polynomial
 from verify_rates.proofs_check.checker import Refused, Symbolic, _need
 
 ELEVATIONS = (0, 1, 2, 4, 8, 16)  # by which the degrees are raised, until a sign shows

@@ -6,21 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from fractions import Fraction
 
-from verify_rates.proofs_check._operators import checker as operators
-from verify_rates.proofs_check._rates.classes import FunctionClass
-from verify_rates.proofs_check._rates.problem import (
-    Problem,
-)
-from verify_rates.proofs_check._rates.scripts import (
-    GRADIENTS,
-    MIXINGS,
-    SAMPLES,
-    Call,
-    Script,
-)
-from verify_rates.proofs_check._rates.stated import STATING, Requirement
-from verify_rates.proofs_check._rates.summed import Drift
-from verify_rates.proofs_check._rates.vectors import (
+from verify_rates.proofs_check._checker.algebra.vectors import (
     BOTH,
     DEVIATION,
     MEAN,
@@ -35,6 +21,20 @@ from verify_rates.proofs_check._rates.vectors import (
     added,
     combined,
 )
+from verify_rates.proofs_check._checker.steps import operators
+from verify_rates.proofs_check._checker.steps.classes import FunctionClass
+from verify_rates.proofs_check._checker.steps.problem import (
+    Problem,
+)
+from verify_rates.proofs_check._checker.steps.scripts import (
+    GRADIENTS,
+    MIXINGS,
+    SAMPLES,
+    Call,
+    Script,
+)
+from verify_rates.proofs_check._checker.steps.stated import STATING, Requirement
+from verify_rates.proofs_check._checker.steps.summed import Drift
 from verify_rates.proofs_check.checker import (
     Refused,
     _index,

@@ -26,8 +26,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
-from verify_rates.proofs_check._rates.running import Running
-from verify_rates.proofs_check._rates.vectors import BOTH, MEAN, ZERO, Vector, added
+from verify_rates.proofs_check._checker.algebra.vectors import BOTH, MEAN, ZERO, Vector, added
+from verify_rates.proofs_check._checker.steps.running import Running
 from verify_rates.proofs_check.checker import _need
 
 States = tuple[Sequence[Vector], Sequence[Vector]]  # before and after a round

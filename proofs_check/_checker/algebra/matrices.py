@@ -18,11 +18,11 @@ from collections.abc import Iterator, Mapping
 from fractions import Fraction
 from typing import cast
 
-from verify_rates.proofs_check._parameters import polynomials
-from verify_rates.proofs_check._parameters.formulas import value_of
-from verify_rates.proofs_check._parameters.polynomials import MAX_DEGREE, Polynomial, Powers
-from verify_rates.proofs_check._parameters.region import Piece
-from verify_rates.proofs_check._parameters.scalars import Box, Quotient, Scalar
+from verify_rates.proofs_check._checker.algebra import polynomials
+from verify_rates.proofs_check._checker.algebra.formulas import value_of
+from verify_rates.proofs_check._checker.algebra.polynomials import MAX_DEGREE, Polynomial, Powers
+from verify_rates.proofs_check._checker.algebra.region import Piece
+from verify_rates.proofs_check._checker.algebra.scalars import Box, Quotient, Scalar
 from verify_rates.proofs_check.checker import Refused, _index, _keys, _list, _need
 
 ELEVATIONS = (0, 1, 2, 3)

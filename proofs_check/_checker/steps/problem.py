@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import cast
 
-from verify_rates.proofs_check._operators import checker as operators
-from verify_rates.proofs_check._rates.classes import FunctionClass
-from verify_rates.proofs_check._rates.stated import CLAUSE
-from verify_rates.proofs_check._rates.vectors import (
+from verify_rates.proofs_check._checker.algebra.vectors import (
     OWN,
 )
+from verify_rates.proofs_check._checker.steps import operators
+from verify_rates.proofs_check._checker.steps.classes import FunctionClass
+from verify_rates.proofs_check._checker.steps.stated import CLAUSE
 from verify_rates.proofs_check.checker import (
     _index,
     _keys,

@@ -22,7 +22,15 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
-from verify_rates.proofs_check._rates.vectors import BOTH, DEVIATION, MEAN, Coefficients, Number, Vector, combined
+from verify_rates.proofs_check._checker.algebra.vectors import (
+    BOTH,
+    DEVIATION,
+    MEAN,
+    Coefficients,
+    Number,
+    Vector,
+    combined,
+)
 from verify_rates.proofs_check.checker import _need
 
 LOCAL = ("local_grad", "local_rest")

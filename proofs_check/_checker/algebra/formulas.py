@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from fractions import Fraction
 
-from verify_rates.proofs_check._parameters.scalars import Scalar
+from verify_rates.proofs_check._checker.algebra.scalars import Scalar
 from verify_rates.proofs_check.checker import Refused, _need
 
 NAME = r"[A-Za-z][A-Za-z0-9_]{0,39}"

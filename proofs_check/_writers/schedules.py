@@ -7,12 +7,12 @@ from fractions import Fraction
 from typing import cast
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.proofs_check import _rate_fields
-from verify_rates.proofs_check._parameters.certificates import bases_of
-from verify_rates.proofs_check._parameters.formulas import names_in
-from verify_rates.proofs_check._parameters.schedule_checker import FORMAT, check_schedule, sums_of
-from verify_rates.proofs_check._parameters.stating import expression, formula
-from verify_rates.proofs_check._rate_fields import Data
+from verify_rates.proofs_check._checker.algebra.formulas import names_in
+from verify_rates.proofs_check._checker.schedules import FORMAT, check_schedule, sums_of
+from verify_rates.proofs_check._writers import fields as _rate_fields
+from verify_rates.proofs_check._writers.fields import Data
+from verify_rates.proofs_check._writers.stating import expression, formula
+from verify_rates.proofs_check._writers.theorems import bases_of
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol

@@ -9,11 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from verify_rates.proofs_check._parameters import polynomials
-from verify_rates.proofs_check._parameters.formulas import value_of
-from verify_rates.proofs_check._parameters.scalars import OPEN, Box, Factors, Quotient, Scalar
+from verify_rates.proofs_check._checker.algebra import polynomials
+from verify_rates.proofs_check._checker.algebra.formulas import value_of
+from verify_rates.proofs_check._checker.algebra.scalars import OPEN, Box, Factors, Quotient, Scalar
+from verify_rates.proofs_check._checker.algebra.vectors import Vector
+from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, GRADIENTS, Script
 from verify_rates.proofs_check.checker import Number, Refused, _need
-from verify_rates.proofs_check.rate_checker import COMPRESSIONS, GRADIENTS, Script, Vector
 
 POINT, GRADIENT, VALUE, STEP_SIZE = 0, 1, 1, -1
 UNSCALED = "the step or the measure does not scale with L as the units say"

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from fractions import Fraction
 
-from verify_rates.proofs_check._parameters.scalars import Scalar
-from verify_rates.proofs_check._rates.scripts import COMPRESSIONS, Script
-from verify_rates.proofs_check._rates.vectors import Vector
+from verify_rates.proofs_check._checker.algebra.scalars import Scalar
+from verify_rates.proofs_check._checker.algebra.vectors import Vector
+from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, Script
 from verify_rates.proofs_check.checker import _need
 
 UNSCALED = "its round depends on H in another way than through gamma H"

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.proofs_check import _rate_fields
-from verify_rates.proofs_check._parameters.checker import (
+from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
+from verify_rates.proofs_check._checker.algebra.region import parameters_of
+from verify_rates.proofs_check._checker.steps.units import Units
+from verify_rates.proofs_check._checker.theorems import (
     FORMAT,
     OF_THE_PROBLEM,
     check_theorem,
@@ -14,9 +16,9 @@ from verify_rates.proofs_check._parameters.checker import (
     scripts_at,
     sums_of,
 )
-from verify_rates.proofs_check._parameters.matrices import matrix_of
-from verify_rates.proofs_check._parameters.region import parameters_of
-from verify_rates.proofs_check._parameters.stating import (
+from verify_rates.proofs_check._writers import fields as _rate_fields
+from verify_rates.proofs_check._writers.fields import Data, Measure
+from verify_rates.proofs_check._writers.stating import (
     expression,
     formula,
     stated,
@@ -24,8 +26,6 @@ from verify_rates.proofs_check._parameters.stating import (
     variable,
     without_roots,
 )
-from verify_rates.proofs_check._parameters.units import Units
-from verify_rates.proofs_check._rate_fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart

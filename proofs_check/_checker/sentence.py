@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from verify_rates.proofs_check._parameters.formulas import NAME
-from verify_rates.proofs_check._parameters.region import Parameter
-from verify_rates.proofs_check._rates.problem import DELAYS
+from verify_rates.proofs_check._checker.algebra.formulas import NAME
+from verify_rates.proofs_check._checker.algebra.region import Parameter
+from verify_rates.proofs_check._checker.rates import _measure_in_words
+from verify_rates.proofs_check._checker.steps.problem import DELAYS
 from verify_rates.proofs_check.checker import _need
-from verify_rates.proofs_check.rate_checker import _measure_in_words
 
 ASSUMPTIONS = {
     "sigma2": "the noise of a gradient has the mean 0 and a variance of at most {}",

@@ -1,0 +1,1 @@
+"""Exact arithmetic: vectors, formulas in parameters, their regions, and semidefinite matrices."""

@@ -1,0 +1,23 @@
+"""What the folder of the checker of rates may rest on."""
+
+import ast
+import sys
+from pathlib import Path
+
+from verify_rates.proofs_check import _checker
+
+NODES = [
+    node for file in Path(_checker.__file__).parent.rglob("*.py") for node in ast.walk(ast.parse(file.read_text()))
+]
+
+
+def test_it_imports_the_standard_library_and_the_checker_of_single_certificates():
+    modules = {node.module for node in NODES if isinstance(node, ast.ImportFrom)}
+    modules |= {name.name for node in NODES if isinstance(node, ast.Import) for name in node.names}
+    foreign = {name for name in modules if name.partition(".")[0] not in sys.stdlib_module_names}
+    outside = {name for name in foreign if not name.startswith(_checker.__name__)}
+    assert outside == {"verify_rates.proofs_check.checker"}
+
+
+def test_it_seals_nothing():
+    assert "seal" not in {node.id for node in NODES if isinstance(node, ast.Name)}
