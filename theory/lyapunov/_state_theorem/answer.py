@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -11,15 +10,13 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.theory.formulas.formula import Standing
-from verify_rates.theory.lyapunov._find_theorem.every_h import for_every_H
-from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Data, Finding, best_finding
-from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
-from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._find_theorem.fixed_integers import integer_of, within_reach
+from verify_rates.theory.lyapunov._find_theorem.order import search
+from verify_rates.theory.lyapunov._find_theorem.search import Data, Finding
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
-from verify_rates.theory.lyapunov._state_theorem.integers import at_several, integer_of, law_of, within_reach
+from verify_rates.theory.lyapunov._state_theorem.integers import law_of
 from verify_rates.theory.lyapunov._state_theorem.page import page
 from verify_rates.theory.lyapunov._state_theorem.tightness import remarks
 from verify_rates.theory.lyapunov._state_theorem.wording import Wording
@@ -165,18 +162,6 @@ def _obstacles(question: Question) -> Iterator[str]:
         yield "inexact or implicit steps, line searches or stated conditions"
 
 
-def _unit_question(question: Question) -> Question:
-    """With L = 1.  Of a compressor that is unbiased and contractive, the first property is kept."""
-    setting = question.setting
-    delta = None if setting.omega is not None else setting.delta
-    gamma = question.hyper._asdict()["gamma"] * setting.L
-    question = replace(question, hyper=question.hyper._replace(gamma=gamma))
-    if setting.downlink and setting.downlink.omega is not None:
-        question = question.assuming(downlink=setting.downlink._replace(delta=None))
-    curvatures = {name: c / setting.L for name in ("L", "mu", "pl", "L_sample") if (c := getattr(setting, name))}
-    return question.assuming(**curvatures, delta=delta)
-
-
 def _formula(statement: Statement, finding: Finding) -> RateFormula:
     standing = Standing.PROVED if finding.certificate else Standing.CONJECTURED
     return RateFormula(standing, finding.why, statement, finding)
@@ -187,26 +172,12 @@ def rate_formula(statement: Statement, proof: Proof, seconds: float | None = Non
     seconds = MAX_SECONDS if seconds is None else real(seconds)
     if not seconds > 0:
         raise UsageError(f"the time for a formula must be a positive number of seconds, not {seconds:g}.")
-    question = within_reach(proof.program.round.question)
-    for obstacle in _obstacles(question):
+    round = proof.program.round
+    for obstacle in _obstacles(within_reach(round.question)):
         raise Unsupported(f"a formula does not cover {obstacle}")
-    clock = Clock(seconds)
-    sketch = Sketch(_unit_question(question), proof.program.shape.take, one_matrix=proof.program.round.one_matrix)
-    sketch = replace(sketch, scales_mu=bool(question.setting.pl))
-    for shared in shared_names(sketch):
-        raise Unsupported(f"a formula uses {shared} for the problem; give the method's {shared} another name")
-    sketch.require_readable()
-    if integer_of(question) == "H":
-        with suppress(NoProof, Unsupported):
-            if (finding := for_every_H(sketch, clock)).certificate:
-                return _formula(statement, sharper(finding, clock))
     try:
-        finding = best_finding(sketch, clock)
+        found = search(round.question, proof.program.shape.take, round.one_matrix, seconds)
     except NoProof as why:
         return RateFormula(Standing.NONE, str(why), statement)
-    name = integer_of(question)
-    is_number = name and name not in finding.sketch.values
-    several = dict(at_several(finding, name, clock)) if is_number and finding.certificate else {}
-    if finding.certificate:
-        finding = sharper(finding, clock)
-    return replace(_formula(statement, finding), several={k: _formula(statement, several[k]) for k in sorted(several)})
+    several = {value: _formula(statement, finding) for value, finding in found.several.items()}
+    return replace(_formula(statement, found.finding), several=several)

@@ -1,60 +1,17 @@
-"""H and tau stay numbers in a proof.  Theorems at several values suggest a law, which is a conjecture."""
+"""Where H or tau stays a number, theorems at several values suggest a law, which is a conjecture."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
 from fractions import Fraction
 
-from verify_rates.errors import Unsupported
-from verify_rates.theory.formulas.field import OutOfTime
 from verify_rates.theory.lyapunov._find_theorem.floor_law import conjecture
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, finding_for
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
+from verify_rates.theory.lyapunov._find_theorem.search import Finding
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
 from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor
-from verify_rates.theory.symbolic.reachable.reach import period
-from verify_rates.theory.worst_case.question import Question
 
-SEVERAL = {"H": (2, 4, 8), "tau": (1, 2, 4)}
-LARGEST = {"H": 16, "tau": 4}  # at which a proof is tried
-SHARE_OF_VALUE = 0.4  # of the whole time, for the theorem at one further value
 STEP_TOLERANCE = 0.3  # a slope of the longest step so far above a whole number still counts as that number
-
-
-def integer_of(question: Question) -> str | None:
-    """The name of the one that gets a law."""
-    return next((name for name, values in SEVERAL.items() if getattr(question.hyper, name, 0) >= values[0]), None)
-
-
-def with_integer(question: Question, name: str, value: int) -> Question:
-    """The same question at another value."""
-    hyper = question.hyper._replace(**{name: value})
-    steps = period(question.method, hyper) * question.setting.window
-    return replace(question, hyper=hyper, steps=steps).assuming(summed=None)
-
-
-def within_reach(question: Question) -> Question:
-    """A value that is too large for a proof gives way to a small one."""
-    for name, largest in LARGEST.items():
-        if getattr(question.hyper, name, 0) > largest:
-            question = with_integer(question, name, SEVERAL[name][1])
-    return question
-
-
-def at_several(first: Finding, name: str, clock: Clock) -> Iterator[tuple[int, Finding]]:
-    """The theorems that are proved in the time that is left, with the same parameters."""
-    question = first.sketch.question
-    own = getattr(question.hyper, name)
-    yield own, first
-    for value in (value for value in SEVERAL[name] if value != own):
-        with suppress(NoProof, OutOfTime, Unsupported):
-            sketch = replace(first.sketch, question=with_integer(question, name, value))
-            finding = finding_for(sketch, clock.part(SHARE_OF_VALUE), first)
-            if finding.certificate:
-                yield value, finding
 
 
 def _slope(values: Sequence[int], sizes: Sequence[Fraction]) -> float:
