@@ -53,7 +53,8 @@ with later():
     from verify_rates.proofs_check._writers.theorems import confirm_theorem
     from verify_rates.proofs_check.chains import confirm_chain
     from verify_rates.proofs_check.rates import certificate_of_contraction, confirm_rate
-    from verify_rates.theory.lyapunov.contraction import ChainedContraction, contraction
+    from verify_rates.theory.lyapunov._noiseless.contraction import ChainedContraction
+    from verify_rates.theory.lyapunov.contraction import contraction
     from verify_rates.theory.worst_case import solve
 
 __all__ = ["Refused", "certify", "certify_contraction", "check", "confirm", "gd_certificate", "read", "write"]

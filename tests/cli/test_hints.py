@@ -173,10 +173,10 @@ def test_a_wide_interval_names_the_next_step():
 
 
 def test_no_v_is_divergence_only_where_a_quadratic_shows_it(monkeypatch):
-    from verify_rates.theory.lyapunov import _proved_factor
+    from verify_rates.theory.lyapunov._noiseless import proved_factor
     from verify_rates.theory.lyapunov.numerical import descent
 
-    monkeypatch.setattr(_proved_factor, "named_bounds", lambda *_: None)
+    monkeypatch.setattr(proved_factor, "named_bounds", lambda *_: None)
     monkeypatch.setattr(descent, "rate_of", lambda *given: float("inf"))
     diverging, converging = (vr.contraction("gd", {"gamma": gamma}, mu=0.1) for gamma in (3, 1))
     assert diverging.why.endswith("factor 4.") and "diverges" in diverging.why and not diverging.ok

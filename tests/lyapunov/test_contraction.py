@@ -16,7 +16,7 @@ from verify_rates.problems import get_problem
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Shared, grad, mean, sqnorm
-from verify_rates.theory.lyapunov import _proved_factor
+from verify_rates.theory.lyapunov._noiseless import proved_factor
 from verify_rates.theory.lyapunov.contraction import contraction
 from verify_rates.theory.lyapunov.numerical import descent, programs
 from verify_rates.theory.lyapunov.numerical._verified import AGREE
@@ -401,7 +401,7 @@ def test_outcomes_differ_by_status_and_sentence(monkeypatch):
     moved = contraction("ef_sgd", {"gamma": 0.1}, mu=0.1, compressor={"delta": 0.75}, zeta2_star=None)
     seen[moved.status] = moved
     check = programs.Round.worst_case
-    monkeypatch.setattr(_proved_factor, "named_bounds", lambda *_: None)
+    monkeypatch.setattr(proved_factor, "named_bounds", lambda *_: None)
     for fault in (
         (descent, "rate_of", lambda *given: math.inf),
         (cone_program, "conic_program", lambda q, M, rhs, cones, sparse: (0 * q, 0 * rhs, "MaxTime")),

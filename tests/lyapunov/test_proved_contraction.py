@@ -9,8 +9,8 @@ import pytest
 import verify_rates as vr
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.rates import certificate_of
-from verify_rates.theory.lyapunov import _proved_factor
-from verify_rates.theory.lyapunov import contraction as module
+from verify_rates.theory.lyapunov._noiseless import contraction as module
+from verify_rates.theory.lyapunov._noiseless import proved_factor
 from verify_rates.theory.lyapunov.numerical.programs import Round, pose, round_of
 
 HALF = {"compressor": {"delta": 0.5}}
@@ -27,7 +27,7 @@ PROVED = {
 
 def numerical(monkeypatch, method, hyper, problem):
     with monkeypatch.context() as patch:
-        patch.setattr(_proved_factor, "named_bounds", lambda *_: None)
+        patch.setattr(proved_factor, "named_bounds", lambda *_: None)
         return vr.contraction(method, hyper, **problem)
 
 
@@ -44,7 +44,7 @@ def test_the_checker_and_a_worst_case_confirm_the_proved_factor(monkeypatch, met
 
 
 def test_the_factor_of_a_quadratic_needs_no_search_and_no_worst_case(monkeypatch):
-    monkeypatch.setattr(_proved_factor, "narrowest", None)
+    monkeypatch.setattr(proved_factor, "narrowest", None)
     monkeypatch.setattr(Round, "worst_case", None)
     found = vr.contraction("gd", {"gamma": 1}, mu=0.1)
     assert found.lower <= 0.81 <= found.upper < 0.81 + 1e-8
@@ -57,7 +57,7 @@ def test_a_proposal_that_is_too_fast_is_not_believed(monkeypatch):
 
 
 def test_a_proof_counts_only_if_its_v_keeps_the_margin(monkeypatch):
-    monkeypatch.setattr(_proved_factor, "bounds_measure", lambda *_: False)
+    monkeypatch.setattr(proved_factor, "bounds_measure", lambda *_: False)
     found = vr.contraction("gd", {"gamma": 1}, mu=0.1)
     assert found.rate is None and found.upper == found.check.upper
 

@@ -17,7 +17,7 @@ import verify_rates as vr
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.lyapunov import _proved_factor
+from verify_rates.theory.lyapunov._noiseless import proved_factor
 from verify_rates.theory.lyapunov.numerical import _verified
 from verify_rates.theory.lyapunov.numerical._verified import AGREE
 from verify_rates.theory.lyapunov.numerical.descent import Candidate
@@ -119,7 +119,7 @@ def test_a_method_that_solves_another_problem_has_no_fixed_point():
 
 
 def test_a_function_that_bounds_nothing_is_refused(monkeypatch):
-    monkeypatch.setattr(_proved_factor, "named_bounds", lambda *_: None)
+    monkeypatch.setattr(proved_factor, "named_bounds", lambda *_: None)
     monkeypatch.setattr(_verified, "best_candidate", lambda posed, *_: Candidate(0 * posed.reference, 0.0))
     assert "does not bound the iterates" in vr.contraction("gd", {"gamma": 1}, mu=0.1).why
 

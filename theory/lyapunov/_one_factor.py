@@ -9,9 +9,9 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory.lyapunov._job import Job, checked_factor, checked_question
 from verify_rates.theory.lyapunov.proof.rate_choice import Bounds, Goal, rounds_to
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
-from verify_rates.theory.lyapunov.rate import _asked, _factor, _Job
 from verify_rates.theory.lyapunov.rate_answer import rate_of
 from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rounds.round_question import with_smooth_samples
@@ -54,14 +54,14 @@ def proposal_at(
     It tries no faster factor, does not look ahead, and takes a point that runs away for no bound.
     It goes through a long round step by step only if the chain cannot cover it.
     """
-    question, take = _asked(get_method(method), hyper, problem, None, None)
-    job = _Job(with_smooth_samples(question), take, ahead=0, goal=Goal(rounds=rounds))
+    question, take = checked_question(get_method(method), hyper, problem, None, None)
+    job = Job(with_smooth_samples(question), take, ahead=0, goal=Goal(rounds=rounds))
     chain_covers = False
-    for attempt in job._attempts(hyper):
+    for attempt in job.attempts(hyper):
         if attempt.step_by_step and chain_covers:
             continue
         bounds = attempt.bounds(hyper)
-        if proof := _hasty_proof(bounds, _factor(factor, take)):
+        if proof := _hasty_proof(bounds, checked_factor(factor, take)):
             return Proposal(bounds, hyper, proof)
         if bounds.quadratics.drift_apart:
             break

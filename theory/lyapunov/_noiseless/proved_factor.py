@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
-from verify_rates.theory.lyapunov._named import NamedBounds, named_bounds
+from verify_rates.theory.lyapunov._noiseless.named import NamedBounds, named_bounds
 from verify_rates.theory.lyapunov.answers import Status
 from verify_rates.theory.lyapunov.numerical._verified import REACHED, Attempt, described, narrowest
 from verify_rates.theory.lyapunov.numerical.descent import bounds_measure
