@@ -68,6 +68,7 @@ class Maximiser(BuiltIn):
     """The u of a symmetric convex set with the largest ``<v, u> - softness ||u||^2 / 2``."""
 
     softness: ClassVar[int] = 0
+    aligned = True
 
     @property
     def radius2(self) -> Number:
@@ -162,6 +163,7 @@ class Clip(BuiltIn):
     c: Number
     name = "clip"
     meaning = r"$\mathrm{clip}(v, c)$ moves every entry into $[-c, c]$"
+    aligned = True
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
         return self.xp.clip(v, -self.c, self.c)
@@ -180,6 +182,7 @@ class Rescale(BuiltIn):
     name = "rescale"
     meaning = r"$\mathrm{rescale}(v, a, b)$ scales $v \ne 0$ so that its length lies in $[a, b]$, and keeps $0$"
     hidden = 1
+    aligned = True
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
         length = _lengths(self.xp, v)
@@ -222,6 +225,7 @@ class OfMatrix(BuiltIn):
 
     rows: Number
     norm = "spectral"
+    aligned = True
 
     @property
     def shape(self) -> tuple[int, int]:
@@ -335,6 +339,7 @@ class RobustMean(BuiltIn):
     )
     repeats = False
     pools = True
+    scales = True
 
     @property
     def assumed(self) -> str:
@@ -433,6 +438,7 @@ class RunningSpread(BuiltIn):
 
     theta: Number
     name = "running_spread"
+    scales = True
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
         return np.sqrt(self.theta * (v * v + (1 - self.theta) * more[0] ** 2))
@@ -455,6 +461,7 @@ class AdamQuotient(BuiltIn):
     name = "adam_quotient"
     norm = "max"
     hidden = 4
+    aligned = True
     bend: ClassVar[Fraction] = BEND
 
     @property

@@ -143,10 +143,14 @@ class BuiltIn(Operator):
     ----------
     hidden : the number of vectors of which its inequalities say that they exist.
     norm : "max" or "spectral" if ``radius`` bounds that norm of the result.
+    scales : a positive multiple of the arguments gives that multiple of the result.
+    aligned : the inner product of the first argument with the result is never negative.
     """
 
     hidden: ClassVar[int] = 0
     norm: ClassVar[str] = ""
+    scales: ClassVar[bool] = False
+    aligned: ClassVar[bool] = False
 
     @property
     def radius(self) -> Number:
@@ -180,6 +184,11 @@ class BuiltIn(Operator):
         ``image`` is the result at ``centre`` itself.
         """
         return ()
+
+
+def grows_in_a_mean(operator: type[Operator]) -> bool:
+    """Whether the workers' mean of its results takes more bits than one of them."""
+    return operator.bits < DENSE_BITS
 
 
 def use_of(operator: Operator, arguments: int, first_slot: int = 0) -> Use:

@@ -353,8 +353,8 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
 def _of_collectives(q: Question, carried: Exchange) -> list[str]:
     """The assumptions about averages by a collective."""
     costs, notes = q.costs, []
-    adds_messages = any(t.load and t.load.grows for t in q.tasks if t.word == "mean")
-    if adds_messages and not costs.sums_grow and get_algorithm(carried.name).operation == "all_reduce":
+    adds_messages = any(t.load and t.load.grows and not costs.grows(t.load) for t in q.tasks if t.word == "mean")
+    if adds_messages and get_algorithm(carried.name).operation == "all_reduce":
         notes.append(
             f"{carried.name} adds messages on their way: their sum is assumed to be as long as one; "
             "a compressor's sums grow, and ring_all_gather sends all as they are."

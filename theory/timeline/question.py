@@ -89,9 +89,13 @@ class Costs:
         bits = load.bits(self.message_bits, self.dense_bits, self.values_bits, self.width)
         return bits if load.summands == 1 else bits * self.growth(load)
 
+    def grows(self, load: Load) -> bool:
+        """Whether the sums of this load count as longer than one message."""
+        return load.coarse or (self.sums_grow and load.grows)
+
     def growth(self, load: Load) -> Fraction:
         """The length of the load's sum over that of one worker's message."""
-        if not (self.sums_grow and load.grows and load.summands > 1):
+        if not (self.grows(load) and load.summands > 1):
             return ONE
         message = load.whole.bits(self.message_bits, self.dense_bits, self.values_bits, self.width)
         return max(ONE, min(Fraction(load.summands), Fraction(self.dense_bits) / Fraction(message)))
@@ -99,7 +103,7 @@ class Costs:
     def exchange_of(self, load: Load) -> Exchange:
         """The collective, with the sizes that the sums of this load have on their way."""
         assert self.exchange is not None
-        if not (self.sums_grow and load.grows) or get_algorithm(self.exchange.name).operation != "all_reduce":
+        if not self.grows(load) or get_algorithm(self.exchange.name).operation != "all_reduce":
             return self.exchange
         sizes = tuple(self.growth(load._replace(summands=count)) for count in range(1, self.exchange.n + 1))
         return replace(self.exchange, sizes=sizes)

@@ -294,13 +294,12 @@ def _down(c: Sent, bits: float, dense: float, degree: float, n: int, sampled: in
         return bits * c.times
     if c.word == "gossip":
         return bits * c.copies(degree)
-    on_mask = c.load.dense or (c.load.masked == 1 and not c.load.messages)  # then the average is as long as one message
     senders, chances = np.array([n - 1]), np.ones(1)
     if c.load.chance != 1 and sampled:  # the worker itself is one of the senders, or it is not
         senders, chances = np.array([sampled - 1, sampled]), np.array([sampled, n - sampled]) / n
     elif c.load.chance != 1:
         senders, chances = np.arange(n), binom.pmf(np.arange(n), n - 1, c.load.chance)
-    return float(chances @ np.minimum((senders > 0 if on_mask else senders) * bits, dense)) * c.times * c.down
+    return float(chances @ np.minimum((senders if c.load.grows else senders > 0) * bits, dense)) * c.times * c.down
 
 
 def _notes(

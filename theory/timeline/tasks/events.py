@@ -17,7 +17,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.solvers._operators.built_in import OPERATORS, ThroughOperate
-from verify_rates.solvers._operators.declared import DENSE_BITS
+from verify_rates.solvers._operators.declared import DENSE_BITS, grows_in_a_mean
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, of_each_worker
 from verify_rates.theory.timeline.tasks.load import Load
@@ -39,6 +39,7 @@ class Atom(NamedTuple):
     mask: int = 0  # number of the shared mask outside which the vector is 0
     of: int = 1  # the vector is cut into this many parts, and this is one of them
     chance: float = 1.0  # probability that a worker has it to send
+    coarse: bool = False  # it is short because its entries have few bits
 
 
 Parts = dict[Atom, float]  # a sum: the weight of every atom
@@ -336,7 +337,7 @@ class EventWorld(ThroughOperate):
             return self.refuse("each", "what is left to send differs from worker to worker")
         atoms = {*a.unsent, *a.ungossiped}
         one = atoms.pop() if len(atoms) == 1 and not (a.known or b.known) else Atom(0, dense=True)
-        return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance)
+        return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance, one.coarse)
 
     def sample(self, v, p):
         return self.each(p, v, 0 * v)
@@ -345,7 +346,7 @@ class EventWorld(ThroughOperate):
         operator = OPERATORS[name]
         read = sum(more, v)
         if read.private or (operator.draws and not v.shared):
-            return self._fresh(read.ready, of=DENSE_BITS // operator.bits)
+            return self._fresh(read.ready, of=DENSE_BITS // operator.bits, coarse=grows_in_a_mean(operator))
         return read
 
     def masked(self, v):
@@ -435,9 +436,15 @@ class EventWorld(ThroughOperate):
         return Atom(self.atoms, dense, mask)
 
     def _fresh(
-        self, ready: tuple[Any, ...], dense: bool = True, mask: int = 0, of: int = 1, chance: float = 1.0
+        self,
+        ready: tuple[Any, ...],
+        dense: bool = True,
+        mask: int = 0,
+        of: int = 1,
+        chance: float = 1.0,
+        coarse: bool = False,
     ) -> Value:
-        atom = {self._atom(dense, mask)._replace(of=of, chance=chance): 1.0}
+        atom = {self._atom(dense, mask)._replace(of=of, chance=chance, coarse=coarse): 1.0}
         sends = not {"mean", "mean_sent", "gathered"}.isdisjoint(self.uses)
         return Value(self, ready, unsent=atom if sends else {}, ungossiped=atom if "gossip" in self.uses else {})
 
@@ -508,13 +515,14 @@ def _before(parts: Parts, sent: dict[Atom, Sent]) -> list[Sent]:
 def _load(atoms: Iterable[Atom]) -> Load:
     atoms = list(atoms)
     masks = {atom.mask for atom in atoms if atom.mask}  # a sum of vectors on one mask is such a vector
-    of, chance = (atoms[0].of, atoms[0].chance) if len(atoms) == 1 else (1, 1.0)
+    alone = atoms[0] if len(atoms) == 1 else Atom(0, dense=True)
     return Load(
         sum(not (atom.dense or atom.mask) for atom in atoms),
         any(atom.dense for atom in atoms),
         len(masks),
-        of=of,
-        chance=chance,
+        of=alone.of,
+        chance=alone.chance,
+        coarse=alone.coarse,
     )
 
 

@@ -34,6 +34,7 @@ class Load(NamedTuple):
     )
     chance: float = 1.0  # probability that a worker sends it
     summands: int = 1  # workers whose messages are added up in it
+    coarse: bool = False  # it is short because its entries have few bits; those of a sum have more
 
     def bits(self, message: float, dense: float, values: float | None = None, width: int = 32) -> float:
         """The size in bits.  A sum of several messages is sent as one dense vector if that is smaller.
@@ -61,7 +62,7 @@ class Load(NamedTuple):
     @property
     def grows(self) -> bool:
         """Whether a sum over workers is longer than one summand.  Whole vectors and those on one mask do not grow."""
-        return not self.dense and (self.messages > 0 or self.masked > 1)
+        return self.coarse or (not self.dense and (self.messages > 0 or self.masked > 1))
 
 
 def mask_entries(compressor: BaseCompressor, d: int) -> int | None:
