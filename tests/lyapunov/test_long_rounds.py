@@ -139,7 +139,7 @@ def test_the_whole_round_confirms_the_function_of_a_chain(monkeypatch, method, h
     whole = vr.contraction(method, hyper | {"H": 6}, mu=0.1, **problem)
     monkeypatch.setattr(long_contraction, "LONGEST_SHORT_ROUND", 5)
     chained = vr.contraction(method, hyper | {"H": 6}, mu=0.1, **problem)
-    assert "chain of storages" in chained.why
+    assert "one inequality for each step" in chained.why
     assert whole.lower <= chained.upper <= whole.upper + 1e-3
     assert chained.lower <= whole.upper
     assert chained.check.upper <= chained.upper + 1e-6

@@ -135,7 +135,7 @@ def test_a_class_is_that_of_every_worker(problem, classes):
 @pytest.mark.parametrize("printed", [text, latex])
 def test_a_law_may_not_follow_the_other_workers(problem, printed):
     for statement in (of_a_rate("cgd", n=4, **problem), of_a_worst_case("cgd", n=4, **problem)):
-        assert "a law depends only on the time, and on that worker's own points and earlier draws" in printed(statement)
+        assert "depend only on the step, and on that worker's own points and earlier draws" in printed(statement)
 
 
 @pytest.mark.parametrize(("compressor", "draws"), [("randk:1", (Draw.RANDOM_COMPRESSORS,)), ("topk:1", ())])
@@ -205,3 +205,11 @@ def test_an_open_constant_is_printed_by_its_letter():
     statement = Statement(data, frozenset({"n", "L", "mu", "delta", "sigma2", "zeta2_star"}))
     assert {"||C(v) - v||^2 <= (1 - delta) ||v||^2", "mean ||grad f_i(x*)||^2 <= zeta2_star"} < set(statement.lines)
     assert not any(number in assumption.latex for assumption in statement.assumptions for number in ("4", "0.1", "0.5"))
+
+
+@pytest.mark.parametrize("printed", [text, latex])
+def test_coins_are_independent_also_without_noise(printed):
+    sentence = "coins are independent of each other and of the past"
+    assert sentence in printed(of_a_rate(samples_later, n=4))
+    assert sentence in printed(of_a_rate("scaffnew", {"p": 0.5}))
+    assert sentence not in printed(of_a_rate("scaffnew", {"p": 0.5}, coins="any"))

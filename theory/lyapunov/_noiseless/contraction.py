@@ -184,7 +184,8 @@ def _of_long_round(search: LongContraction) -> Contraction:
         return replace(_without_ends(Status.NO_V, why), statement=statement)
     upper = at_least(search.proof.factor)
     why = (
-        "a chain of storages proves the upper bound in fractions, and V bounds ||x - x*||^2; quadratics reach the lower"
+        "one inequality for each step of the round proves the upper bound in fractions, and V bounds ||x - x*||^2; "
+        "quadratics reach the lower"
     )
     if lower < 1 <= upper:
         why += "; an upper bound above 1 does not show divergence"

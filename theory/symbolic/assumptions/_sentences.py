@@ -278,13 +278,15 @@ def downlink(record: Record) -> Iterator[Sentence]:
             )
 
 
-def laws(record: Record) -> Iterator[Sentence]:
-    """Independence given the past is not enough: a law that follows the other workers' draws can beat the bound."""
+def independence(record: Record) -> Iterator[Sentence]:
+    """Independence given the past is not enough: a distribution that follows the others' draws can beat the bound."""
     if record.constant("sigma2") or record.unbiased or record.data.get("drawing"):
         yield Sentence(
-            "workers and calls draw independently; a law depends only on the time, "
-            "and on that worker's own points and earlier draws"
+            "random draws are independent across workers and calls; a worker's distribution may depend only on "
+            "the step, and on that worker's own points and earlier draws"
         )
+    if record.data.get("coins"):
+        yield Sentence("the method's coins are independent of each other and of the past")
 
 
 def exact_calls(record: Record) -> Iterator[Sentence]:

@@ -286,7 +286,7 @@ TABLE = (
         symbol=r"\tilde L",
     ),
     Declared("operators", says=say.operators, field="drawing", draws=Draw.OPERATORS),
-    Declared("laws", says=say.laws),
+    Declared("laws", says=say.independence),
     Declared(Key.EXACT_CALLS, says=say.exact_calls),
     Declared(Key.STATED, says=say.stated_conditions),
     Declared(
