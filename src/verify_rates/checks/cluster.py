@@ -38,9 +38,9 @@ def on_cluster(
     with client:
         try:
             yield from _answers(client, work, tasks, files)
-        except (CancelledError, distributed.comm.CommClosedError, distributed.client.ClosedClientError):
+        except (CancelledError, distributed.comm.CommClosedError):
             raise _lost(address) from None
-        except (OSError, RuntimeError):
+        except Exception:  # the error of a closed client has another class in each version of dask
             if _is_running(client):  # the task's own error
                 raise
             raise _lost(address) from None

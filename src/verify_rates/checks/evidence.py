@@ -118,7 +118,8 @@ def _message(result: Result) -> str:
     if refutation := result.refutation:
         return f"{verdict.sentence} at {refutation.where} ({kinds}; {refutation.message or refutation.kind})"
     closest = max(counted, key=_closeness)
-    passed = f"{verdict.sentence}{result.horizon} ({kinds}; closest: {closest.message or closest.kind})"
+    sentence = verdict.sentence + result.horizon + result.condition
+    passed = f"{sentence} ({kinds}; closest: {closest.message or closest.kind})"
     return "; ".join(filter(None, (passed, result.loose, COVERS.get(result.claim.covers))))
 
 

@@ -20,7 +20,7 @@ FORMER_CONSTANTS: dict[str, dict[str, object]] = {
         "LISTED": "for the listed workers or graph only",
     },
     "checks.report": {"EXPLAINED": 5},
-    "checks.runs": {"SMALL": 8000, "FEW_ROWS": 5000},
+    "checks.runs": {"SMALL": 8000, "FEW_ROWS": 5000, "COINS": {"chance", "each", "sample", "flip"}},
     "checks.store": {
         "LIBRARIES": (
             "numpy",

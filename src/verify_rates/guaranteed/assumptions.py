@@ -16,7 +16,7 @@ from verify_rates.problems.sums import Sum, as_term
 from verify_rates.problems.terms import Term
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.engine.history import Setup
-from verify_rates.solvers.kinds import check_kinds, every_word
+from verify_rates.solvers.kinds import check_kinds, every_word, may_need_dimension
 from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.solvers.topologies.switching import Switching
 from verify_rates.theory.symbolic.assumptions.classes import get_class
@@ -49,6 +49,7 @@ class Arguments(TypedDict, total=False):
     mixing: tuple[float, float] | Switching
     sampled: int
     delays: str
+    d: int
 
 
 @dataclass(frozen=True)
@@ -88,6 +89,8 @@ def class_of(setup: Setup) -> ClassOfRun:
     if "compress" in words:
         classes = [_class_of_compressor(compressor, problem.d) for compressor in _compressors_of(setup)]
         arguments["compressor"] = classes[0] if len(classes) == 1 else TwoWay(*classes)
+    if may_need_dimension(setup.method, setup.method.hypers(**setup.hyper)):
+        arguments["d"] = problem.d
     if "gossip" in words:
         arguments["mixing"] = setup.topology if isinstance(setup.topology, Switching) else _spectrum(setup)
     if setup.options.get("sampled") is not None:

@@ -19,11 +19,12 @@ from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks.by_runs.formula import check_formula, function_of
 from verify_rates.checks.by_runs.moments import check_moments
-from verify_rates.checks.by_runs.runs import COINS, TRACK, check_run
+from verify_rates.checks.by_runs.runs import TRACK, check_run
 from verify_rates.checks.by_worst_case.exact import check_worst_case
 from verify_rates.errors import UsageError, nearest
+from verify_rates.solvers._traits import OF_WORDS
 from verify_rates.solvers.inferred import possible_words
-from verify_rates.solvers.method import get_method
+from verify_rates.solvers.method import Method, get_method
 from verify_rates.support.plain import plain
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point
 
@@ -93,6 +94,11 @@ def arenas(claim: Claim) -> list[Arena]:
         chosen.append(NoisyWorkers(claim))
     _only_known(claim, claim.domain, free.union(*(arena.domain.ranges for arena in chosen)))
     return chosen
+
+
+def possible_draws(method: Method) -> set[str]:
+    """The words, other than operators, that draw for some hyper-parameters."""
+    return {word for word in possible_words(method) & OF_WORDS.keys() if OF_WORDS[word].draws}
 
 
 def has_heavy_tails(claim: Claim) -> bool:
@@ -247,7 +253,7 @@ class Exact:
         most = max(STEPS, min(steps + 2, FURTHEST))
         if claim.free:  # one step implies the rest
             most = steps + ("N" in _letters(claim))
-        if COINS & possible_words(get_method(claim.method)):  # every toss doubles the program
+        if possible_draws(get_method(claim.method)):  # every toss doubles the program
             most = min(most, max(steps, 2))
         return most
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple, get_type_hints
 
-from verify_rates.checks.attacks.attack_arenas import NO_LIMIT, SPREAD, has_heavy_tails
+from verify_rates.checks.attacks.attack_arenas import NO_LIMIT, SPREAD, has_heavy_tails, possible_draws
 from verify_rates.checks.attacks.attack_axes import AXES, Axis, Scale, axis_of
 from verify_rates.checks.attacks.summands import least_constant, spelt_out, terms_of
 from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
@@ -26,10 +26,8 @@ from verify_rates.checks.by_runs.parabolas import (
     require_parabolas,
     run_of,
 )
-from verify_rates.checks.by_runs.runs import COINS
 from verify_rates.checks.by_worst_case.scope import SQUARES
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers.inferred import possible_words
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import COMPRESSORS, Claim
 from verify_rates.theory.quadratic.halves import Expected, HalvesMoments, estimate
@@ -96,7 +94,7 @@ class Face:
         self.shape = shape
         self.method = get_method(claim.method)
         self.hints = get_type_hints(self.method.hyper)
-        self.coins = COINS & possible_words(self.method)
+        self.coins = possible_draws(self.method)
         self.used = letters_of(claim)
         self.bound = formula(spelt_out(claim.bound))
         self.terms = {text: formula(text) for text in terms_of(claim)}

@@ -11,6 +11,7 @@ import sympy as sp
 
 from verify_rates.checks.base.ignored import ROUNDED
 from verify_rates.errors import UsageError
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory.claims import Point
 from verify_rates.theory.letters.numbers import number
@@ -42,6 +43,9 @@ def accuracy_on(problem: Oracle, measure: str, value: float, unit: float = 1.0) 
         "grad_norm": _of_square(value, rounding * constants.L_max + cancelled),
         "distance": _of_square(value, error_of_minimiser),
     }
+    if size_of_gradient := size_of(measure):
+        error = rounding * constants.L_max + cancelled
+        return unit * (accuracies["grad_norm"] + size_of_gradient.largest(error, problem.d))
     if ":" in measure and not measure.startswith("verify_rates.solvers."):  # a user's or a paper's
         return unit * max(accuracies.values())
     return unit * accuracies.get(measure, accuracies["distance"])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import numbers
+from collections.abc import Callable
 from dataclasses import replace
 
 from verify_rates.checks.base.accuracy import negative_by_rounding
@@ -13,7 +14,8 @@ from verify_rates.checks.base.points import steps_of, whole
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import RTOL_RUN
 from verify_rates.errors import UsageError
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.solvers._traits import Traits
+from verify_rates.solvers.kinds import check_kinds, words_that
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import Claim, Point
 from verify_rates.theory.letters.numbers import holds, number
@@ -90,6 +92,12 @@ def words_of(claim: Claim, values: Point) -> tuple[str, ...]:
     """The words that the claim's method uses with these hyper-parameters."""
     method = get_method(claim.method)
     return check_kinds(method, method.hypers(**hyper_of(claim, values)), steps_of(claim, values))
+
+
+def words_with(has: Callable[[Traits], bool], claim: Claim, values: Point) -> tuple[str, ...]:
+    """Those of them whose declarations pass a test."""
+    method = get_method(claim.method)
+    return words_that(has, method, method.hypers(**hyper_of(claim, values)), steps_of(claim, values))
 
 
 def standard_letters(values: Point) -> dict[str, float]:

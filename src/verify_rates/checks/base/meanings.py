@@ -12,7 +12,8 @@ from verify_rates.support.later import later
 from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, letters_in
 
 with later():
-    from verify_rates.solvers.kinds import check_kinds
+    from verify_rates.solvers._operators.measures import size_of
+    from verify_rates.solvers.kinds import check_kinds, may_need_dimension
 
 ALWAYS_READ = {"N", "n", "sampled", "zeta2_star", "problem", "compressor", "topology", "seeds", "x0", "groups"}
 OF_EVERY_RUN = {"L", "mu", "d", "L_max", "mu_min", "sigma2", "sigma2_star", "sigma2_sup", "zeta2_sup", "F0", "R2", "G0"}
@@ -30,6 +31,8 @@ def _of_the_problem(claim: Claim, point: Point, hyper: Point | None) -> set[str]
         letters |= OF_EVERY_RUN
     if point.get("compressor"):
         letters.update(COMPRESSORS.values())
+    if hyper is not None and reads_dimension(claim, point, hyper):
+        letters.add("d")
     sets_rho = "rho" in point or "rho" in claim.lets
     if point.get("topology") is not None or (sets_rho and _may_gossip(claim, point, hyper)):
         letters.add("rho")
@@ -39,6 +42,14 @@ def _of_the_problem(claim: Claim, point: Point, hyper: Point | None) -> set[str]
 def _may_gossip(claim: Claim, point: Point, hyper: Point | None) -> bool:
     method = get_method(claim.method)
     return hyper is None or "gossip" in check_kinds(method, method.hypers(**hyper), int(point.get("N", 1)))
+
+
+def reads_dimension(claim: Claim, point: Point, hyper: Point) -> bool:
+    """Whether the point has a dimension, and a worst case may depend on it."""
+    if point.get("d") is None:
+        return False
+    method = get_method(claim.method)
+    return bool(size_of(claim.measure)) or may_need_dimension(method, method.hypers(**hyper), int(point.get("N", 1)))
 
 
 def keep_defaults(claim: Claim, point: Point, hyper: Point) -> None:

@@ -32,6 +32,7 @@ LEVEL = 1e-6
 
 _LIMITED_SIDES = {"<=": (True, False), ">=": (False, True), "==": (True, True)}  # above, below
 _SEARCHES = {"constant": "search for a constant", "terms": "search term by term"}  # kinds that have no single point
+_OPTIONAL = ("every_n", "conditional_on")  # fields of a check that JSON leaves out where they are empty
 _NOT_FINITE = {"inf": math.inf, "-inf": -math.inf, "nan": math.nan}  # JSON has them as texts
 
 
@@ -99,6 +100,7 @@ class Check:
     rtol : the relative accuracy at which lower and upper are known.
     evidence_against : for samples, the e-value against "the mean stays within the bound" (None: deterministic).
     every_n : the bound is proved for every N that is a multiple of this number (0: for the point's own N).
+    conditional_on : the user's operators on whose declared inequalities ``upper`` rests.
     """
 
     kind: str
@@ -119,6 +121,7 @@ class Check:
     message: str = ""
     witness: Json | None = None
     every_n: int = 0
+    conditional_on: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "status", str(self.status))
@@ -149,17 +152,14 @@ class Check:
         return replace(self, certified=True).with_remark(f"certified in fractions to a factor 1+{float(inflation):g}")
 
     def to_json(self) -> Json:
-        data = asdict(self)
-        if not self.every_n:
-            del data["every_n"]
-        return plain(data)
+        return plain({name: value for name, value in asdict(self).items() if value or name not in _OPTIONAL})
 
     to_dict = to_json
 
 
 def check_from(entry: Point) -> Check:
     """A check from its plain data; ValueError where it is one of another version."""
-    if {*entry, "every_n"} != {known.name for known in fields(Check)}:
+    if {*entry, *_OPTIONAL} != {known.name for known in fields(Check)}:
         raise ValueError("a check of another version")
     return Check(**{name: value if name == "witness" else restored(value) for name, value in entry.items()})
 

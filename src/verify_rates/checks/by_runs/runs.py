@@ -19,7 +19,7 @@ from typing import TypedDict
 import numpy as np
 
 from verify_rates.checks.base.accuracy import accuracy_on, slope_of, unit_of
-from verify_rates.checks.base.ignored import letters_in_texts
+from verify_rates.checks.base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks.base.letters import (
     NotApplicable,
     bound_of_run,
@@ -27,7 +27,7 @@ from verify_rates.checks.base.letters import (
     hyper_of,
     sample_of,
     standard_letters,
-    words_of,
+    words_with,
 )
 from verify_rates.checks.base.letters import bound_at as bound_at
 from verify_rates.checks.base.meanings import keep_defaults, without_start
@@ -41,6 +41,7 @@ from verify_rates.checks.by_runs.signs import never_negative
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems.terms import TERMS, Term
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -66,7 +67,6 @@ MAX_ROWS_ON_ARRAYS = 5_000
 # On large data there are fewer seeds, so that so many rows are read in all.  A step and its measure each read all.
 LEAST_TRIALS, ROWS = 4, 2.5e7
 HUGE = 1e50  # an overflow counts as an infinite measure only if the measure passed this size before
-COINS = {"chance", "each", "sample", "flip"}  # words that draw in any run
 TRACK = {"last": (), "best": ("best",), "mean": ("mean",), "average_iterate": ("average",)}
 
 BELOW = "a run below a lower bound on the worst case says nothing"
@@ -150,7 +150,7 @@ def measure_path(measure: str | Measure) -> str:
 
 def measure_from(path: str) -> Measure:
     """The measure of that path."""
-    if ":" not in path:
+    if ":" not in path or size_of(path):
         return get_measure(path)
     module, name = path.split(":")
     return getattr(importlib.import_module(module), name)
@@ -185,9 +185,19 @@ def constants_of(claim: Claim, problem: Oracle, compressor: Compressor | None, t
         "sigma2_star": constants.sigma2_star,
         "zeta2_star": constants.zeta2_star,
         "zeta2_sup": constants.zeta2_sup,
-        "rho": None if topology is None else topology.rho,
+        "rho": _rho(claim, topology),
     } | letters_of_terms(claim, problem)
     return values if compressor is None else values | _of_compressor(claim, compressor, problem.d)
+
+
+def _rho(claim: Claim, topology: Topology | None) -> float | None:
+    """A periodic graph has none.  That matters only to a claim that speaks of its graph's rho."""
+    try:
+        return None if topology is None else topology.rho
+    except Unsupported as reason:
+        if "rho" in {*letters_of(claim), *claim.lets} - free_names(claim):
+            raise NotApplicable(f"there is no {reason}") from None
+        return None
 
 
 def _require_class(setting: Setting, problem: Oracle) -> None:
@@ -285,7 +295,8 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[Argument
     sample = sample_of(claim, values)
     if sample.get("sampled", 0) > problem.n:
         raise NotApplicable(f"the claim samples {sample['sampled']} workers, and the problem has {problem.n}")
-    stochastic = problem.stochastic or has_random_part or bool(sample) or not COINS.isdisjoint(words_of(claim, values))
+    draws = bool(sample or words_with(lambda word: word.draws, claim, values))
+    stochastic = problem.stochastic or has_random_part or draws
     if stochastic and claim.initial == "gap_to_last":
         raise NotApplicable("gap_to_last is random here, so a sample does not give the bound")
     steps = steps_of(claim, values)

@@ -1,14 +1,19 @@
-"""Whether a measure is never negative.  Only then can a sample show that its expectation is too large."""
+"""Whether a measure is never negative.  Only then can a sample show that its expectation is too large.
+
+The sign follows from the measure's form, and from what its words declare.
+"""
 
 from __future__ import annotations
 
+from functools import partialmethod
 from numbers import Real
 
 import sympy as sp
 
 from verify_rates.checks.base.records import Fields, Measure
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers.measures import MEASURES
+from verify_rates.solvers._operators.declared import OPERATORS, BuiltIn
+from verify_rates.solvers._traits import Sign, traits_of
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.traced.tracer import SIGNATURES
 from verify_rates.solvers.words import World
@@ -21,6 +26,7 @@ class _Signs(World):
 
     def __init__(self, delta: float) -> None:
         self.delta = delta
+        self.aligned = []  # pairs of vectors whose inner product is never negative
 
     def vector(self, *_):
         return sp.Dummy(real=True)
@@ -31,18 +37,23 @@ class _Signs(World):
     def is_square(self, value):
         return (sp.S.Zero + value).is_nonnegative
 
-    def sqnorm(self, v):
-        return self.square()
+    def declared(self, word, *arguments):
+        sign = traits_of(word).sign
+        result = self.square() if sign is Sign.NOT_NEGATIVE else self.vector()
+        if sign is Sign.ALIGNED and all(isinstance(number, Real) and number >= 0 for number in arguments[1:]):
+            self.aligned += [(arguments[0], result), (result, arguments[0])]
+        return result
 
-    def gap(self, x):
-        return self.square()
+    def operate(self, v, name, more, numbers):
+        return self.declared(name, v, *numbers) if issubclass(OPERATORS[name], BuiltIn) else self.vector()
 
     def inner(self, a, b):
-        return self.square() if a is b else self.vector()
+        is_aligned = a is b or any(a is u and b is v for u, v in self.aligned)
+        return self.square() if is_aligned else self.vector()
 
 
 for _word in SIGNATURES.keys() - vars(_Signs).keys():
-    setattr(_Signs, _word, lambda world, *args: world.vector())
+    setattr(_Signs, _word, partialmethod(_Signs.declared, _word))
 
 
 class _Unknown:
@@ -87,8 +98,6 @@ class _WeightedSums(_Signs):
 
 def never_negative(measure: Measure, method: Method, hyper: Fields, steps: int, delta: float) -> bool:
     """Whether the form of the measure shows that it is never negative, as for a sum of squared norms and gaps."""
-    if measure in MEASURES.values():
-        return True
     return any(_shows(world, measure, method, hyper, steps) for world in (_WeightedSums(delta), _Signs(delta)))
 
 

@@ -59,6 +59,7 @@ from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import get_method
 from verify_rates.support.later import later
 from verify_rates.theory.claims import CONTRACTION, Claim, Point
+from verify_rates.theory.symbolic.assumptions._of_operators import CONDITIONAL
 from verify_rates.theory.symbolic.assumptions.inputs import exact_hypers
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.reachable.reach import period
@@ -183,6 +184,7 @@ def _as_solved(claim: Claim, point: Point, solved: _Solved) -> Check:
         solver=f"{worst.solver} {worst.solver_version}",
         seconds=worst.seconds,
         message=", ".join(filter(None, remarks)),
+        conditional_on=list(worst.statement.get(CONDITIONAL, ())),
     )
     return check if worst.instance is None else _with_witness(check, point, worst.instance.to_dict())
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from verify_rates.checks.base.ignored import ignored, letters_in_texts, letters_of, symbols_in
 from verify_rates.checks.base.letters import NotApplicable, define, hyper_of, sample_of, words_of
+from verify_rates.checks.base.meanings import reads_dimension
 from verify_rates.checks.base.points import steps_of, whole
 from verify_rates.checks.base.records import Arguments, Measure, Numbers, Values
 from verify_rates.checks.base.verdicts import RTOL_RUN
@@ -239,6 +240,8 @@ def _assumptions(claim: Claim, values: Point) -> Arguments:
     for limit in ("G2", "zeta2_sup"):
         if values.get(limit) is not None and limit in letters_of(claim):
             assumptions[limit] = values[limit]
+    if reads_dimension(claim, values, hyper_of(claim, values)):
+        assumptions["d"] = whole(claim, values["d"], "d", 1)
     if one_noisy_step:
         assumptions["sigma2"] = values["sigma2"]
     return assumptions

@@ -12,10 +12,12 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from verify_rates.checks.base.ignored import letters_in_texts, letters_of, symbols_in
-from verify_rates.checks.base.letters import NotApplicable, bound_at, define, hyper_of, words_of
+from verify_rates.checks.base.letters import NotApplicable, bound_at, define, hyper_of, words_of, words_with
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import RTOL_RUN, RTOL_SDP
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers._traits import traits_of
 from verify_rates.solvers.kinds import repeats
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point, letters_in
@@ -284,6 +286,8 @@ def has_one_size(claim: Claim) -> bool:
 
 def _unscaled(claim: Claim, values: Point, problem: Point) -> str:
     """What keeps a start of size 1 from standing for all starts; empty if nothing does."""
+    if word := _unscaled_word(claim, values, problem):
+        return word
     of_classes = _lengths(claim, values).letters
     lengths = of_classes | ({"D", "M"} - claim.lets.keys())
     unscaled = _left_behind(claim, values, problem, lengths)
@@ -296,6 +300,15 @@ def _unscaled(claim: Claim, values: Point, problem: Point) -> str:
     if of_classes & in_steps and free and not _left_behind(claim, values, problem, lengths | free):
         return ""
     return unscaled
+
+
+def _unscaled_word(claim: Claim, values: Point, problem: Point) -> str:
+    """A word of the step or of a measure that has a size of its own; empty if there is none."""
+    words = list(words_with(lambda word: not word.scales, claim, values))
+    if any(callable(measure) or size_of(measure) for measure in (claim.measure, claim.initial)):
+        operators = _symbols(claim, values, problem).world.operator_calls.operators
+        words += [one.name for one, count in operators if not traits_of(one.name, one.numbers, count).scales]
+    return next(iter(words), "")
 
 
 def _left_behind(claim: Claim, values: Point, problem: Point, lengths: set[str]) -> str:

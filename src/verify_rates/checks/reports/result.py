@@ -66,6 +66,14 @@ class Result(Typeset):
         return ", for every N" if periods == {1} else ", for every N of whole rounds"
 
     @property
+    def condition(self) -> str:
+        """The end of a verdict that rests on what a user's operators declare."""
+        operators = dict.fromkeys(name for check in self.checks for name in check.conditional_on)
+        if not operators or self.verdict not in (Verdict.HOLDS, Verdict.CERTIFIED):
+            return ""
+        return f", if {' and '.join(operators)} {'is' if len(operators) == 1 else 'are'} as declared"
+
+    @property
     def loose(self) -> str:
         """A warning if the claim calls its bound exact and a worst case stays below it."""
         check = next(filter(_has_room, self.checks), None) if self.claim.tight else None

@@ -72,7 +72,7 @@ def is_ours(result: Result) -> bool:
 
 def verdict_words(result: Result) -> str:
     """The verdict as people see it.  A statement from memory is never called refuted."""
-    return RECOLLECTION_FAILS if standing(result) is Standing.RECALLED else result.verdict.value
+    return RECOLLECTION_FAILS if standing(result) is Standing.RECALLED else result.verdict.value + result.condition
 
 
 def amounts_to(result: Result) -> str:

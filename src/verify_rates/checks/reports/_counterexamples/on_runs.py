@@ -11,7 +11,7 @@ import numpy as np
 from verify_rates.checks.by_runs.runs import first_point, measure_from, problem_of, recipe
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.tape import Recorder, Tape, array_text, outcomes, require_small, taped
-from verify_rates.checks.reports._counterexamples.words import DRAWN, defined
+from verify_rates.checks.reports._counterexamples.words import DRAWN, OF_RUNS, defined
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.compressors.common import Identity, RandK, TopK
 from verify_rates.solvers.engine.arrays import state_of, world_of
@@ -128,6 +128,7 @@ def _formulas(plan: Plan) -> dict[str, str]:
         "full_grad": f"X_STAR = {array_text(x_star)}\n{_functions(problem, x_star)}",
         "noise": f"def noise():\n    return {noise}",
         "optimum": "def optimum():\n    return X_STAR",
+        **OF_RUNS,
     }
     if compressor := _compressor(plan):
         own["compress"] = compressor

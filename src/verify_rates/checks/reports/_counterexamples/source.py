@@ -6,6 +6,7 @@ import ast
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
+from verify_rates.checks.reports._counterexamples.words import OPERATE, name_in_script
 from verify_rates.solvers.traced.graph import DECISIONS, FUNCTIONS, SIGNS, Graph, Node
 
 LONGEST_INLINE = 60  # characters; a longer expression gets a line of its own
@@ -16,7 +17,11 @@ ROUNDINGS = {"floor": "math.floor", "ceil": "math.ceil", "trunc": "math.trunc", 
 
 def words_in(graphs: Sequence[Graph]) -> set[str]:
     """The words that the graphs call."""
-    return {node.op for graph in graphs for node in graph.nodes if _is_word(node)}
+    return {_word(graph, node) for graph in graphs for node in graph.nodes if _is_word(node)}
+
+
+def _word(graph: Graph, node: Node) -> str:
+    return name_in_script(graph.nodes[node.args[1]].value) if node.op == OPERATE else node.op
 
 
 def _is_word(node: Node) -> bool:
@@ -66,7 +71,7 @@ class _Writer:
                 if tails:
                     return [*lines, *self._branch(node, heads, tails, i, known)]
                 continue
-            known[i] = self._expression(node, [known[argument] for argument in node.args])
+            known[i] = self._call(graph, node, known)
             has_effect = _is_word(node) and node.op not in PURE_WORDS
             is_shared = uses[i] > 1 and node.op not in LEAVES
             if has_effect or is_shared or (uses[i] and len(known[i]) > LONGEST_INLINE):
@@ -83,6 +88,13 @@ class _Writer:
             heads, tails = tails, heads
         taken = self.lines(heads, i + 1, dict(known))
         return [f"if {condition}:", *_indented(taken), *self.lines(tails, i + 1, dict(known))]
+
+    def _call(self, graph: Graph, node: Node, known: dict[int, str]) -> str:
+        """An operator with a formula is called as a step calls it."""
+        if node.op != _word(graph, node):
+            v, _, more, numbers = node.args
+            node = node._replace(op=_word(graph, node), args=(v, *graph.nodes[more].args, *graph.nodes[numbers].args))
+        return self._expression(node, [known[argument] for argument in node.args])
 
     def _expression(self, node: Node, operands: list[str]) -> str:
         listed = ", ".join(operands)

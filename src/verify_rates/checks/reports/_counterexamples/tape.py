@@ -5,10 +5,11 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import cast
 
 import numpy as np
 
-from verify_rates.checks.reports._counterexamples.words import COMMON
+from verify_rates.checks.reports._counterexamples.words import COMMON, OPERATE, name_in_script
 from verify_rates.errors import Unsupported
 
 MOST_NUMBERS = 400_000  # in a script
@@ -78,7 +79,8 @@ class Recorder:
 
         def noted(*arguments: object) -> object:
             answer = word(*arguments)
-            self.tape.note("full_grad" if self.measures and name == "grad" else name, arguments, answer)
+            called = name_in_script(cast(str, arguments[1])) if name == OPERATE else name
+            self.tape.note("full_grad" if self.measures and name == "grad" else called, arguments, answer)
             return answer
 
         return noted

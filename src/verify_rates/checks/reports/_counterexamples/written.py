@@ -11,7 +11,7 @@ from verify_rates.checks.reports._counterexamples.on_instances import on_instanc
 from verify_rates.checks.reports._counterexamples.on_parabolas import on_parabolas
 from verify_rates.checks.reports._counterexamples.on_runs import on_run
 from verify_rates.checks.reports._counterexamples.source import function_text, words_in
-from verify_rates.checks.reports._counterexamples.words import COMMON, defined
+from verify_rates.checks.reports._counterexamples.words import COMMON, DRAW_WORKERS, defined
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.graph import Graph, Untraceable
 from verify_rates.solvers.traced.measure import all_graphs
@@ -131,7 +131,7 @@ def script_of(claim: Claim, witness: Json) -> str:
         _section("the problem", problem.code),
         _section("the operations of the method", usual, *defined(COMMON, words)),
         _section("the method and the left side", *_method(example, steps, measures)),
-        _section("the run", _run(example, "START =" in problem.code), NOTICE if steps_in_all >= LONG_RUN else ""),
+        _section("the run", _run(example, problem.code), NOTICE if steps_in_all >= LONG_RUN else ""),
         (SAMPLE.format(runs=problem.runs) if problem.runs else ENUMERATION)
         + "\n"
         + VERDICT.format(errors=STANDARD_ERRORS, **numbers),
@@ -189,7 +189,8 @@ def _start(example: Example) -> str:
     return f"State({', '.join(fields)})"
 
 
-def _run(example: Example, has_start: bool) -> str:
+def _run(example: Example, problem: str) -> str:
+    has_start, draws_workers = "START =" in problem, f"def {DRAW_WORKERS}()" in problem
     before, at_each_step, result = TAKEN[example.take]
     lines = [
         '"""The left side of the bound in one run.  Of several values, the one with the least mean counts."""',
@@ -198,6 +199,7 @@ def _run(example: Example, has_start: bool) -> str:
         "for t in range(STEPS):",
         "    h = hyper(t)",
         at_each_step and f"    {at_each_step}",
+        f"    {DRAW_WORKERS}()" * draws_workers,
         "    s = step(s, h, t)",
         f"return {result}",
     ]
