@@ -14,9 +14,11 @@ from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, best_finding
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.worst_case.question import Question
+from verify_rates.theory.worst_case.solution import one_thread
 
 
 class Found(NamedTuple):
@@ -50,8 +52,13 @@ def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:
 
 def search(question: Question, take: Take, one_matrix: bool, seconds: float) -> Found:
     """Within so many seconds of CPU time.  NoProof if there is not even a conjecture."""
-    clock = Clock(seconds)
     sketch = first_sketch(question, take, one_matrix)
+    load_solver()
+    with one_thread():
+        return _best(sketch, Clock(seconds))
+
+
+def _best(sketch: Sketch, clock: Clock) -> Found:
     name = integer_of(sketch.question)
     if name == "H":
         with suppress(NoProof, Unsupported):

@@ -7,15 +7,23 @@ from __future__ import annotations
 import itertools
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import NamedTuple
 
 import numpy as np
 from flint import fmpq
+from scipy import sparse
 
-from verify_rates.theory.lyapunov._prove_theorem.barrier import Iterate, interior_point, symmetric
+from verify_rates.theory.formulas.field import check_time
+from verify_rates.theory.lyapunov._prove_theorem.barrier import (
+    Blocks,
+    Iterate,
+    interior_point,
+    place_in_triangle,
+    triangle_size,
+)
 from verify_rates.theory.lyapunov._prove_theorem.family import Family, Scales
 from verify_rates.theory.lyapunov._prove_theorem.linear import (
     UNIT,
@@ -47,7 +55,7 @@ MAX_DENOMINATOR, KERNEL_TOLERANCE = 32, 2e-4  # of a vector in a kernel
 ROUNDING = 1e-13  # smaller coefficients are 0
 MAX_CONSTANT = 200  # times its guess
 DIGITS = (4, 7, 11)  # of the free numbers; the fewest that pass are kept
-MAX_ENTRIES = 3 * 10**7  # of the program in doubles
+MAX_ENTRIES = 10**7  # of the program in doubles, without its zeros
 
 
 def settled(scales: Scales) -> list[Exponents]:
@@ -84,14 +92,11 @@ class _Coefficient(NamedTuple):
 
 class _Program(NamedTuple):
     solutions: Solutions
-    groups: list[np.ndarray]
-    coefficients: list[list[_Coefficient]]  # of each group; limits of the constants may follow them
+    blocks: Blocks
+    coefficients: list[_Coefficient]  # of the first blocks; limits of the constants may follow them
 
-    def relaxed(self, amount: float) -> list[np.ndarray]:
-        groups = [group.copy() for group in self.groups]
-        for group, own in zip(groups, self.coefficients, strict=True):
-            group[-1, : len(own)] += amount * np.eye(group.shape[-1])
-        return groups
+    def relaxed(self, amount: float) -> Blocks:
+        return self.blocks.relaxed(amount, len(self.coefficients))
 
 
 class Ansatz:
@@ -166,23 +171,31 @@ class Ansatz:
 
     # --- in doubles --------------------------------------------------------------------------------------------------
 
-    def _bernstein(self, matrix: Scaled, basis: np.ndarray) -> np.ndarray:
-        """(*places, order, order, free unknowns).  It sets the degrees of the matrix."""
+    def _in_powers(self, matrix: Scaled, basis: sparse.csr_array) -> tuple[np.ndarray, np.ndarray]:
+        """The free unknowns that a matrix has, and its table: (*exponents, entries of the triangle, those unknowns)."""
+        order = len(matrix.piece.alive)
         column = {k: j for j, k in enumerate(matrix.piece.alive)}
-        terms = [
-            (*exponents, column[i], column[j], self._numbers[unknown], float(c))
-            for (i, j), entry in matrix.entries.items()
-            for (unknown, exponents), c in entry.items()
-        ]
-        table = np.array(terms).reshape(-1, self.family.count + 4)
-        places = table[:, :-1].astype(int)
-        shape = (*places[:, :-3].max(axis=0, initial=0) + 1, len(column), len(column), basis.shape[1])
-        if math.prod(shape) > MAX_ENTRIES:
+        terms = []
+        for (i, j), entry in matrix.entries.items():
+            place = place_in_triangle(column[i], column[j], order)
+            terms += [
+                (*exponents, place, self._numbers[unknown], float(c)) for (unknown, exponents), c in entry.items()
+            ]
+        table = np.array(terms).reshape(-1, self.family.count + 3)
+        places, unknowns = table[:, :-2].astype(int), table[:, -2].astype(int)
+        shape = (*places[:, :-1].max(axis=0, initial=0) + 1, triangle_size(order))
+        rows = np.ravel_multi_index(tuple(places.T), shape)
+        powers = sparse.csr_array((table[:, -1], (rows, unknowns)), (math.prod(shape), basis.shape[0])) @ basis
+        powers.data[np.abs(powers.data) < ROUNDING] = 0
+        powers.eliminate_zeros()
+        active = np.unique(powers.indices)
+        if math.prod(shape) * len(active) > MAX_ENTRIES:
             raise NoProof("the polynomials have too many terms")
-        powers = np.zeros(shape)
-        np.add.at(powers, tuple(places[:, :-1].T), table[:, -1:] * basis[places[:, -1]])
-        powers[np.abs(powers) < ROUNDING] = 0
-        used = np.argwhere(powers.any(axis=(-1, -2, -3))).max(axis=0, initial=0)
+        return active, powers[:, active].toarray().reshape(*shape, len(active))
+
+    def _bernstein(self, matrix: Scaled, powers: np.ndarray) -> np.ndarray:
+        """The same table in Bernstein coefficients.  It sets the degrees of the matrix."""
+        used = np.argwhere(powers.any(axis=(-1, -2))).max(axis=0, initial=0)
         matrix.degrees = tuple(int(degree + self.elevation * (degree > 0)) for degree in used)
         coefficients = powers[tuple(slice(degree + 1) for degree in used)]
         for axis, degree in enumerate(matrix.degrees):
@@ -209,40 +222,45 @@ class Ansatz:
                     rows[i][unknown] += vector[j] * c * bernstein_share(exponents, matrix.degrees, place)
         self.equations += rows.values()
 
-    def _coefficients(self, basis: np.ndarray) -> Iterator[tuple[_Coefficient, np.ndarray]]:
-        """Without their rows of zeros.  Where only the diagonal is 0, the row gets equations."""
-        for matrix in self.matrices:
-            coefficients = self._bernstein(matrix, basis)
-            alive = np.array(matrix.piece.alive)
-            for place in indices(matrix.degrees):
-                own = symmetric(np.moveaxis(coefficients[place], -1, 0))
-                present = np.abs(own).max(axis=0) > ROUNDING
-                kept = np.diag(present)
-                for column in alive[present.any(axis=0) & ~kept]:
-                    self._row_vanishes(matrix, place, column)
-                kept = kept & ~np.isin(alive, matrix.dependent.get((matrix.degrees, place), []))
-                if kept.any():
-                    yield _Coefficient(matrix, place, list(alive[kept])), own[:, kept][:, :, kept]
+    def _coefficients(self, matrix: Scaled, basis: sparse.csr_array) -> tuple[list[_Coefficient], sparse.csr_array]:
+        """Its blocks without their rows of zeros.  Where only the diagonal is 0, the row gets equations."""
+        active, powers = self._in_powers(matrix, basis)
+        coefficients = self._bernstein(matrix, powers)
+        is_present = np.abs(coefficients).max(axis=-1, initial=0) > ROUNDING
+        is_kept = np.zeros_like(is_present)
+        alive = matrix.piece.alive
+        entries = list(itertools.combinations_with_replacement(alive, 2))
+        labels = []
+        for place in indices(matrix.degrees):
+            present = set(itertools.compress(entries, is_present[place]))
+            for column in sorted({k for entry in present for k in entry if (k, k) not in present}):
+                self._row_vanishes(matrix, place, column)
+            dependent = matrix.dependent.get((matrix.degrees, place), [])
+            if kept := [k for k in alive if (k, k) in present and k not in dependent]:
+                labels.append(_Coefficient(matrix, place, kept))
+                is_kept[place] = [i in kept and j in kept for i, j in entries]
+        own = sparse.csr_array(coefficients[is_kept])
+        return labels, sparse.csr_array((own.data, active[own.indices], own.indptr), (own.shape[0], basis.shape[1]))
 
     def _program(self) -> _Program:
         known = -1
         while known < len(self.equations):
             known = len(self.equations)
             solved = solutions(self.unknowns, self.equations)
-            by_order = defaultdict(list)
-            labels = defaultdict(list)
-            entries = 0
-            for label, coefficient in self._coefficients(solved.basis):
-                by_order[len(label.columns)].append(coefficient)
-                labels[len(label.columns)].append(label)
-                entries += coefficient.size
-                if entries > MAX_ENTRIES:
+            basis = sparse.csr_array(solved.basis)
+            labels, tables = [], []
+            for matrix in self.matrices:
+                check_time()
+                own_labels, table = self._coefficients(matrix, basis)
+                labels += own_labels
+                tables.append(table)
+                if sum(table.nnz for table in tables) > MAX_ENTRIES:
                     raise NoProof("the polynomials have too many terms")
         for unknown, guess in self.guesses.items():
             limit = MAX_CONSTANT * guess * solved.basis[self._numbers[UNIT]] - solved.basis[self._numbers[unknown]]
-            by_order[1].append(limit[:, None, None])
-        groups = [np.stack(matrices, axis=1) for matrices in by_order.values()]
-        return _Program(solved, groups, [labels[order] for order in by_order])
+            tables.append(sparse.csr_array(limit[None, :]))
+        orders = [len(label.columns) for label in labels] + [1] * len(self.guesses)
+        return _Program(solved, Blocks(orders, sparse.vstack(tables, format="csr")), labels)
 
     def _interior(self) -> tuple[_Program, Iterate]:
         """Rows that vanish in every proof become equations."""
@@ -253,8 +271,10 @@ class Ansatz:
             if not (first and second):
                 break
             known = len(self.equations)
-            slacks = zip(program.coefficients, first.slacks(), second.slacks(), strict=True)
-            compared = list(itertools.chain(*(zip(*one, strict=False) for one in slacks)))
+            compared = []
+            for label, old, new in zip(program.coefficients, first.slacks(), second.slacks(), strict=False):
+                order = len(label.columns)
+                compared.append((label, old[:order, :order], new[:order, :order]))
             for (matrix, place, columns), old, new in compared:
                 for column in np.array(columns)[np.diag(new) < SHRUNK * np.diag(old)]:
                     self._row_vanishes(matrix, place, column)
@@ -272,7 +292,7 @@ class Ansatz:
         basis = program.solutions.basis
         rows = [basis[self._numbers[unknown], :-1] / guess for unknown, guess in self.guesses.items()]
         cost = np.sum(rows, axis=0) if np.any(rows) else None
-        best = interior_point(program.groups, cost, near=centre) or interior_point(program.groups, cost)
+        best = interior_point(program.blocks, cost, near=centre) or interior_point(program.blocks, cost)
         if best is None:
             raise NoProof("the polynomials leave no room for rounding")
         for digits in DIGITS:
@@ -294,6 +314,8 @@ class Ansatz:
 def _kernel(old: np.ndarray, new: np.ndarray) -> dict[int, list[fmpq]]:
     """Simple vectors along which a slack shrinks with the relaxation, by their pivots.  A tight bound leaves them."""
     values, vectors = np.linalg.eigh(new)
+    if values[0] >= RELAXED:
+        return {}
     rows = vectors[:, (values < RELAXED) & (values < SHRUNK * np.linalg.eigvalsh(old))].T
     pivots = []
     for k in range(len(rows)):

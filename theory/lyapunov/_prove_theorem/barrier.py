@@ -1,20 +1,27 @@
 """An interior-point method for many small matrices: their analytic centre, or a point near the least cost.
 
+The program has unknowns y and blocks ``S_b(y) = M_b0 + sum_k y_k M_bk``, which must all be positive definite.  Its
+analytic centre is the y with the largest product of their determinants.  For the blocks y and 1 - y, that is 1/2.
+
 The solvers of a rate at numbers return an optimum.  Here the centre itself is wanted, with the scaling of every slack,
-and each solve starts from the one before.  A group is an array (unknowns + 1, matrices, order, order), whose last slice
-is the constant.  The directions are those of Nesterov and Todd, with Mehrotra's corrector.
+and each solve starts from the one before.  The directions are those of Nesterov and Todd, with Mehrotra's corrector.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, cached_property
 from typing import NamedTuple
 
 import numpy as np
-from scipy.linalg import qr, solve_triangular
+from scipy import sparse
+from scipy.linalg import lapack, qr
 
+from verify_rates.support.later import later
 from verify_rates.theory.formulas.field import check_time
+
+with later():
+    from verify_rates.theory.lyapunov._prove_theorem import blocks
 
 GAP = 0.03  # relative, of the cost
 FIRST_SLACK = 1e3
@@ -26,168 +33,213 @@ RESIDUAL = 0.02  # over the least slack
 OFF_CENTRE = 0.1
 LEAST_CENTRING = 0.05
 REGULARISATION = 1e-11
-Groups = Sequence[np.ndarray]
+MOST_GROWTH = 1e6  # of a Cholesky factor's inverse; beyond, the normal equations have lost too many digits
+TINY = np.finfo(float).tiny
 
 
 class Iterate(NamedTuple):
-    """The unknowns, and for each group R and v with ``R S R' = diag(v) = R^-T X R^-1`` for slacks S and duals X."""
+    """The unknowns, and for each block R and v with ``R S R' = diag(v) = R^-T X R^-1`` for its slack S and dual X.
+
+    Smaller blocks are padded to the largest order, R with the identity and v with ones.
+    """
 
     y: np.ndarray
-    scalings: list[np.ndarray]
-    values: list[np.ndarray]
+    scalings: np.ndarray
+    values: np.ndarray
     inverse_root: np.ndarray  # of the barrier's Hessian
 
-    def slacks(self) -> list[np.ndarray]:
-        """Of each group."""
-        roots = [np.linalg.inv(R) * np.sqrt(v)[:, None, :] for R, v in zip(self.scalings, self.values, strict=True)]
-        return [root @ turned(root) for root in roots]
+    def slacks(self) -> np.ndarray:
+        """Of all blocks, padded."""
+        roots = np.linalg.inv(self.scalings) * np.sqrt(self.values)[:, None, :]
+        return roots @ np.swapaxes(roots, 1, 2)
 
 
-def turned(matrices: np.ndarray) -> np.ndarray:
-    """Their transposes."""
-    return np.swapaxes(matrices, -1, -2)
+def triangle_size(order: int) -> int:
+    """The number of entries that a block stores."""
+    return order * (order + 1) // 2
 
 
-def symmetric(triangles: np.ndarray) -> np.ndarray:
-    """The matrices with these upper triangles."""
-    return triangles + turned(np.triu(triangles, 1))
+def place_in_triangle(i: int, j: int, order: int) -> int:
+    """Of entry (i, j) with i <= j, row by row."""
+    return triangle_size(order) - triangle_size(order - i) + j - i
 
 
-@cache
-def _triangle(order: int) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    i, j = np.triu_indices(order)
-    return i, j, np.where(i == j, 1, np.sqrt(2))
+class Blocks:
+    """The ``table`` has a row for each entry of their upper triangles.  Its last column is the constant."""
 
+    def __init__(self, orders: Sequence[int], table: sparse.csr_array) -> None:
+        self.orders = np.array(orders, np.int64)
+        self.table = table
+        self.count = table.shape[1] - 1  # of the unknowns
+        self.is_used = np.arange(self.orders.max()) < self.orders[:, None]  # in padded values
+        self.sizes = self.orders * (self.orders + 1) // 2
+        block, i = np.nonzero(self.is_used)
+        left = self.orders[block] - i
+        self.diagonal = np.cumsum(self.sizes)[block] - left * (left + 1) // 2  # the rows of the diagonal entries
+        self._rows, self._places = table.indptr.astype(np.int64), table.indices.astype(np.int64)
+        self.pattern = blocks.Pattern(self.orders, np.zeros(len(orders) + 1, np.int64), np.zeros(table.nnz, np.uint32))
+        blocks.find_active(self.pattern, self._rows, self._places, np.full(self.count + 1, -1))
+        self._scaled_size = int(self.sizes @ np.diff(self.pattern.starts))
 
-def _flat(groups: Groups) -> np.ndarray:
-    parts = []
-    for group in groups:
-        i, j, weights = _triangle(group.shape[-1])
-        parts.append((group[..., i, j] * weights).reshape(*group.shape[:-3], -1))
-    return np.concatenate(parts, axis=-1)
+    def relaxed(self, amount: float, first: int | None = None) -> Blocks:
+        """With so much more on the diagonals of the first blocks, or of all."""
+        rows = self.diagonal[: self.orders[:first].sum()]
+        places = rows, np.full(len(rows), self.count)
+        more = sparse.csr_array((np.full(len(rows), amount), places), shape=self.table.shape)
+        return Blocks(list(self.orders), self.table + more)
 
+    def scaled(self, scalings: np.ndarray) -> np.ndarray:
+        """``R M R'`` for each block and each of its active unknowns."""
+        scaled = np.zeros(self._scaled_size)
+        blocks.scale(self.pattern, self._rows, self._places, self.table.data, scalings, scaled)
+        return scaled
 
-def _diagonal(values: np.ndarray) -> np.ndarray:
-    return values[:, :, None] * np.eye(values.shape[1])
+    def with_diagonals(self, values: np.ndarray) -> np.ndarray:
+        """The vector of the blocks that have these diagonals, and nothing else."""
+        vector = np.zeros(self.table.shape[0])
+        vector[self.diagonal] = values
+        return vector
+
+    @cached_property
+    def places_of_scaled(self) -> tuple[np.ndarray, np.ndarray]:
+        """The entry and the unknown of each number that :meth:`scaled` returns."""
+        counts = np.diff(self.pattern.starts)
+        sizes = np.repeat(self.sizes, counts)
+        first_entries = np.repeat(np.cumsum(self.sizes) - self.sizes, counts)
+        entries = np.arange(sizes.sum()) + np.repeat(first_entries - (np.cumsum(sizes) - sizes), sizes)
+        return entries, np.repeat(self.pattern.active[: len(sizes)], sizes)
 
 
 class _Newton:
-    """The linear system at one iterate, in the scaling where slacks and duals are equal and diagonal."""
+    """The linear system at one iterate, in the scaling where slacks and duals are equal and diagonal.
 
-    def __init__(self, groups: Groups, cost: np.ndarray, point: Iterate) -> None:
-        self.values = point.values
-        rows = _flat([R @ group @ turned(R) for R, group in zip(point.scalings, groups, strict=True)])
-        self.A = rows[:-1]
-        self.here = _flat(list(map(_diagonal, self.values)))
-        self.gap = float(self.here @ self.here)
-        self.mu = self.gap / sum(v.size for v in self.values)
-        self.primal = point.y @ self.A + rows[-1] - self.here
-        self.dual = cost - self.A @ self.here
-        eye = np.eye(len(cost))
-        norms = np.linalg.norm(self.A, axis=1) + np.finfo(float).tiny
-        stacked = np.vstack([self.A.T / norms, REGULARISATION * eye])
-        root = qr(stacked, mode="raw", overwrite_a=True, check_finite=False)[1]
-        self.inverse_root = solve_triangular(root, eye, check_finite=False) / norms[:, None]
+    The matrix A has a column for each unknown: all its scaled blocks.
+    """
+
+    def __init__(self, program: Blocks, cost: np.ndarray, point: Iterate) -> None:
+        self.program = program
+        self.padded = point.values
+        self.values = point.values[program.is_used]
+        self.scaled = program.scaled(point.scalings)
+        self.here = program.with_diagonals(self.values)
+        self.gap = float(self.values @ self.values)
+        self.mu = self.gap / len(self.values)
+        self.primal = self._times(point.y, constant=1.0) - self.here
+        self.dual = cost - self._transposed_times(self.here)
+        self.inverse_root = self._inverse_root() if program.count else np.zeros((0, 0))
+
+    def _times(self, y: np.ndarray, constant: float = 0.0) -> np.ndarray:
+        product = np.zeros(len(self.here))
+        blocks.add_product(self.program.pattern, self.scaled, np.concatenate((y, [constant])), product, False)
+        return product
+
+    def _transposed_times(self, vector: np.ndarray) -> np.ndarray:
+        product = np.zeros(self.program.count + 1)
+        blocks.add_product(self.program.pattern, self.scaled, product, vector, True)
+        return product[:-1]
+
+    def _inverse_root(self) -> np.ndarray:
+        """Of A'A.  Cholesky's factor is quick, and that of QR keeps twice the digits."""
+        count = self.program.count
+        gram = np.zeros((count + 1, count + 1))
+        blocks.add_gram(self.program.pattern, self.scaled, gram)
+        gram = gram + gram.T
+        norms = np.sqrt(np.diag(gram)[:-1]) + TINY
+        root, has_failed = lapack.dpotrf(gram[:-1, :-1] / norms / norms[:, None])
+        if not has_failed:
+            inverse, _ = lapack.dtrtri(root)
+            if np.abs(inverse).max() < MOST_GROWTH:
+                return inverse / norms[:, None]
+        stacked = np.zeros((len(self.here) + count, count + 1), order="F")
+        stacked[self.program.places_of_scaled] = self.scaled
+        stacked = stacked[:, :-1]
+        stacked /= norms
+        stacked[-count:] = REGULARISATION * np.eye(count)
+        inverse, _ = lapack.dtrtri(qr(stacked, mode="raw", overwrite_a=True, check_finite=False)[1])
+        return inverse / norms[:, None]
 
     @property
     def is_feasible(self) -> bool:
-        return bool(np.abs(self.primal).max() < RESIDUAL * min(v.min() for v in self.values))
+        return bool(np.abs(self.primal).max() < RESIDUAL * self.values.min())
 
     @property
     def is_centred(self) -> bool:
-        return all(np.abs(v**2 / self.mu - 1).max() < OFF_CENTRE for v in self.values)
+        return bool(np.abs(self.values**2 / self.mu - 1).max() < OFF_CENTRE)
 
     @property
     def dual_residual(self) -> float:
         return float(np.linalg.norm(self.dual @ self.inverse_root) / self.mu**0.5)
 
-    def _matrices(self, vector: np.ndarray) -> list[np.ndarray]:
-        groups = []
-        first = 0
-        for v in self.values:
-            i, j, weights = _triangle(v.shape[1])
-            group = np.zeros((*v.shape, v.shape[1]))
-            group[:, i, j] = group[:, j, i] = vector[first : first + len(v) * len(i)].reshape(len(v), -1) / weights
-            groups.append(group)
-            first += len(v) * len(i)
-        return groups
+    def longest(self, move: np.ndarray, most: float) -> float:
+        """The length at which a move reaches the border, or ``most``."""
+        return blocks.longest(self.program.orders, self.padded, move, most)
 
-    def longest(self, move: Groups) -> float:
-        """The length at which a move reaches the border."""
-        scaled = (M / np.sqrt(v[:, :, None] * v[:, None, :]) for M, v in zip(move, self.values, strict=True))
-        least = min((M if M.shape[-1] == 1 else np.linalg.eigvalsh(M)).min() for M in scaled)
-        return float(1 / max(-least, REGULARISATION))
-
-    def direction(self, aim: np.ndarray) -> tuple[np.ndarray, list[np.ndarray], list[np.ndarray]]:
+    def direction(self, aim: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
         """The moves of the unknowns, the slacks and the duals, with one step of refinement."""
-        dy = np.zeros(len(self.A))
+        dy, dS = np.zeros(self.program.count), self.primal
         for _ in range(2):
-            dy += self.inverse_root @ ((self.A @ (aim - self.primal - dy @ self.A) - self.dual) @ self.inverse_root)
-        dS = dy @ self.A + self.primal
-        return dy, self._matrices(dS), self._matrices(aim - dS)
+            dy += self.inverse_root @ ((self._transposed_times(aim - dS) - self.dual) @ self.inverse_root)
+            dS = self._times(dy) + self.primal
+        return dy, dS, aim - dS
 
     def centring(self, share: float = 1.0) -> np.ndarray:
-        return _flat([_diagonal(share * self.mu / v - v) for v in self.values])
+        return self.program.with_diagonals(share * self.mu / self.values - self.values)
 
     def corrected(self) -> np.ndarray:
         _, dS, dX = self.direction(-self.here)
-        share = max(LEAST_CENTRING, (1 - min(1, self.longest(dS), self.longest(dX))) ** 2)
-        if share >= 1 / 2:
-            return self.centring(share)
-        moves = zip(self.values, dS, dX, strict=True)
-        return self.centring(share) - _flat([(S @ X + X @ S) / (v[:, :, None] + v[:, None, :]) for v, S, X in moves])
+        share = max(LEAST_CENTRING, (1 - self.longest(dX, self.longest(dS, 1.0))) ** 2)
+        aim = self.centring(share)
+        if share < 1 / 2:
+            blocks.subtract_second_order(self.program.orders, self.padded, dS, dX, aim)
+        return aim
 
 
-def _first(groups: Groups, cost: np.ndarray | None, near: Iterate | None) -> Iterate:
+def _first(program: Blocks, cost: np.ndarray | None, near: Iterate | None) -> Iterate:
     if near is None:
-        values = [np.ones(group.shape[1:3]) for group in groups]
-        scalings = [_diagonal(v) / np.sqrt(FIRST_SLACK) for v in values]
-        return Iterate(np.zeros(len(groups[0]) - 1), scalings, values, np.zeros(0))
+        values = np.ones(program.is_used.shape)
+        diagonals = np.where(program.is_used, FIRST_SLACK**-0.5, 1.0)
+        return Iterate(np.zeros(program.count), diagonals[:, :, None] * np.eye(values.shape[1]), values, np.zeros(0))
     if cost is None:
         return near
-    widening = 10 * abs(cost @ near.y) / sum((v**2).sum() for v in near.values) or 1.0  # of the gap; the slacks stay
-    scalings = [R * widening**0.25 for R in near.scalings]
-    return near._replace(scalings=scalings, values=[v * widening**0.5 for v in near.values])
+    widening = 10 * abs(cost @ near.y) / (near.values[program.is_used] ** 2).sum() or 1.0  # of the gap; the slacks stay
+    factors = np.where(program.is_used, widening, 1.0)
+    return near._replace(scalings=near.scalings * factors[:, :, None] ** 0.25, values=near.values * factors**0.5)
 
 
-def _moved(point: Iterate, dy: np.ndarray, dS: Groups, dX: Groups) -> Iterate:
-    scalings, values = [], []
-    for R, v, S, X in zip(point.scalings, point.values, dS, dX, strict=True):
-        of_slack = np.linalg.cholesky(_diagonal(v) + S)
-        of_dual = np.linalg.cholesky(_diagonal(v) + X)
-        if v.shape[1] == 1:
-            U, singular = np.ones_like(S), (of_dual * of_slack)[:, 0]
-        else:
-            U, singular, _ = np.linalg.svd(turned(of_dual) @ of_slack)
-        scalings.append(turned(U) @ turned(of_dual) @ R / np.sqrt(singular)[:, :, None])
-        values.append(singular)
-    return Iterate(point.y + dy, scalings, values, point.inverse_root)
-
-
-def _walk(groups: Groups, cost: np.ndarray | None, point: Iterate, steps: int) -> Iterate | None:
+def _walk(program: Blocks, cost: np.ndarray | None, point: Iterate, steps: int) -> Iterate | None:
     stalls = 0
     for _ in range(steps):
         check_time()
-        newton = _Newton(groups, np.zeros(len(point.y)) if cost is None else cost, point)
+        newton = _Newton(program, np.zeros(program.count) if cost is None else cost, point)
         is_near = cost is None or (newton.gap < GAP * abs(cost @ point.y) and newton.dual_residual < 1)
         has_arrived = is_near and newton.is_feasible
         if has_arrived and newton.is_centred and (cost is not None or newton.dual_residual < OFF_CENTRE):
             return point._replace(inverse_root=newton.inverse_root * newton.mu**0.5)
         dy, dS, dX = newton.direction(newton.centring() if has_arrived else newton.corrected())
-        primal_length, dual_length = (min(1, TO_BORDER * newton.longest(move)) for move in (dS, dX))
+        primal_length, dual_length = (TO_BORDER * newton.longest(move, 1 / TO_BORDER) for move in (dS, dX))
         stalls = stalls + 1 if primal_length < STALL else 0
         if stalls > MAX_STALLS or not np.isfinite(dy).all():
             break
-        point = _moved(point, primal_length * dy, [primal_length * S for S in dS], [dual_length * X for X in dX])
+        point = Iterate(point.y + primal_length * dy, point.scalings.copy(), point.values.copy(), point.inverse_root)
+        if not blocks.rescale(program.orders, point.scalings, point.values, primal_length * dS, dual_length * dX):
+            break
     return None
 
 
 def interior_point(
-    groups: Groups, cost: np.ndarray | None = None, near: Iterate | None = None, steps: int = MAX_STEPS
+    program: Blocks, cost: np.ndarray | None = None, near: Iterate | None = None, steps: int = MAX_STEPS
 ) -> Iterate | None:
-    """None if none is found."""
-    try:
-        with np.errstate(all="ignore"):
-            return _walk(groups, cost, _first(groups, cost, near), steps)
-    except np.linalg.LinAlgError:
-        return None
+    """None if none is found.
+
+    >>> between = Blocks([1, 1], sparse.csr_array([[1.0, 0.0], [-1.0, 1.0]]))
+    >>> interior_point(between).y.round(1)
+    array([0.5])
+    """
+    with np.errstate(all="ignore"):
+        return _walk(program, cost, _first(program, cost, near), steps)
+
+
+@cache
+def load_solver() -> None:
+    """Its first use on a machine compiles it, which a search must not pay for out of its own time."""
+    interior_point(Blocks([1], sparse.csr_array([[1.0, 1.0]])), cost=np.ones(1))

@@ -14,8 +14,16 @@ from typing import NamedTuple
 
 import numpy as np
 from flint import fmpq
+from scipy import sparse
 
-from verify_rates.theory.lyapunov._prove_theorem.barrier import MAX_STEPS, Iterate, interior_point, symmetric
+from verify_rates.theory.lyapunov._prove_theorem.barrier import (
+    MAX_STEPS,
+    Blocks,
+    Iterate,
+    interior_point,
+    place_in_triangle,
+    triangle_size,
+)
 from verify_rates.theory.lyapunov._prove_theorem.linear import (
     UNIT,
     Linear,
@@ -52,16 +60,29 @@ class Centre(NamedTuple):
     Attributes
     ----------
     logs : of the point's coordinates.
-    roots : for each piece, a root of its slack's inverse.
-    values, sizes : of all unknowns.  The sizes of the diagonal entries follow theirs.
+    orders : of the pieces.
+    values, sizes : of all unknowns.
     """
 
     iterate: Iterate
     logs: np.ndarray
-    diagonals: list[np.ndarray]
-    roots: list[np.ndarray]
+    orders: list[int]
     values: np.ndarray
     sizes: np.ndarray
+
+    def diagonals(self) -> list[np.ndarray]:
+        """Of each piece's slack."""
+        padded = np.diagonal(self.iterate.slacks(), axis1=1, axis2=2)
+        return [diagonal[:order] for diagonal, order in zip(padded, self.orders, strict=True)]
+
+    def root(self, piece: int) -> np.ndarray:
+        """Of the inverse of a piece's slack."""
+        order = self.orders[piece]
+        return self.iterate.scalings[piece, :order, :order] / np.sqrt(self.iterate.values[piece, :order, None])
+
+    def all_sizes(self) -> np.ndarray:
+        """Those of the unknowns, and then those of the diagonal entries."""
+        return np.concatenate([self.sizes, *self.diagonals()])
 
 
 class Scales(NamedTuple):
@@ -143,18 +164,26 @@ class Family:
         self.unknowns = list(dict.fromkeys([UNIT, *(unknown for linear in self._linears for unknown, _ in linear)]))
         self._numbers = {unknown: k for k, unknown in enumerate(self.unknowns)}
         self.live = sorted((piece for piece in self.pieces if piece.alive), key=lambda piece: len(piece.alive))
-        self._tables = list(map(self._table, self.live))
+        self._orders = [len(piece.alive) for piece in self.live]
+        self._terms = np.array(list(self._all_terms()))
 
-    def _table(self, piece: Piece) -> np.ndarray:
-        """For each term: its unknown, its row, its column, its coefficient and its exponents."""
-        column = {k: j for j, k in enumerate(piece.alive)}
-        return np.array(
-            [
-                (self._numbers[unknown], column[i], column[j], float(c), *exponents)
-                for (i, j), entry in piece.entries.items()
-                for (unknown, exponents), c in entry.items()
-            ]
-        )
+    def _all_terms(self) -> Iterator[tuple[float, ...]]:
+        """For each: its entry among those of all pieces, its unknown, its coefficient and its exponents."""
+        first = 0
+        for piece, order in zip(self.live, self._orders, strict=True):
+            column = {k: j for j, k in enumerate(piece.alive)}
+            for (i, j), entry in piece.entries.items():
+                place = first + place_in_triangle(column[i], column[j], order)
+                for (unknown, exponents), c in entry.items():
+                    yield place, self._numbers[unknown], float(c), *exponents
+            first += triangle_size(order)
+
+    def _blocks_at(self, logs: np.ndarray, basis: np.ndarray) -> Blocks:
+        """The pieces at a point, in the free unknowns."""
+        entries, unknowns = self._terms[:, :2].T.astype(int)
+        values = self._terms[:, 2] * 2 ** (self._terms[:, 3:] @ logs)
+        shape = sum(map(triangle_size, self._orders)), len(self.unknowns)
+        return Blocks(self._orders, sparse.csr_array(sparse.coo_array((values, (entries, unknowns)), shape) @ basis))
 
     # --- centres -----------------------------------------------------------------------------------------------------
 
@@ -181,29 +210,19 @@ class Family:
         _, free, basis = solutions(self.unknowns, self._equations_at(point, prices or ()), sizes)
         cost = np.dot(list(prices.values()), basis[[self._numbers[one] for one in prices], :-1]) if prices else None
         logs = np.log2([float(x) for x in point])
-        by_order = defaultdict(list)
-        for piece, table in zip(self.live, self._tables, strict=True):
-            order = len(piece.alive)
-            rows, i, j = table[:, :3].T.astype(int)
-            triangles = np.zeros((len(table), order * order))
-            triangles[np.arange(len(table)), i * order + j] = table[:, 3] * 2 ** (table[:, 4:] @ logs)
-            matrices = symmetric((basis[rows].T @ triangles).reshape(-1, order, order))
-            matrices[-1] += relaxed * np.eye(order)
-            by_order[order].append(matrices)
-        groups = [np.stack(matrices, axis=1) for matrices in by_order.values()]
+        blocks = self._blocks_at(logs, basis)
+        if relaxed:
+            blocks = blocks.relaxed(relaxed)
         iterate = None
         if near:
             first = near.iterate._replace(y=near.values[[self._numbers[unknown] for unknown in free[:-1]]])
-            iterate = interior_point(groups, cost, first, MAX_STEPS if prices else WARM_STEPS)
-        iterate = iterate or interior_point(groups, cost)
+            iterate = interior_point(blocks, cost, first, MAX_STEPS if prices else WARM_STEPS)
+        iterate = iterate or interior_point(blocks, cost)
         if not iterate:
             raise NoProofAtPoint("at some parameters no V of this form has the bound")
-        diagonals = [np.diag(slack) for group in iterate.slacks() for slack in group]
-        scalings = zip(itertools.chain(*iterate.scalings), itertools.chain(*iterate.values), strict=True)
         values = basis @ np.append(iterate.y, 1)
         widths = np.linalg.norm(basis[:, :-1] @ iterate.inverse_root, axis=1)
-        own_sizes = np.concatenate([np.hypot(values, widths) + np.finfo(float).tiny, *diagonals])
-        return Centre(iterate, logs, diagonals, [R / np.sqrt(v)[:, None] for R, v in scalings], values, own_sizes)
+        return Centre(iterate, logs, self._orders, values, np.hypot(values, widths) + np.finfo(float).tiny)
 
     def value(self, unknown: Unknown, centre: Centre) -> float:
         """At a centre."""
@@ -232,7 +251,7 @@ class Family:
             second = self.centre(point, first, RELAXED / 16)
             vanishing = [
                 (piece, column)
-                for piece, old, new in zip(self.live, first.diagonals, second.diagonals, strict=True)
+                for piece, old, new in zip(self.live, first.diagonals(), second.diagonals(), strict=True)
                 for column, ratio in zip(piece.alive, new / old, strict=True)
                 if ratio < 1 / 2
             ]
@@ -294,7 +313,7 @@ class Family:
         """Exchange columns for vectors of the reading.  Returns whether any were."""
         has_changed = False
         for k, piece in enumerate(self.live):
-            roots = [centre.roots[k].copy() for centre in centres]
+            roots = [centre.root(k) for centre in centres]
             for _ in range(3 * len(piece.alive) - 3):
                 if not self._improve(piece, roots, centres):
                     break
@@ -316,6 +335,6 @@ class Family:
         slopes = []
         for depth, centre in zip(depths, centres, strict=True):
             deeper = ([k + (i == j) for i, k in enumerate(depth)] for j in range(self.count))
-            sizes = [self.centre(_at(point), centre).sizes for point in deeper]
-            slopes.append(np.log2(centre.sizes / np.array(sizes)).T)
+            sizes = [self.centre(_at(point), centre).all_sizes() for point in deeper]
+            slopes.append(np.log2(centre.all_sizes() / np.array(sizes)).T)
         return Scales(np.array(depths), np.array(slopes))

@@ -8,6 +8,7 @@ import math
 import operator
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
 from typing import NamedTuple
 
 import numpy as np
@@ -93,7 +94,8 @@ def as_laurent(linear: Linear, numbers: Mapping[Unknown, fmpq] | None = None) ->
     return {exponents: c for exponents, c in total.items() if c}
 
 
-def bernstein_basis(degrees: Sequence[int], index: Exponents) -> Laurent:
+@cache
+def bernstein_basis(degrees: Exponents, index: Exponents) -> Mapping[Exponents, fmpq]:
     """One of the polynomials."""
     factors = [
         {k + j: (-1) ** j * math.comb(n, k) * math.comb(n - k, j) for j in range(n - k + 1)}

@@ -16,6 +16,7 @@ from flint import fmpq
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, settled
+from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart, Cut
 from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
 from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, LetterProof
@@ -25,6 +26,7 @@ from verify_rates.theory.lyapunov._prove_theorem.system import System
 from verify_rates.theory.lyapunov._prove_theorem.tidying import tidied
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.worst_case.solution import one_thread
 
 MAX_SECONDS = 60.0  # of CPU time
 MAX_NEEDED_CUTS = 4  # in a row, for the limits of the step size
@@ -41,8 +43,9 @@ def prove(statement: RateStatement, seconds: float = MAX_SECONDS, divisors: Sequ
 
     The limits of the step size are divided by the first of the ``divisors`` that has a proof of the simplest form.
     """
+    load_solver()
     try:
-        with time_limit(seconds):
+        with time_limit(seconds), one_thread():
             return ladder(statement, divisors)
     except OutOfTime:
         raise NoProof(f"the search gave up after {seconds:g} s") from None

@@ -7,7 +7,7 @@ import math
 import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from fractions import Fraction
-from functools import reduce
+from functools import lru_cache, reduce
 from typing import NoReturn, TypeAlias
 
 import sympy as sp
@@ -114,7 +114,8 @@ class Sym(_InParameters):
     def _refuse(self, *_: object) -> NoReturn:
         raise Unsupported("a rate for all parameters, if the step is no rational function of them")
 
-    __float__ = __int__ = __round__ = __floor__ = __ceil__ = __rpow__ = _refuse
+    __float__ = __int__ = __index__ = __round__ = __floor__ = __ceil__ = __trunc__ = __rpow__ = _refuse
+    __floordiv__ = __rfloordiv__ = __mod__ = __rmod__ = __divmod__ = __rdivmod__ = _refuse
 
     def __repr__(self) -> str:
         return f"({self.top})/({self.bottom})"
@@ -216,7 +217,8 @@ def indices(degrees: Sequence[int]) -> Iterable[Exponents]:
     return itertools.product(*(range(degree + 1) for degree in degrees))
 
 
-def bernstein_share(exponents: Exponents, degrees: Sequence[int], index: Exponents) -> fmpq:
+@lru_cache(maxsize=2**16)
+def bernstein_share(exponents: Exponents, degrees: Exponents, index: Exponents) -> fmpq:
     """A Bernstein coefficient of a monomial."""
     return fmpq(math.prod(map(math.comb, index, exponents)), math.prod(map(math.comb, degrees, exponents)))
 
@@ -224,7 +226,7 @@ def bernstein_share(exponents: Exponents, degrees: Sequence[int], index: Exponen
 def _polynomial_sign(polynomial: fmpq_mpoly) -> int | None:
     terms = terms_of(polynomial)
     for elevation in range(MAX_ELEVATION + 1):
-        degrees = [int(degree) and int(degree) + elevation for degree in polynomial.degrees()]
+        degrees = tuple(int(degree) and int(degree) + elevation for degree in polynomial.degrees())
         coefficients = [
             sum(c * bernstein_share(exponents, degrees, index) for exponents, c in terms.items())
             for index in indices(degrees)
