@@ -115,22 +115,7 @@ class EventGraph:
 
     def letters(self) -> dict[str, str]:
         """The value and the meaning of the letters that a formula may have."""
-        c = self.costs
-        told = {"T_comp": f"{c.compute[0]:.6g} s for a gradient", "T_enc": f"{c.encode:.6g} s to compress"}
-        told |= {f"T_comp_{i}": f"{time:.6g} s for a gradient of worker {i}" for i, time in enumerate(c.compute)}
-        links = {"": ("", (c.latency, c.bandwidth))} | ({"_local": (" within a node", c.local)} if c.local else {})
-        links |= {
-            f"_{i}to{j}": (f" from {i} to {j}", link)
-            for i, row in enumerate(c.links or ())
-            for j, link in enumerate(row)
-            if i != j
-        }
-        for near, (place, (latency, bandwidth)) in links.items():
-            for k, time in enumerate(self._sizes, 1):
-                bits, number = time * c.bandwidth, f"_{k}" if len(self._sizes) > 1 else ""
-                told[f"T_tx{near}{number}"] = f"{bits / bandwidth:.6g} s to send {with_prefix(bits / 8, 'B')}{place}"
-            told[f"lat{near}"] = f"{latency:.6g} s of latency{place}"
-        return told
+        return _meanings(self.costs, self._sizes)
 
     def words(self, found: CycleRatio) -> tuple[str, str, int]:
         """The limit, a sentence about it, and the rounds under way on the cycle."""
@@ -147,6 +132,29 @@ class EventGraph:
             return "link", f"link: a link is never idle ({way}).", rounds
         overlap = f"with {rounds} rounds under way at once" if rounds > 1 else "and this chain repeats every round"
         return "feedback loop", f"feedback loop: each task waits for the one before it ({way}), {overlap}.", rounds
+
+
+def _meanings(c: Costs, transfers: Sequence[float]) -> dict[str, str]:
+    """Of the letters for these costs, and for transfers that take so many seconds."""
+
+    def lasting(time: float, what: str) -> str:
+        return f"{float(time):.6g} s {what}"
+
+    told = {"T_comp": lasting(c.compute[0], "for a gradient"), "T_enc": lasting(c.encode, "to compress")}
+    told |= {f"T_comp_{i}": lasting(time, f"for a gradient of worker {i}") for i, time in enumerate(c.compute)}
+    links = {"": ("", (c.latency, c.bandwidth))} | ({"_local": (" within a node", c.local)} if c.local else {})
+    links |= {
+        f"_{i}to{j}": (f" from {i} to {j}", link)
+        for i, row in enumerate(c.links or ())
+        for j, link in enumerate(row)
+        if i != j
+    }
+    for near, (place, (latency, bandwidth)) in links.items():
+        for k, time in enumerate(transfers, 1):
+            bits, number = float(time * c.bandwidth), f"_{k}" if len(transfers) > 1 else ""
+            told[f"T_tx{near}{number}"] = lasting(bits / bandwidth, f"to send {with_prefix(bits / 8, 'B')}{place}")
+        told[f"lat{near}"] = lasting(latency, f"of latency{place}")
+    return told
 
 
 def steps_shown(steps: int | None, per_round: int, tau: int) -> int:

@@ -11,7 +11,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from verify_rates.errors import nearest, whole
+from verify_rates.errors import UsageError, nearest, whole
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.traced.graph import Hyper
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from sympy import Expr
 
 with later():  # they need SymPy or NumPy
+    from verify_rates.theory.timeline._in_letters import in_letters
     from verify_rates.theory.timeline.algorithms import get_algorithm
     from verify_rates.theory.timeline.shared import shared_time_line
     from verify_rates.theory.timeline.stragglers import stragglers, varies
@@ -174,6 +175,8 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     Parameters
     ----------
     hyper : the method's hyper-parameters. Those without effect on time, such as gamma, may be left out.
+        ``{"H": "H", "tau": "tau"}`` keeps these two as letters, and ``compressor="topk:delta"`` or
+        ``bytes_share="delta"`` the compression.  The result is then a formula alone.
     compute : seconds of one gradient, a text such as "50ms", or a list with one time for each worker. A distribution
         such as "lognormal(mean=50ms, sigma=0.3)" draws every time independently. The result is then a simulated
         :class:`.stragglers.Stragglers`.
@@ -211,7 +214,13 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     >>> t = timeline("dd_ef_sgd", {"tau": 2}, compute="50ms", **network, size="400MB", bytes_share=0.01)
     >>> round(t.seconds_per_step, 6), t.limit, str(t.formula)
     (0.060667, 'feedback loop', 'Max(T_comp, T_tx, T_comp/3 + T_tx/3 + lat/3)')
+    >>> timeline("local_sgd", {"H": "H"}, compute="50ms", **network, size="400MB").formula
+    (H*T_comp + T_tx + lat)/H
     """
+    if _has_letters(hyper, given):
+        if steps is not None:
+            raise UsageError("a time line in letters has no events; give numbers, or leave steps out.")
+        return in_letters(method, hyper._asdict() if hasattr(hyper, "_asdict") else dict(hyper or {}), given)
     if varies(given.get("compute")):
         return stragglers(method, hyper, **given, **({} if steps is None else {"steps": steps}))
     if given.get("link") == "fair":
@@ -243,6 +252,17 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
         events=tuple(events),
         question=q,
     )
+
+
+def _has_letters(hyper: object, given: Mapping[str, object]) -> bool:
+    texts = [given.get("bytes_share"), given.get("compressor")]
+    if any(isinstance(text, str) and text.rpartition(":")[2] == "delta" for text in texts):
+        return True
+    return isinstance(hyper, Mapping) and any(_is_letter(name, value) for name, value in hyper.items())
+
+
+def _is_letter(name: str, value: object) -> bool:
+    return name in ("H", "tau") and isinstance(value, str) and value == name
 
 
 class _Round(NamedTuple):
