@@ -26,6 +26,7 @@ from verify_rates.theory.timeline.exchange import table
 from verify_rates.theory.typeset.text import Latex
 
 INSTANT = 1e30  # bit/s
+FEW = (1, 2, 4, 8, 16, 32, 64)
 
 
 @dataclass(frozen=True, repr=False)
@@ -64,7 +65,7 @@ class InSeconds(Plain):
     def _without_local_steps(self) -> Order | None:
         """The order at H = 1, if terms of the bound vanish there."""
         law, one = self.law, {symbol("H"): 1}
-        if "H" not in law.settings or not law.bound.has(symbol("H") - 1):
+        if "H" not in law.settings or not law.bound.has(symbol("H") - 1) or law.limit.has(symbol("H") - 1):
             return None
         plain = replace(law, bound=law.bound.xreplace(one), limit=law.limit.xreplace(one), conditions=())
         return Order(replace(plain, hyper={**law.hyper, "H": 1}), self._step.xreplace(one))
@@ -126,12 +127,21 @@ class InSeconds(Plain):
 
     def best(self, values: Mapping[str, float], eps: float, choices: Choices | None = None) -> Best:
         """The least seconds at these constants.  ``choices`` lists the values that a setting may take."""
-        best = least_seconds(self.law, self.network, values, eps, choices or {})
+        choices = {**self._usual_choices, **(choices or {})}
+        best = least_seconds(self.law, self.network, values, eps, choices)
         if math.isinf(best.seconds):
             return best
         doubled = {name: self.network.replace(**changed) for name, changed in _doubled(self.network.given).items()}
-        slower = {name: least_seconds(self.law, one, values, eps, choices or {}) for name, one in doubled.items()}
+        slower = {name: least_seconds(self.law, one, values, eps, choices) for name, one in doubled.items()}
         return best._replace(regime=max(slower, key=lambda name: slower[name].seconds))
+
+    @cached_property
+    def _usual_choices(self) -> Choices:
+        """None, unless every H and tau needs a time line of its own."""
+        counts = [name for name in self.law.settings if name in COUNTS]
+        if self.network.has_letters(self.law.method, self.law.numbers, counts):
+            return {}
+        return {name: sorted({LEAST[name], *FEW}) for name in counts}
 
     @cached_property
     def _best(self) -> Best | None:

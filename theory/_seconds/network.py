@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
@@ -52,22 +53,15 @@ class Network:
         """
         method = get_method(method)
         hyper = {name: settings[name] for name in method.hyper._fields if name in settings and name != "gamma"}
-        letters = {name: np.asarray(hyper[name]) for name in BASE if name in hyper}
-        given = self._sending(settings)
-
-        def at_numbers(*counts: float) -> float:
-            numbers = hyper | dict(zip(letters, map(int, counts), strict=True))
-            if "chance" in asked(method, numbers, **given).words:
-                return float(expected_time(method, numbers, **given).seconds_per_step)
-            return timeline(method, numbers, steps=1, **given).seconds_per_step
-
-        question = asked(method, hyper | {name: BASE[name] for name in letters}, **given)
-        round = self._round(question, tuple(letters))
-        if round is not None and all((letters[name] >= least).all() for name, least in round.least.items()):
-            seconds = round.seconds_per_step(question.costs, letters)
-        else:
-            seconds = np.vectorize(at_numbers)(*letters.values()) if letters else at_numbers()
+        names = [name for name in BASE if name in hyper]
+        counts = dict(zip(names, np.broadcast_arrays(*(hyper.pop(name) for name in names)), strict=True))
+        seconds = _Paced(method, self._sending(settings), self._rounds).at(hyper, counts)
         return seconds if np.ndim(seconds) else float(seconds)
+
+    def has_letters(self, method: Method, hyper: Mapping[str, float], letters: Sequence[str]) -> bool:
+        """Whether one reading of the step serves all values of these letters."""
+        question = asked(method, {**hyper, **{name: BASE[name] for name in letters}}, **self.given)
+        return _Paced(method, self.given, self._rounds).round(question, tuple(letters)) is not None
 
     def in_letters(self, method: Method, hyper: Mapping[str, object], compressor: str | None) -> TimeLineInLetters:
         """The time line in the letters of ``hyper``, and in the share of a compressor."""
@@ -88,11 +82,44 @@ class Network:
         value_bits = self.given.get("value_bits") if compressor else None
         return self.given | {"compressor": compressor, "bytes_share": None, "value_bits": value_bits}
 
-    def _round(self, question: Question, letters: tuple[str, ...]) -> LetteredRound | None:
-        key = (question.method.step, repr(question.hyper), letters, repr(question.workers))
-        if key not in self._rounds:
+
+@dataclass(frozen=True)
+class _Paced:
+    """A method on a network, with messages of one size.  ``rounds`` keeps what does not depend on the costs."""
+
+    method: Method
+    given: Mapping[str, Any]
+    rounds: dict[object, LetteredRound | None]
+
+    def at(self, hyper: Mapping[str, ArrayLike], counts: Mapping[str, np.ndarray]) -> ArrayLike:
+        """The seconds of a step for arrays of H and tau.  A value that the letters do not cover is read by itself."""
+        question = asked(self.method, {**hyper, **{name: BASE[name] for name in counts}}, **self.given)
+        round = self.round(question, tuple(counts))
+        if not counts:
+            return round.seconds_per_step(question.costs, {}) if round else self._without_letters(question, hyper)
+        seconds = np.zeros(np.shape(next(iter(counts.values()))))
+        is_left = np.ones(seconds.shape, bool)
+        for name, values in counts.items():
+            for value in np.unique(values[is_left & (values < (round.least[name] if round else math.inf))]):
+                here = is_left & (values == value)
+                others = {other: own[here] for other, own in counts.items() if other != name}
+                seconds[here] = self.at({**hyper, name: value.item()}, others)
+                is_left &= ~here
+        if round and is_left.any():
+            seconds[is_left] = round.seconds_per_step(question.costs, {k: v[is_left] for k, v in counts.items()})
+        return seconds
+
+    def _without_letters(self, question: Question, hyper: Mapping[str, ArrayLike]) -> float:
+        if "chance" in question.words:
+            return float(expected_time(self.method, hyper, **self.given).seconds_per_step)
+        return timeline(self.method, hyper, steps=1, **self.given).seconds_per_step
+
+    def round(self, question: Question, letters: tuple[str, ...]) -> LetteredRound | None:
+        """None if it has no form in letters."""
+        key = (self.method.step, repr(question.hyper), letters, repr(question.workers))
+        if key not in self.rounds:
             try:
-                self._rounds[key] = lettered_round(question, letters)
+                self.rounds[key] = lettered_round(question, letters)
             except Unsupported:
-                self._rounds[key] = None
-        return self._rounds[key]
+                self.rounds[key] = None
+        return self.rounds[key]

@@ -70,7 +70,7 @@ class TimeLineInLetters(Told):
         return f"{lasts} {self.round_in_text} seconds"
 
     def __str__(self) -> str:
-        lines = [f"{self.method}: {self.sentence}, for all {', '.join(self.region)}"]
+        lines = [f"{self.method}: {self.sentence}" + f", for all {', '.join(self.region)}" * bool(self.region)]
         lines.append("  with " + "; ".join(f"{name} = {meaning}" for name, meaning in self.meanings.items()) + ".")
         charged = [line for line in self.question.charged() if not line.startswith("size: ")]
         return "\n".join([*lines, *charged, *(f"note: {note}" for note in self.notes)])
@@ -103,7 +103,7 @@ def in_letters(method: str | Method, hyper: Mapping[str, Any], given: Mapping[st
     steps = round.counts({name: symbol(name) for name in letters}, sp.Rational)[0]
     ways = _largest(list(_ratios(round, question, least_share)), round.least)
     used = {letter.name for way in ways for letter in way.free_symbols}
-    region = [f"{name} >= {least}" for name, least in round.least.items()] + [f"0 < {SHARE} <= 1"] * bool(least_share)
+    region = [f"{name} >= {least}" for name, least in round.least.items()] + [f"0 < {SHARE} <= 1"] * (SHARE in used)
     whole_vector = question.costs.dense_bits / question.costs.bandwidth
     meanings = _meanings(question.costs, [whole_vector]) | {SHARE: "the share that a message keeps"}
     return TimeLineInLetters(

@@ -160,6 +160,12 @@ def split(pairs: Iterable[str]) -> dict[str, str]:
     return found
 
 
+class _Letter(str):
+    """A hyper-parameter that stays a letter."""
+
+    __slots__ = ()
+
+
 def hyper(pairs: Iterable[str] | Mapping[str, Any], known: Mapping[str, Any] | None = None) -> dict[str, Any]:
     """Hyper-parameters from ``key=value`` texts, or from a dict whose values may be texts.
 
@@ -175,7 +181,8 @@ def hyper(pairs: Iterable[str] | Mapping[str, Any], known: Mapping[str, Any] | N
     for key, text in (pairs if isinstance(pairs, Mapping) else split(pairs)).items():
         if isinstance(text, (list, tuple)):
             text = [number(v, letters, key) if isinstance(v, str) else v for v in text]
-        found[key] = value(text, letters, key) if isinstance(text, str) else text
+        is_read = isinstance(text, str) and not isinstance(text, _Letter)
+        found[key] = value(text, letters, key) if is_read else text
         if _is_number(found[key]):
             letters[key] = found[key]
     return found
@@ -470,6 +477,14 @@ def on_a_network(given: dict[str, Any]) -> dict[str, Any]:
     if isinstance(given.get("hyper"), Mapping):
         given["hyper"] = without_constants(given["hyper"])
     return {}
+
+
+def _with_letters(given: dict[str, Any]) -> dict[str, Any]:
+    """The same for ``timeline`` itself, where ``H=H`` and ``tau=tau`` stay letters."""
+    if isinstance(given.get("hyper"), Mapping):
+        letters = [name for name in ("H", "tau") if str(given["hyper"].get(name)) == name]
+        given["hyper"] = {**given["hyper"], **{name: _Letter(name) for name in letters}}
+    return on_a_network(given)
 
 
 def without_constants(given: Mapping[str, Any]) -> dict[str, Any]:

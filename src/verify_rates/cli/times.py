@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+import verify_rates
 from verify_rates.arguments.userfile import load_all
 from verify_rates.arguments.values import hyper, split, without_constants
 from verify_rates.cli.common.measured import Measured, file_and_rest, network, profile
@@ -23,6 +24,7 @@ with later():
     from verify_rates.theory.inputs.traces import outage
     from verify_rates.theory.timeline import collectives, pipelines
     from verify_rates.theory.timeline.coins import expected_time
+    from verify_rates.theory.timeline.line import _has_letters
     from verify_rates.theory.timeline.line import timeline as read
     from verify_rates.theory.timeline.networks import run_along
     from verify_rates.theory.timeline.question import asked
@@ -177,10 +179,17 @@ def timeline(
 
     For example: timeline dd_ef_sgd tau=2 --compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB --bytes-share
     0.01. Plain data-parallel training (DDP) is METHOD gd with --buckets.
+
+    H=H, tau=tau and --compressor topk:delta keep these as letters, and give the seconds of a round as a formula.
     """
     load_all(files)
     times = list(compute) if len(compute) > 1 else compute[0]
     given |= network(measured, links, latency=latency, bandwidth=bandwidth)
+    if _has_letters(split(pairs), given):
+        if plot or page or chrome or spread or expected or outage:
+            raise UsageError("a time line in letters is a formula alone; give numbers for anything else.")
+        line = verify_rates.timeline(method, split(pairs), compute=times, **given)
+        return print_json(line.to_dict()) if as_json else click.echo(in_shell(str(line)))
     if outage:
         if plot or spread or expected or links or varies(times) or given.pop("link") != "fifo":
             raise UsageError(
