@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
+from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.network import Network
 
 ENTRIES = 1000
@@ -29,7 +30,7 @@ CASES = [
 
 
 def letters_of(method):
-    return [name for name in ("H", "tau") if name in vr.get_method(method).hyper._fields]
+    return [name for name in ("H", "tau") if name in get_method(method).hyper._fields]
 
 
 def drawn(rng, method, least):
