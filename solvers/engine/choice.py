@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import ArrayLike, DTypeLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers.engine._curves import Stop
 from verify_rates.solvers.engine.arrays import Run, Tick, measure, run_trial, state_of, world_of
 from verify_rates.solvers.engine.plan import Plan, Progress, Seed, Trial
 from verify_rates.solvers.engine.streamed import streamed_world, streams
@@ -70,8 +71,29 @@ def run_on(
             return trials, notes | compiled_notes
 
     xp = _library(engine) if is_double else Float32(_library(engine))
+    if plan.until is not None:
+        return _on_arrays([Run(plan, seed, xp) for seed in seeds], Stop(plan), progress), notes
     trials = [run_trial(plan, seed, xp, _ticker(progress, k, len(seeds), plan)) for k, seed in enumerate(seeds)]
     return trials, notes
+
+
+def _on_arrays(runs: list[Run], stop: Stop, progress: Progress) -> list[Trial]:
+    """Finish trials that have begun, or that must pause together."""
+    plan = stop.plan
+    if plan.until is None:
+        return [run.finish(_ticker(progress, k, len(runs), plan)) for k, run in enumerate(runs)]
+    for step in stop.pauses(runs):
+        for run in runs:
+            run.pause_at(step, _ticker(progress, 0, 1, plan) if run is runs[-1] else None)
+    return _ended(runs, stop)
+
+
+def _ended(runs: list[Run], stop: Stop) -> list[Trial]:
+    """The trials of runs that have reached their last pause."""
+    plan = stop.plan.ended_at(stop.step)
+    for run in runs:
+        run.end_at(plan)
+    return [run.finish() for run in runs]
 
 
 def _step_seconds(plan: Plan) -> float:
@@ -83,6 +105,8 @@ def _step_seconds(plan: Plan) -> float:
 
 def _stream(plan: Plan, seeds: list[Seed], jobs: int | None, progress: Progress) -> list[Trial]:
     """Run a large job worker by worker."""
+    if plan.until is not None:
+        return _on_arrays([Run(plan, seed, world=streamed_world) for seed in seeds], Stop(plan), progress)
     steps_done = dict.fromkeys(seeds, 0)
     stopped = threading.Event()
 
@@ -106,9 +130,12 @@ def _hand_over(plan: Plan, seeds: list[Seed], step: int, jobs: int | None, progr
     At the given step, compiled code continues with the same states, records and random generators.
     """
     runs = [Run(plan, seed) for seed in seeds]
+    stop = Stop(plan)
+    if plan.until is not None and _stop_before(step, runs, stop):
+        return _ended(runs, stop), {}
     for run in runs:
         run.advance(step)
-    if all(run.out.diverged for run in runs):
+    if plan.until is None and all(run.out.diverged for run in runs):
         return [run.out for run in runs], {}
     warn = logging.getLogger("verify_rates").warning
     notice = threading.Timer(PATIENCE_SECONDS, warn, [_first_numbers(runs[0])])
@@ -122,14 +149,23 @@ def _hand_over(plan: Plan, seeds: list[Seed], step: int, jobs: int | None, progr
     try:
         if os.environ.get("VERIFY_RATES_PROGRESS") != "0":
             notice.start()
-        trials, notes = take_over(plan, runs, jobs, report)
+        trials, notes = take_over(plan, runs, jobs, report, stop)
         return trials, notes | {"engine": "numba", "compiled_from_step": step}
     except Unsupported as reason:
         notes = {"not_compiled": str(reason)}
     finally:
         notice.cancel()
-    trials = [run.finish(_ticker(progress, k, len(runs), plan)) for k, run in enumerate(runs)]
-    return trials, notes
+    return _on_arrays(runs, stop, progress), notes
+
+
+def _stop_before(last: int, runs: list[Run], stop: Stop) -> bool:
+    """Take the runs to their pauses up to a step, and say whether they stop there."""
+    for step in stop.pauses(runs):
+        if step > last:
+            return False
+        for run in runs:
+            run.pause_at(step)
+    return True
 
 
 def _first_numbers(run: Run) -> str:
@@ -158,8 +194,11 @@ def _library(engine: str | ModuleType) -> ModuleType:
         raise nearest(engine, [*ENGINES, "auto"], "engine")
     try:
         xp = importlib.import_module(str(ENGINES[engine]))
-    except ImportError:
-        raise UsageError(f"engine {engine!r} needs the package {ENGINES[engine]}, which is not installed.") from None
+    except ImportError as error:
+        is_missing = isinstance(error, ModuleNotFoundError) and error.name == ENGINES[engine]
+        cause = " ".join(str(error).split()).rstrip(".")
+        state = "is not installed" if is_missing else f"is installed but does not load ({cause})"
+        raise UsageError(f"engine {engine!r} needs the package {ENGINES[engine]}, which {state}.") from None
     try:
         xp.zeros(1)
     except Exception as error:  # every library has its own error for a missing device

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from verify_rates.errors import found
 from verify_rates.solvers._kept import Kept
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method
@@ -22,6 +23,12 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 FAR = 10  # a measure must exceed its start by this factor before the run is called diverged
+
+
+def accurate_from(curve: np.ndarray, accuracy: float) -> int:
+    """The index from which a curve stays at most at the accuracy; its length if it ends above."""
+    (above,) = np.nonzero(~(curve <= accuracy))
+    return int(above[-1]) + 1 if above.size else 0
 
 
 @dataclass(frozen=True, eq=False)
@@ -75,6 +82,7 @@ class History(Plain):
         whether the code came from the cache, and ``track``: which of mean, best and average saw every step; the others
         saw the recorded steps alone.
     setup : what ``vr.simulate`` has run.  It is neither stored nor pickled.
+    apart : (seeds,) whether the differences of the workers' models grow by a factor in every step.
     """
 
     steps: np.ndarray
@@ -89,16 +97,17 @@ class History(Plain):
     diverged: np.ndarray = field(default_factory=lambda: np.zeros(0, bool))
     settings: dict[str, Any] = field(default_factory=dict)
     setup: Setup | None = field(default=None, compare=False)
+    apart: np.ndarray | None = None
 
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"setup": None}  # it may hold large data, and functions that cannot be pickled
 
     @property
     def growing(self) -> np.ndarray:
-        """(seeds,) whether a run diverges: it left the finite numbers,
+        """(seeds,) whether a run diverges: it left the finite numbers, its workers drift apart,
         or a measure is far above its start and keeps doubling.
         """
-        growing = self.diverged.copy()
+        growing = self.diverged.copy() if self.apart is None else self.diverged | self.apart
         for v in self.values.values():
             growing |= np.isinf(v[:, -1])
             if len(self.steps) >= 4:
@@ -106,10 +115,24 @@ class History(Plain):
                 growing |= (v[:, 0] > 0) & (peaks[3] / FAR > v[:, 0]) & (peaks[2:] / 2 > peaks[1:3]).all(axis=0)
         return growing
 
+    @property
+    def drifts(self) -> bool:
+        """Whether the workers of some run drift apart while all its numbers are finite."""
+        return self.apart is not None and bool((self.apart & ~self.diverged).any())
+
+    def reached(self, accuracy: float, measure: str = "") -> int | None:
+        """The recorded step from which the seeds' mean of a measure stays at most at the accuracy, or None.
+
+        By default it is the first measure.
+        """
+        curves = self.values[found(measure or next(iter(self.values), ""), self.values, "recorded measure")]
+        record = accurate_from(curves.mean(axis=0), accuracy)
+        return int(self.steps[record]) if record < len(self.steps) else None
+
     def to_dict(self) -> dict[str, object]:
         """The fields and ``growing`` as plain data."""
         data = Plain.to_dict(replace(self, setup=None))
-        del data["setup"]
+        del data["setup"], data["apart"]
         return data | {"growing": self.growing.tolist()}
 
     def to_frame(self) -> Any:
@@ -173,10 +196,18 @@ class History(Plain):
         method = self.settings.get("method", "run")
         seeds = len(self.bits)
         if self.growing.any():
-            return f"{method}: {self.growing.sum()} of {seeds} runs diverged within {self.steps[-1]} steps"
+            cause = "; the workers drift apart" if self.drifts else ""
+            return f"{method}: {self.growing.sum()} of {seeds} runs diverged within {self.steps[-1]} steps{cause}"
         median = f" (median of {seeds})" if seeds > 1 else ""
         changes = [f"{name} goes from {first} to {last} in " for name, first, last in self._rows()]
-        return f"{method}: {''.join(changes[:1])}{self.steps[-1]} steps{median}"
+        return f"{method}: {''.join(changes[:1])}{self.steps[-1]} steps{median}{self._accuracy()}"
+
+    def _accuracy(self) -> str:
+        if "until" not in self.settings:
+            return ""
+        until = self.settings["until"]
+        step = self.reached(until)
+        return f"; it ends above {until:g}" if step is None else f"; it is at most {until:g} from step {step} on"
 
     def _rows(self) -> list[tuple[str, str, str]]:
         return [(name, f"{np.median(v[:, 0]):.4g}", f"{np.median(v[:, -1]):.4g}") for name, v in self.values.items()]

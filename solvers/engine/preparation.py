@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from numbers import Real
 from typing import NamedTuple, cast
 
 import numpy as np
@@ -32,6 +34,7 @@ with later():
     from verify_rates.solvers.topologies import get_topology
 
 TRACKS = ("mean", "best", "average")
+RUNNING_MEAN = re.compile(r"running_mean\((.+)\)")
 QUEUE_STEPS = 128  # steps in which indices into a queue are checked; compiled code does not check them
 MAX_RECORDS = 200  # recorded steps, unless ``every`` says otherwise
 _BYTES_A_WORKER = 1000  # its generator of random numbers; a trial takes as much
@@ -56,6 +59,7 @@ def make_plan(
     keep_states: bool = False,
     sampled: int | None = None,
     delays: str | Sequence[int] | None = None,
+    until: float | None = None,
 ) -> Plan:
     """Check everything that :func:`simulate` is given and put it in plain arrays."""
     method = get_method(method)
@@ -76,6 +80,7 @@ def make_plan(
     if links:
         require_downlink(method, h)
         links.downlink.constants(problem.d)  # refuses parameters that do not fit the dimension
+    functions = _by_function_name(measures)
     plan = Plan(
         method=method,
         problem=problem,
@@ -87,11 +92,13 @@ def make_plan(
         records=_records(steps, every),
         x0=_start(x0, problem),
         steps=steps,
-        measures=_by_function_name(measures),
+        measures=functions,
         keep_states=keep_states,
         downlink=links.downlink if links else None,
         sampled=size,
         delays=None if delays is None else _varying_delays(delays, method, h, steps),
+        until=None if until is None else _accuracy(until, functions),
+        running=frozenset(filter(RUNNING_MEAN.fullmatch, functions)),
     )
     _try_own(plan)
     _try_measures(plan)
@@ -130,7 +137,7 @@ def _require_room_for_state(method: Method, h: NamedTuple, problem: Oracle, step
 
 def require_room_for_results(plan: Plan, trials: int) -> None:
     """Refuse a job whose records cannot fit into memory."""
-    entries_a_record = len(plan.measures) + 1
+    entries_a_record = 2 * len(plan.measures) + 2
     if plan.keep_states:
         entries_a_record += plan.n * plan.d
     records = len(plan.records)
@@ -258,11 +265,27 @@ def _start(x0: ArrayLike | None, problem: Oracle) -> np.ndarray:
 
 def _by_function_name(measures: Measures) -> dict[str, Measure]:
     listed = [measures] if isinstance(measures, str) or callable(measures) else list(measures)
-    functions = [getattr(item, "source", item) if callable(item) else get_measure(item) for item in listed]
-    names = [function.__name__ for function in functions]
+    named = [_named(item) for item in listed]
+    names = [name for name, _ in named]
     if len(set(names)) < len(names):
         raise UsageError(f"two measures have the same name; the names are {', '.join(names)}.")
-    return dict(zip(names, functions, strict=True))
+    return dict(named)
+
+
+def _named(measure: str | Measure) -> tuple[str, Measure]:
+    if isinstance(measure, str) and (running := RUNNING_MEAN.fullmatch(measure)):
+        function = get_measure(running[1])
+        return f"running_mean({function.__name__})", function
+    function = getattr(measure, "source", measure) if callable(measure) else get_measure(measure)
+    return function.__name__, function
+
+
+def _accuracy(until: object, measures: Mapping[str, Measure]) -> float:
+    if isinstance(until, bool) or not isinstance(until, Real) or not 0 < float(until) < math.inf:
+        raise UsageError(f"until must be a positive number, the accuracy at which the run stops, not {until!r}.")
+    if not measures:
+        raise UsageError("until is an accuracy of the first measure; give a measure.")
+    return float(until)
 
 
 # --- a try before the run ---

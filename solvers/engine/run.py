@@ -44,6 +44,7 @@ def simulate(
     progress: Progress = None,
     sampled: int | None = None,
     delays: str | Sequence[int] | None = None,
+    until: float | None = None,
 ) -> History:
     """Run a method on a problem, once per seed, and return what it measured on the way.
 
@@ -67,6 +68,8 @@ def simulate(
     seed : number that all trials share.
     x0 : (d,) start; the problem's own (0, or beside 0 where that is a saddle) if not given.
     measures : names or functions ``measure(s, w, h) -> number``, evaluated with full gradients.
+        ``"running_mean(grad_norm)"`` records a measure's mean over the earlier steps, which nonconvex theorems bound.
+        It sees the steps that ``means`` sees; ``means``, ``best`` and ``at_average`` are those of the measure itself.
     every : steps between two records; by default as few as give at most 200 records.
         Steps 0 and T are always recorded.
     track : of ``"mean"``, ``"best"``, ``"average"``: those of the history's ``means``, ``best`` and ``at_average`` that
@@ -78,6 +81,8 @@ def simulate(
     sampled : every step draws so many workers.  ``sample`` and ``each`` see them; without these words, ``mean`` does.
     delays : by default every message arrives after tau steps.  "any" draws each step's delay uniformly from 0 to tau.
         A list gives it for every step; ``timeline(...).delays`` is such a list.
+    until : stop before T once the seeds' mean of the first measure has stayed at most this large for the last third of
+        the steps, or has grown by a factor of 1e30.  ``history.reached(until)`` is the step from which it stays there.
 
     Raises
     ------
@@ -109,6 +114,7 @@ def simulate(
             keep_states,
             sampled,
             delays,
+            until,
         )
     trial_count = len(seeds) if isinstance(seeds, (Sequence, np.ndarray)) else whole(seeds, "seeds", 1)
     require_room_for_results(plan, trial_count)

@@ -11,6 +11,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.engine._curves import curves, drift_apart
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.engine.plan import Plan, Trial
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -22,6 +23,8 @@ _version = cache(importlib.metadata.version)
 
 def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> History:
     """It empties the list of trials on the way, so that large states do not exist twice."""
+    if plan.until is not None:
+        plan = plan.ended_at(int(plan.records[len(trials[0].bits) - 1]))
     stacked = _stacked(trials)
 
     def by_measure(values: np.ndarray) -> dict[str, np.ndarray]:
@@ -29,7 +32,7 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
 
     return History(
         steps=plan.records,
-        values=by_measure(stacked["values"]),
+        values={name: curves(plan, stacked["values"], stacked["sums"], j) for j, name in enumerate(plan.measures)},
         means=by_measure(stacked["means"]),
         best=by_measure(stacked["best"]),
         at_average=by_measure(stacked["at_average"]),
@@ -39,6 +42,7 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
         states=plan.split(stacked["states"]) if plan.keep_states else None,
         diverged=stacked["diverged"],
         settings={**_settings(plan), **notes},
+        apart=drift_apart(plan, stacked["differences"], stacked["final"]),
     )
 
 
@@ -77,7 +81,11 @@ def _settings(plan: Plan) -> dict[str, object]:
     versions = {package: _version(package) for package in ("numpy", "numba", "verify-rates")}
     delays = plan.delays.tolist() if isinstance(plan.delays, np.ndarray) else plan.delays
     return {
-        **{name: value for name, value in (("sampled", plan.sampled), ("delays", delays)) if value},
+        **{
+            name: value
+            for name, value in (("sampled", plan.sampled), ("delays", delays), ("until", plan.until))
+            if value
+        },
         "method": plan.method.name,
         "hyper": {name: column.tolist() if name in plan.moving else float(column[0]) for name, column in columns},
         "problem": _name(plan.problem),

@@ -18,6 +18,22 @@ Task = TypeVar("Task")
 Result = TypeVar("Result")
 
 
+def in_groups(tasks: Sequence[Task], jobs: int | None) -> list[Sequence[Task]]:
+    """One group of tasks for each thread."""
+    count = min(jobs or cpu_count(), len(tasks))
+    return [tasks[first::count] for first in range(count)]
+
+
+def before_the_end(progress: Progress) -> Callable[[float], None]:
+    """For tasks that are only a part of the work, so that their end is not reported as that of all."""
+
+    def report(share: float) -> None:
+        if progress and share < 1:
+            progress(share)
+
+    return report
+
+
 def in_threads(
     run: Callable[[Task], Result],
     tasks: Sequence[Task],

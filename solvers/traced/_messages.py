@@ -37,6 +37,15 @@ def _delays(graph: Graph, queue: str, result: int) -> list[Node] | None:
     return [call] if (first.op, first.value) == ("field", queue) and uses[call.args[0]] == 1 else None
 
 
+def passing_queues(graphs: Sequence[Graph], kinds: Mapping[str, Kind]) -> list[str]:
+    """The queues that only pass messages on: no path reads them but by one call of delay, whose queue it keeps."""
+    return [
+        queue
+        for place, (queue, kind) in enumerate(kinds.items())
+        if kind.is_queue and all(_delays(graph, queue, graph.results[place]) is not None for graph in graphs)
+    ]
+
+
 def messages_of(
     graphs: Sequence[Graph], kinds: Mapping[str, Kind], taken: Collection[str], kept: Collection[str] = ()
 ) -> dict[str, Message]:

@@ -45,6 +45,7 @@ class Clock:
     longest: int = MAX_PERIOD  # a period up to this length is read whole
     times: set[int] = field(default_factory=set)  # that were read
     graphs: dict[int, Graph] = field(default_factory=dict)  # that were seen, by their id
+    first: dict[int, int] = field(default_factory=dict)  # the earliest time of each of them
     deciding: set[str] = field(default_factory=set)  # the hyper-parameters on which all this depends
 
     @property
@@ -65,6 +66,7 @@ class Clock:
         graph, values = path
         self.times.add(t)
         self.graphs[id(graph)] = graph
+        self.first[id(graph)] = min(t, self.first.get(id(graph), t))
         trends: dict[int, Trend | None] = {}  # of the numbers that depend on t; None where there is no such law
         for i, node in enumerate(graph.nodes):
             if node.op in ("test", "pin"):

@@ -99,12 +99,12 @@ from verify_rates.theory.inputs.profiles import read_profile as read_profile
 from verify_rates.theory.inputs.traces import outage as outage
 from verify_rates.theory.inputs.traces import read_trace as read_trace
 from verify_rates.theory.inputs.traces import write_trace as write_trace
-from verify_rates.theory.lyapunov.contraction import Contraction
+from verify_rates.theory.lyapunov._noiseless.contraction import Contraction
+from verify_rates.theory.lyapunov._noiseless.neighbourhood import Neighbourhood
+from verify_rates.theory.lyapunov._noiseless.sublinear import Sublinear
 from verify_rates.theory.lyapunov.ef21_groups import ef21_cubic as ef21_cubic
 from verify_rates.theory.lyapunov.ef21_groups import ef21_groups as ef21_groups
-from verify_rates.theory.lyapunov.neighbourhood import Neighbourhood
 from verify_rates.theory.lyapunov.rate_result import Rate
-from verify_rates.theory.lyapunov.sublinear import Sublinear
 from verify_rates.theory.own_terms import make_term as make_term
 from verify_rates.theory.protocols.evidence import Found as Found
 from verify_rates.theory.quadratic.transfer import quadratic as quadratic
@@ -560,6 +560,7 @@ def simulate(
     progress: object = ...,
     sampled: int | None = ...,
     delays: object = ...,
+    until: object = ...,
     workers: object = ...,
     n: object = ...,
     d: object = ...,

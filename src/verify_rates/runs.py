@@ -15,10 +15,14 @@ from verify_rates.solvers.compressors import _of_each_link, get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine import run
 from verify_rates.solvers.engine.history import History, Setup
+from verify_rates.solvers.engine.plan import SHORTEST_RING
 from verify_rates.solvers.inferred import LONGEST, period_of
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle
+from verify_rates.solvers.traced._messages import passing_queues
+from verify_rates.solvers.traced.clock import clock_of
+from verify_rates.solvers.words import Kind
 from verify_rates.support.later import later
 from verify_rates.theory.timeline.tasks.events import EventWorld, Workers
 from verify_rates.theory.timeline.tasks.load import Load
@@ -143,6 +147,7 @@ def _bits(history: History, method: Method, compressor: Compressor | None, topol
     given = method.hypers(**hyper)
     if sampled := history.settings.get("sampled"):
         method = with_sampled_means(method, given, sampled, n)
+    given = _with_short_queues(method, given)
     h, dense = constants(method, at(given, 0)), FLOAT_BITS * d
     if max(period_of(method, h)[0], method.rounds(h)) > LONGEST:
         raise Unsupported(f"a round has more than {LONGEST} steps")
@@ -173,6 +178,19 @@ def _bits(history: History, method: Method, compressor: Compressor | None, topol
         raise Unsupported("coins decide who sends, and the length of a message depends on the data")
     copies = topology.mean_degree if "gossip" in words else 1
     return copies * history.bits + sent.dense_per_round * dense * rounds, counted
+
+
+def _with_short_queues(method: Method, hyper: NamedTuple) -> NamedTuple:
+    """Workers send the same however long their averages are under way, and a long queue is slow to fill."""
+    queues = {name: kind for name, kind in method.kinds.items() if kind.is_queue}
+    if getattr(hyper, "tau", 0) < SHORTEST_RING or Kind.PER_WORKER_QUEUE in queues.values():
+        return hyper
+    clock = clock_of(method.program, at(hyper, 0))
+    graphs = list(clock.graphs.values())
+    reads_tau = any("tau" in graph.reads[a] for graph in graphs for node in graph.nodes for a in node.args)
+    if clock.complete and not reads_tau and passing_queues(graphs, method.kinds) == list(queues):
+        return hyper._replace(tau=1)
+    return hyper
 
 
 def rounds_repeat(method: Method, given: NamedTuple, steady: NamedTuple, period: int, steps: int) -> bool:

@@ -229,7 +229,7 @@ def _solve(task: Task) -> Row:
         history = analyse(method, problem, hyper, measures=[given.pop("measure", "function_gap")], jobs=1, **given)
     except (UsageError, Unsupported) as why:
         return _row(math.nan, math.nan, math.nan, f"{REFUSED}{why}")
-    last = np.where(history.diverged, math.inf, next(iter(history.values.values()))[:, -1])
+    last = np.where(history.diverged | history.apart, math.inf, next(iter(history.values.values()))[:, -1])
     return _row(np.median(last), last.min(), last.max(), "diverged" if history.growing.any() else "finished")
 
 

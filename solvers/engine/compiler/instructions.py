@@ -110,8 +110,9 @@ class Translator:
     def __init__(self, plan: Plan) -> None:
         self.plan = plan
         self.hyper = plan.hyper(0)
-        self.registers = [0.0, 1.0, 0.0]
+        self.registers = [0.0, 1.0, 0.0, 0.0]
         self.minus_one = self._register(-1.0)
+        self.rings = {name: self._register() for name in plan.passing}  # each holds the place of the oldest item
         self.fields: dict[str, Buffer] = {}
         place = -plan.size
         for name, shape in plan.shapes.items():
@@ -314,6 +315,10 @@ class _Path:
             queue, newest = self._buffers(node)
             if not self.plan.tau:
                 return queue, newest
+            given = self.graph.nodes[node.args[0]]
+            if given.op == "field" and given.value in self.translator.rings:
+                place = (self.translator.rings[given.value],)
+                return queue, self._write(machine.RING, newest.size, (queue, newest), place, self.plan.tau)
             oldest = self._write(machine.ARRIVED, newest.size, (queue, newest), (), self.plan.tau)
             return self._write(machine.PUSH, queue.size, (queue, newest), (), self.plan.tau), oldest
         if node.op not in ("grad_pair", "low_rank_mean"):

@@ -41,10 +41,11 @@ COMBINE, SCALE, SHRINK, COPY, ITEM, PUSH, GRAD, FULL_GRAD, MEAN_GRAD, MEAN_FULL_
 COMPRESS, MEAN, SPREAD, GOSSIP, OPTIMUM, WORD = range(35, 41)
 TIMES, DIVIDE, OUTSIDE, SIGN, SQRT, LOG, CLIP, SHIFT = range(41, 49)
 ARRIVED = 49  # the oldest item of a queue, and the newest one too if that has no delay
+RING = 50  # a delay that moves no item: the register alpha holds the place of the oldest one
 
 IN_PLACE = (COMBINE, SCALE, SHRINK, PUSH)  # their target may be one of their vectors
 WIDTH = 8  # numbers in an instruction
-ZERO, ONE, MISSING_INDEX = range(3)  # the registers that every program has
+ZERO, ONE, MISSING_INDEX, RING_OVERFLOWS = range(4)  # the registers that every program has
 EXACT_INTEGERS = 2.0**53  # a register holds all integers up to this one
 
 NO_COMPRESSOR = "a step compresses; give a compressor, for example compressor='topk(k=10)'."
@@ -238,6 +239,24 @@ def _push_into(w, out, queue, newest, tau):
 
 
 @_loop
+def _turn_ring(w, arrived, ring, newest, oldest, tau):
+    """What ARRIVED and PUSH do.  Returns the next place of the oldest item."""
+    size = arrived.size
+    late = tau - _early(w)
+    leaving = shaped(ring, oldest * size, (size,))
+    entering = shaped(ring, (oldest + late) % tau * size, (size,))
+    for k in range(size):
+        arrived[k] = leaving[k] if late else leaving[k] + newest[k]
+        leaving[k] = newest[k] if late == tau else 0.0
+    if 0 < late < tau:
+        for k in range(size):
+            entering[k] += newest[k]
+    if not finite(entering):
+        w.registers[RING_OVERFLOWS] = 1.0
+    return (oldest + 1) % tau
+
+
+@_loop
 def compress_into(w, messages, rows, by_workers):
     """The compressor on every row.  The server draws with the shared generator, and its bits do not count."""
     if w.compress == 0:
@@ -326,7 +345,10 @@ def _execute(state, w, hyper, at):
             out = shaped(spare, _start(target, state_end), (size,))
             a = shaped(spare, _start(row[2], state_end), (size,))
             b = shaped(spare, _start(row[3], state_end), (size,))
-            _vector(w, op, out, a, b, alpha, beta, detail)
+            if op == RING:
+                registers[row[4]] = _turn_ring(w, out, a, b, int(alpha), detail)
+            else:
+                _vector(w, op, out, a, b, alpha, beta, detail)
         elif op < HYPER:
             if detail and beta == 0.0:  # the detail marks a division of Python's numbers
                 raise ZeroDivisionError("division by zero")
@@ -359,7 +381,10 @@ def _execute(state, w, hyper, at):
 def step(state, w, hyper):
     """The driver's step."""
     _execute(state, w, hyper, w.entries[0])
-    return finite(state)
+    for k in range(0, w.plain.size, 2):
+        if not finite(shaped(state, w.plain[k], (w.plain[k + 1],))):
+            return False
+    return w.registers[RING_OVERFLOWS] == 0.0
 
 
 @kept(MEASURE, error_model="numpy")

@@ -55,6 +55,11 @@ NO_GUARANTEE = 4
 @click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
 @click.option("--delays", metavar="any", help="Draw the delay of every step uniformly from 0 to tau.")
 @click.option("--steps", type=COUNT, required=True, help="Steps T.")
+@click.option(
+    "--until",
+    type=NUMBER,
+    help="Stop once the runs' mean of the first measure has stayed at most this large for a third of the steps.",
+)
 @click.option("--seeds", type=COUNT, default=1, show_default=True, help="Number of independent runs.")
 @click.option("--seed", type=NATURAL, default=0, show_default=True, help="Seed that all runs share.")
 @click.option(
@@ -72,7 +77,7 @@ NO_GUARANTEE = 4
     multiple=True,
     default=["function_gap"],
     show_default=True,
-    help="What to record; may be repeated.",
+    help="What to record, as distance or 'running_mean(grad_norm)'; may be repeated.",
 )
 @click.option("--every", type=COUNT, help="Steps between two records (default: at most 200 records).")
 @click.option("--jobs", type=COUNT, help="Threads (default: all processors).")
@@ -133,12 +138,17 @@ def simulate(
             f"note: the run used the slower array engine: {history.settings['not_compiled'].partition('; engine=')[0]}."
         )
     if history.growing.any():
-        how = "left the finite numbers" if history.diverged.any() else "keep growing"
         say(
-            f"warning: {history.growing.sum()} of {len(history.growing)} runs diverged: the values {how}. "
+            f"warning: {history.growing.sum()} of {len(history.growing)} runs diverged: {_how_it_diverged(history)}. "
             "Try a smaller step size."
         )
     return NO_GUARANTEE if proved and not proved.ok else 0
+
+
+def _how_it_diverged(history: History) -> str:
+    if history.diverged.any():
+        return "the values left the finite numbers"
+    return "the workers' models drift apart" if history.drifts else "the values keep growing"
 
 
 def _axis(x: str | None, network: dict[str, object], plot: str | None) -> tuple[str, dict[str, object] | None]:

@@ -136,9 +136,13 @@ def sweep(
 def _least(rows: Sequence[Mapping[str, object]], varied: Sequence[str]) -> str:
     """The least value of the grid, and where it lies."""
     values = {k: value for k, row in enumerate(rows) if isinstance(value := row["value"], int | float)}
-    finite = [k for k, value in values.items() if math.isfinite(value)]
+    finite = [k for k, value in values.items() if math.isfinite(value) and rows[k].get("status") != "diverged"]
     if not finite:
-        return "no point has a finite value"
+        return (
+            "no point has a finite value without diverging"
+            if any(map(math.isfinite, values.values()))
+            else "no point has a finite value"
+        )
     best = min(finite, key=values.__getitem__)
     place = {name: rows[best][name] for name in varied}
     where = ", ".join(f"{name} = {v:.6g}" if isinstance(v, float) else f"{name} = {v}" for name, v in place.items())

@@ -442,7 +442,9 @@ class _Contest:
                 every=every,
                 engine=engine,
             )
-            return history.values["function_gap"][:, ends // every]
+            gaps = history.values["function_gap"][:, ends // every]
+            gaps[history.apart, 1:] = math.nan  # the mean of workers that drift apart may still converge
+            return gaps
 
         try:
             return run(self.engine)
