@@ -116,8 +116,8 @@ def test_a_wrong_declaration_gives_no_guarantee():
 
 def test_the_bound_ends_where_rounding_hides_the_run():
     proved = vr.guarantee(run(problem="quadratic(mu=0.9)", hyper={"gamma": 1}, seeds=1, measures="distance"))
-    assert np.isnan(proved.bound[-1])
-    assert not (proved.mean > proved.bound).any()
+    assert np.isinf(proved.bound[-1])
+    assert (proved.mean <= proved.bound).all()
 
 
 def test_repeated_runs_are_the_same_runs():
@@ -150,6 +150,49 @@ def claim(**changed):
 def test_a_claim_is_evaluated_at_the_constants_of_the_run():
     proved = vr.guarantee(run(), claim=claim())
     assert proved.claimed[-1] == pytest.approx(0.96**40 * 9 + 0.2 * 0.1 / (0.2 * 4))
+
+
+@pytest.fixture(scope="module")
+def delayed():
+    problem = "quadratic(n=4, d=6, mu=0.2, sigma2=0.1, zeta2_star=0.5, common=true)"
+    return run("dd_ef_sgd", problem, {"gamma": 0.02, "tau": 1}, compressor="topk:3")
+
+
+@pytest.mark.slow
+def test_a_bound_that_begins_late_lies_above_the_first_steps_too(delayed):
+    proved = vr.guarantee(delayed)
+    assert (proved.mean <= proved.bound).all()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "shown"), [("deco.5", "deco.5"), ("deco.7", "deco.7 (with C = 1)")])
+def test_the_bounds_of_deco_need_no_further_constants(delayed, name, shown):
+    proved = vr.guarantee(delayed, claim=name)
+    assert proved.claim == shown
+    assert np.isfinite(proved.claimed[1:]).all()
+
+
+@pytest.mark.parametrize(("gamma", "applies"), [(0.2, True), (0.5, True), (0.6, False)])
+def test_a_free_multiple_of_the_step_size_is_read_from_the_run(gamma, applies):
+    proved = vr.guarantee(run(hyper={"gamma": gamma}), claim=claim(lets={"gamma": "c/(2*L)"}, when=("c <= 1",)))
+    assert (proved.claimed is not None) == applies
+
+
+@pytest.mark.parametrize(("start", "applies"), [("F0", True), ("V0", False)])
+@pytest.mark.slow
+def test_a_nonconvex_claim_needs_no_minimiser_unless_it_counts_from_one(start, applies):
+    setting = vr.Setting(functions="smooth", noise=True)
+    bound = f"2*{start}/(gamma*N) + gamma*L*sigma2/n"
+    mine = vr.Claim("mine.2", "SGD", "gd", measure="grad_norm", take="mean", bound=bound, setting=setting, source="me")
+    history = run(problem="nonconvex_logistic(data=breast_cancer, n=4, batch=4)", hyper={"gamma": 0.1}, steps=8)
+    proved = vr.guarantee(history, claim=mine)
+    assert (proved.claimed is not None) == applies
+    assert applies or "minimiser" in proved.notes[-1]
+
+
+def test_a_legend_on_an_axis_of_seconds_says_what_t_counts():
+    figure = vr.guarantee(run()).plot(x="seconds", network={"compute": 1, "latency": 2, "bandwidth": 100})
+    assert "after $t$ steps" in figure.axes[0].get_legend().get_texts()[0].get_text()
 
 
 @pytest.mark.parametrize("changed", [{"when": ("gamma <= 0.1/L",)}, {"lets": {"gamma": "0.1/L"}}])

@@ -59,8 +59,8 @@ class Guarantee(Told):
     measure, running_mean : what is bounded, and whether it is averaged over all earlier steps.
     steps : (K,) ends of rounds.
     runs : (seeds, K) the bounded quantity.
-    bound : (K,) NaN where the rate says nothing, or where it is below what rounding lets a run show.
-    claim, claimed : the id of a claim, and its bound (K,); NaN where it says nothing.
+    bound : (K,) inf where the rate says nothing, or where it is below what rounding lets a run show.
+    claim, claimed : the id of a claim, and its bound (K,); inf where it says nothing.
     notes : what was asked for and is missing.
     """
 
@@ -183,7 +183,8 @@ def _horizons(worst_cases: Sequence[int], steps: int) -> list[int]:
 def _forms(history: History, of_run: ClassOfRun, claim: Claim | None) -> list[tuple[str, Take]]:
     """The measures to bound, the most wanted first."""
     if claim is not None:
-        return [(str(claim.measure), Take.LAST if claim.take == "last" else Take.MEAN_OF_STEPS)]
+        is_last = claim.take == "last" or (claim.take == "best" and of_run.strongly_convex)
+        return [(str(claim.measure), Take.LAST if is_last else Take.MEAN_OF_STEPS)]
     if not of_run.strongly_convex:
         return [("function_gap" if of_run.convex else "grad_norm", Take.MEAN_OF_STEPS)]
     recorded = [name for name in history.values if name in MEASURES]
@@ -242,7 +243,7 @@ def _beside_runs(history: History, setup: Setup, proved: Rate, start: float) -> 
     bound = np.array([proved.bound(int(step) // period, start) for step in steps])
     unresolved = bound < _resolution(history, setup, measure)
     notes = tuple(_remarks(setup, bound, runs, unresolved, proved))
-    bound[unresolved | np.isinf(bound)] = math.nan
+    bound[unresolved] = math.inf
     return Guarantee(history, "", proved, start, measure, running_mean, steps, runs, bound, notes=notes)
 
 
@@ -281,7 +282,13 @@ def _with_claim(answer: Guarantee, setup: Setup, claim: Claim) -> Guarantee:
     except Unmet as why:
         return replace(answer, notes=(*answer.notes, f"the claim {claim.id} does not apply: {why}"))
     name = claim.id + (" (known to be false)" if claim.expect == "fails" else "")
-    return replace(answer, claim=name, claimed=claimed)
+    notes = list(answer.notes)
+    if claim.take == "best":
+        notes.append(f"{claim.id} bounds the least expectation over the steps so far, so a later step may lie above it")
+    if claim.unknown_constants:
+        name += f" (with {' = '.join(claim.unknown_constants)} = 1)"
+        notes.append(f"the constants of {claim.id} are unknown, so only the shape of its curve counts")
+    return replace(answer, claim=name, claimed=claimed, notes=tuple(notes))
 
 
 def _with_worst_cases(answer: Guarantee, setup: Setup, of_run: ClassOfRun, horizons: list[int]) -> Guarantee:

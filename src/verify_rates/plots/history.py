@@ -157,7 +157,8 @@ def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> N
         return
     recorded = positions(history, x, network)
     places = np.interp(proved.steps, history.steps, recorded)
-    axes.plot(places, proved.bound, color=figures.ORANGE, lw=1.8, label=f"proved bound: {_formula(proved)}")
+    bound = "proved bound" if x == "steps" else "proved bound after $t$ steps"
+    axes.plot(places, proved.bound, color=figures.ORANGE, lw=1.8, label=f"{bound}: {_formula(proved)}")
     if proved.rate.floor:
         source = "noise floor" if set(proved.rate.floor_parts) == {"sigma2"} else "floor"
         axes.axhline(proved.rate.floor, color=figures.ORANGE, lw=0.9, ls=":", label=f"its {source}")
