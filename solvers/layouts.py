@@ -69,6 +69,11 @@ def newton_schulz(v: np.ndarray, rows: int) -> np.ndarray:
     return out
 
 
+def irregular(place: int) -> float:
+    """Fixed numbers that stand for a random start."""
+    return (place + 1) ** 2 * 0.6180339887498949 % 1.0 - 0.5
+
+
 def power_step(average: np.ndarray, q: np.ndarray, rank: int, rows: int) -> tuple[np.ndarray, np.ndarray]:
     """``P Q'`` and Q, each as (d,), where P is ``M Q_old`` made orthonormal and ``Q = M' P``.
 
@@ -77,9 +82,9 @@ def power_step(average: np.ndarray, q: np.ndarray, rank: int, rows: int) -> tupl
     M = average.copy().reshape((largest_divisor(average.size, rows), -1))
     Q = q.copy().reshape(M.shape)[: min(rank, M.shape[1])].copy()  # a row for every direction, as in P below
     for k in range(len(Q)):
-        if length(Q[k]) == 0.0:  # fixed, irregular numbers stand for a random start
+        if length(Q[k]) == 0.0:
             for j in range(Q.shape[1]):
-                Q[k, j] = (j + 1 + k * Q.shape[1]) ** 2 * 0.6180339887498949 % 1.0 - 0.5
+                Q[k, j] = irregular(j + k * Q.shape[1])
     P = product(Q, M.T.copy())
     for k in range(len(P)):
         p = P[k].copy()
@@ -95,7 +100,7 @@ def power_step(average: np.ndarray, q: np.ndarray, rank: int, rows: int) -> tupl
 
 
 class OnArrays:
-    """These words in the array engine.  They compute on the host."""
+    """These words in the array engine.  They compute on the host; a GPU has ``engine/_device.py``."""
 
     xp: ModuleType
     grad: Callable[..., np.ndarray]

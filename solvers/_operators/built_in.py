@@ -262,12 +262,12 @@ class Orthogonalise(OfMatrix):
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
         xp = self.xp
-        if not xp.all(xp.isfinite(v)):
-            return math.nan * v
-        left, s, right = xp.linalg.svd(xp.reshape(v, (-1, *self.shape)), full_matrices=False)
+        is_finite = xp.all(xp.isfinite(v))
+        matrices = xp.reshape(xp.where(is_finite, v, xp.zeros_like(v)), (-1, *self.shape))
+        left, s, right = xp.linalg.svd(matrices, full_matrices=False)
         s = xp.where(s > max(self.shape) * xp.finfo(s.dtype).eps * s[:, :1], s, xp.zeros_like(s))
         turned = _over(xp, s, xp.hypot(s, xp.full_like(s, math.sqrt(self.eps))))
-        return xp.reshape((left * turned[:, None, :]) @ right, v.shape)
+        return xp.where(is_finite, xp.reshape((left * turned[:, None, :]) @ right, v.shape), math.nan * v)
 
     def for_proofs(self) -> Scaled:
         _require(self, self.eps >= 0, "an eps of at least 0")
@@ -349,9 +349,10 @@ class RobustMean(BuiltIn):
         )
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
-        mean = v.mean(axis=0)
-        reach = np.sqrt(self.kappa * v.var(axis=0).sum())
-        return mean - reach * _over(np, mean, _lengths(np, mean))
+        xp = self.xp
+        mean = xp.mean(v, axis=0)
+        reach = xp.sqrt(self.kappa * xp.sum(xp.var(v, axis=0)))
+        return mean - reach * _over(xp, mean, _lengths(xp, mean))
 
     def for_proofs(self) -> Scaled:
         _require(self, self.kappa >= 0, "a kappa of at least 0")
@@ -385,7 +386,7 @@ class AddNoise(BuiltIn):
     draws = True
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
-        return v + float(self.std) * self.rng.standard_normal(v.shape)
+        return v + self.xp.asarray(float(self.std) * self.rng.standard_normal(v.shape))
 
     def near(self, v: Symbol) -> Symbol:
         return v

@@ -6,7 +6,9 @@ import importlib
 import logging
 import os
 import threading
+from collections.abc import Iterator
 from concurrent.futures import CancelledError
+from contextlib import contextmanager
 from types import ModuleType
 
 import numpy as np
@@ -14,6 +16,7 @@ from numpy.typing import ArrayLike, DTypeLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.engine._curves import Stop
+from verify_rates.solvers.engine._device import world_on
 from verify_rates.solvers.engine.arrays import Run, Tick, measure, run_trial, state_of, world_of
 from verify_rates.solvers.engine.plan import Plan, Progress, Seed, Trial
 from verify_rates.solvers.engine.streamed import streamed_world, streams
@@ -71,10 +74,22 @@ def run_on(
             return trials, notes | compiled_notes
 
     xp = _library(engine) if is_double else Float32(_library(engine))
-    if plan.until is not None:
-        return _on_arrays([Run(plan, seed, xp) for seed in seeds], Stop(plan), progress), notes
-    trials = [run_trial(plan, seed, xp, _ticker(progress, k, len(seeds), plan)) for k, seed in enumerate(seeds)]
-    return trials, notes
+    with _room_on_the_device():
+        if plan.until is not None:
+            return _on_arrays([Run(plan, seed, xp, world_on) for seed in seeds], Stop(plan), progress), notes
+        ticks = [_ticker(progress, k, len(seeds), plan) for k in range(len(seeds))]
+        return [run_trial(plan, seed, xp, tick, world_on) for seed, tick in zip(seeds, ticks, strict=True)], notes
+
+
+@contextmanager
+def _room_on_the_device() -> Iterator[None]:
+    try:
+        yield
+    except MemoryError as error:
+        if not type(error).__module__.startswith("cupy"):
+            raise
+        advice = "take fewer workers or entries, dtype float32, or the engine numba"
+        raise UsageError(f"the job does not fit into the GPU ({str(error).rstrip('.')}); {advice}.") from None
 
 
 def _on_arrays(runs: list[Run], stop: Stop, progress: Progress) -> list[Trial]:

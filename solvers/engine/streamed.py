@@ -65,6 +65,7 @@ class StreamedWorld(ArrayWorld):
     """An array world whose steps and measures go through a tape."""
 
     kinds: tuple[Kind, ...] = ()  # of the state's fields
+    keeps_queues = False
 
     def step(self, method: Method, s: ArrayState, h: NamedTuple) -> ArrayState:
         def record(old: ArrayState, w: Recorder) -> tuple[Sequence[Value], Sequence[Value]]:

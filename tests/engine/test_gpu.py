@@ -7,6 +7,7 @@ import subprocess
 import sys
 import types
 from pathlib import Path
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -72,6 +73,24 @@ def test_a_missing_device_is_one_sentence(monkeypatch):
     with pytest.raises(
         UsageError, match=r"engine 'cupy' finds no device to run on \(cudaErrorNoDevice: .* detected\)\.$"
     ):
+        simulate("gd", "quadratic", {"gamma": 0.1}, steps=1, engine="cupy")
+
+
+def test_a_package_that_does_not_load_names_the_cause(monkeypatch, tmp_path):
+    (tmp_path / "cupy.py").write_text("raise ImportError('libcudart.so.12: cannot open shared object file')")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.delitem(sys.modules, "cupy", raising=False)
+    with pytest.raises(UsageError, match=r"is installed but does not load \(libcudart"):
+        simulate("gd", "quadratic", {"gamma": 0.1}, steps=1, engine="cupy")
+
+
+def test_a_full_device_is_one_sentence(monkeypatch):
+    class OutOfMemoryError(MemoryError):
+        __module__ = "cupy.cuda.memory"
+
+    full = mock.Mock(side_effect=OutOfMemoryError("Out of memory allocating 9,000,000,000 bytes."))
+    monkeypatch.setitem(sys.modules, "cupy", types.SimpleNamespace(zeros=np.zeros, asarray=full, __name__="cupy"))
+    with pytest.raises(UsageError, match=r"does not fit into the GPU \(Out of memory allocating 9,000,000,000"):
         simulate("gd", "quadratic", {"gamma": 0.1}, steps=1, engine="cupy")
 
 

@@ -7,9 +7,18 @@ from numba.extending import register_jitable
 from verify_rates.solvers import words
 from verify_rates.solvers.engine.compiler.compiled_words import average, gradients, word
 from verify_rates.solvers.kernels.own_kernels import meaning
-from verify_rates.solvers.layouts import group_mean, length, newton_schulz, part, power_step, product, weighted
+from verify_rates.solvers.layouts import (
+    group_mean,
+    irregular,
+    length,
+    newton_schulz,
+    part,
+    power_step,
+    product,
+    weighted,
+)
 
-for function in (group_mean, length, newton_schulz, part, power_step, product, weighted):
+for function in (group_mean, irregular, length, newton_schulz, part, power_step, product, weighted):
     register_jitable(function)
 
 alone = cache(word)  # compiles one such function for calls from Python
