@@ -103,9 +103,9 @@ def store(name: str, formula: RateFormula) -> None:
 
 
 def _entry(formula: RateFormula) -> Entry:
-    wording = formula._wording
+    wording = formula.stated
     bound = wording.bound
-    remarks = [next(wording.assumptions()).partition(" with ")[2]]
+    remarks = [wording.given_hypers]
     remarks += ["bounds the gap"] * (wording.statement.data["measure"] == "function_gap")
     remarks += [rf"for $\epsilon \ge {bound.least_accuracy(latex=True)}$"] * bool(bound.lasting)
     law = formula._law[1].complexity(latex=True) if formula._law else ""

@@ -29,7 +29,7 @@ LAWS = {
 
 def assert_has_the_terms(case, formula):
     assert formula.standing == "proved", formula.why
-    floor = formula._wording.bound.floor
+    floor = formula.stated.bound.floor
     bare = [(term * factor("L", -term.power("L")) * factor("mu", -term.power("mu"))) ** 1 for term in floor]
     assert [term.text().replace("_sup", "").replace("_star", "") for term in bare] == CASES[case][-1]
     assert_prints_its_certificate(formula)

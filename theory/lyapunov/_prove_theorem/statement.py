@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import enum
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
@@ -12,6 +11,7 @@ import sympy as sp
 
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.symbolic.assumptions._letters import Range as Range
 from verify_rates.theory.worst_case.question import Question
 
 STEP_SIZE = "gamma"
@@ -25,15 +25,6 @@ class NoProof(Exception):
 
 class NoProofAtPoint(NoProof):
     """Already at one point of the region there is none."""
-
-
-class Range(enum.Enum):
-    """The values of a parameter.  It is a function of a variable u in (0, 1], and u near 0 is the hard case."""
-
-    SHARE = "(0, 1]"  # u, as delta and mu
-    COMPLEMENT = "[0, 1)"  # 1 - u, as a momentum
-    ODDS = "[0, inf)"  # 1/u - 1, as omega
-    RECIPROCAL = "[1, inf)"  # 1/u, as n
 
 
 class Parameter(NamedTuple):

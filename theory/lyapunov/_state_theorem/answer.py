@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import sympy as sp
@@ -11,24 +11,27 @@ import sympy as sp
 from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.theory.formulas.formula import Standing
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import integer_of, within_reach
-from verify_rates.theory.lyapunov._find_theorem.order import search
+from verify_rates.theory.lyapunov._find_theorem.order import Found, search
 from verify_rates.theory.lyapunov._find_theorem.search import Data, Finding
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
-from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
-from verify_rates.theory.lyapunov._state_theorem.integers import law_of
-from verify_rates.theory.lyapunov._state_theorem.page import page
+from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
+from verify_rates.theory.lyapunov._state_theorem.integers import laws_of
+from verify_rates.theory.lyapunov._state_theorem.page import proof_of_page, theorem_of_page
+from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory.lyapunov._state_theorem.tightness import remarks
-from verify_rates.theory.lyapunov._state_theorem.wording import Wording
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import Word
 from verify_rates.theory.symbolic.assumptions._sentences import listed
-from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.text import Latex
 from verify_rates.theory.worst_case.question import Question
 
 MAX_SECONDS = 60.0  # of CPU time
+
+
+class FalseTheorem(RuntimeError):
+    """A theorem that the checker accepted is false as it would be printed.  That is a fault of this package."""
 
 
 @dataclass(frozen=True)
@@ -39,19 +42,23 @@ class RateFormula:
     ----------
     standing : "proved" if the independent checker has accepted the certificate; else "conjectured" or "no formula".
     why : what that rests on.
-    several : the theorems at several values of H or tau, by the value.
+    stated : the theorem or the conjecture.  Its text was tried on parabolas.
     """
 
     standing: Standing
     why: str
-    statement: Statement = field(repr=False)
-    finding: Finding | None = field(default=None, repr=False)
-    several: Mapping[int, RateFormula] = field(default_factory=dict, repr=False)
+    stated: Theorem | None = field(default=None, repr=False)
+    found: Found | None = field(default=None, repr=False)
 
     @property
     def ok(self) -> bool:
         """Whether there is a formula, proved or not."""
-        return self.finding is not None
+        return self.stated is not None
+
+    @property
+    def finding(self) -> Finding | None:
+        """What the search has left."""
+        return self.found.finding if self.found else None
 
     @property
     def theorem(self) -> LetterProof | None:
@@ -61,93 +68,101 @@ class RateFormula:
     @property
     def certificate(self) -> Data | None:
         """The proof as plain data.  ``check-certificate`` takes it as a JSON file."""
-        return self.finding.certificate if self.finding else None
+        return self.stated.certificate if self.stated else None
 
     @cached_property
-    def _wording(self) -> Wording:
-        if self.finding is None:
+    def several(self) -> Mapping[int, RateFormula]:
+        """The theorems at several values of H or tau, by the value."""
+        findings = self.found.several if self.found else {}
+        return {value: formula_from(Found(finding, {})) for value, finding in findings.items()}
+
+    @property
+    def _required(self) -> Theorem:
+        if self.stated is None:
             raise UsageError(f"there is no formula: {self.why}.")
-        return Wording(self.statement, self.finding, bound_of(self.finding))
+        return self.stated
 
     @property
     def expression(self) -> sp.Expr:
         """The bound after k rounds, in SymPy.  All its symbols are positive ones."""
-        return self._wording.bound.expression
+        return self._required.expression
 
     @property
     def limit(self) -> sp.Expr:
         """The longest step size of the theorem, in SymPy."""
-        return sp.Min(*(limit.expression for limit in self._wording.bound.limits))
+        return self._required.limit
 
     @property
     def region(self) -> list[str]:
         """The conditions on the parameters."""
-        return self._wording.region() if self.ok else []
+        return self.stated.region if self.stated else []
 
     @property
     def inequality(self) -> str:
         """The bound on the measure."""
-        return self._wording.inequality
+        return self._required.inequality
 
     @property
     def complexity(self) -> str:
         """The rounds to the accuracy eps with the best step size, as O(...)."""
-        return self._wording.bound.complexity()
+        return self._required.complexity
 
     @cached_property
     def _law(self) -> tuple[str, LetterBound] | None:
-        name = integer_of(self._wording.finding.sketch.question)
-        law = law_of(name, {value: one._wording.finding for value, one in self.several.items()}) if name else None
-        return (name, law) if name and law else None
+        """The first law in H or tau that parabolas do not refute."""
+        if not (self.found and (name := integer_of(self.found.finding.sketch.question))):
+            return None
+        laws = laws_of(name, self.found.several)
+        return next(((name, law) for law in laws if not self._required.counterexample([_law_line(name, law)])), None)
 
-    def _notes(self) -> Iterator[str]:
-        wording = self._wording
-        name = integer_of(wording.finding.sketch.question)
-        if self.certificate and "summed" not in self.certificate:
-            yield from remarks(wording.finding.statement, wording.bound)
-        if len(self.several) > 1:
-            yield f"proved at {name} = {listed(list(map(str, self.several)))}, each with its own constants"
+    @cached_property
+    def _notes(self) -> list[str]:
+        stated, found = self._required, self.found
+        assert found is not None
+        notes = []
+        if stated.certificate and not stated.said.every_H:
+            notes += remarks(found.finding.statement, stated.bound)
+        if len(found.several) > 1:
+            values = listed(list(map(str, found.several)))
+            notes += [f"proved at {integer_of(found.finding.sketch.question)} = {values}, each with its own constants"]
         if self._law:
-            _, law = self._law
-            yield f"conjectured for every {name}: the bound {' + '.join(law.terms())} if gamma <= {law.limit()}"
-            yield f"conjectured for every {name}: {wording.complexity_of(law)}"
+            name, law = self._law
+            notes += [_law_line(name, law)]
+            notes += [f"conjectured for every {name}: {stated.complexity_of(law)}"] * bool(law.rounds)
+        return notes
 
     def __str__(self) -> str:
-        if not self.ok:
+        if self.stated is None:
             return f"{self.standing}: {self.why}"
-        wording = self._wording
-        lines = [f"{self.standing} for all {', '.join(self.region)}:", wording.inequality]
-        lines += filter(None, [wording.complexity_of(wording.bound)])
-        return "\n  ".join([*lines, *self._notes(), *wording.assumptions(), self.why])
+        return f"{self.stated.text(self._notes)}\n  {self.why}"
 
     def to_dict(self) -> dict[str, object]:
         """Plain data, without the certificate."""
         data: dict[str, object] = {"standing": str(self.standing), "why": self.why}
-        if not self.ok:
+        if self.stated is None:
             return data
-        return data | {
-            "region": self.region,
-            "inequality": self.inequality,
-            "expression": str(self.expression),
-            "limit": str(self.limit),
-            "complexity": self.complexity,
-            "least accuracy": self._wording.bound.least_accuracy() or None,
-            "assumptions": list(self._wording.assumptions()),
-            "notes": list(self._notes()),
-            "several": {str(value): one.to_dict() for value, one in self.several.items()},
-        }
+        several = {str(value): one.to_dict() for value, one in self.several.items()}
+        return data | self.stated.to_dict() | {"notes": self._notes, "several": several}
 
     def latex(self, proof: bool | None = None) -> Latex:
         """One page: the rule, the assumptions, the theorem, its complexity, V and the inequality of one round.
 
         ``proof=False`` leaves out the last two.  A conjecture has none.
         """
-        round = self._wording.finding.sketch.round
-        is_whole = not round.keeps_sums and round.setting.summed is None  # otherwise V has no page yet
-        return Latex.of(page(self._wording, with_proof=proof is not False and is_whole))
+        stated, finding = self._required, self.finding
+        theorem = theorem_of_page(stated)
+        if proof is False or not (finding and finding.proof):
+            return Latex.of([theorem])
+        if finding.sketch.round.keeps_sums or stated.said.every_H:
+            return Latex.of([theorem])
+        return Latex.of([theorem, proof_of_page(stated, finding.proof, finding.sketch)])
 
     def _repr_markdown_(self) -> str | None:
         return self.latex(proof=False).markdown if self.ok else None
+
+
+def _law_line(name: str, law: LetterBound) -> str:
+    return f"conjectured for every {name}: the bound {' + '.join(law.terms())} if gamma <= {law.limit()}"
 
 
 def _obstacles(question: Question) -> Iterator[str]:
@@ -162,12 +177,25 @@ def _obstacles(question: Question) -> Iterator[str]:
         yield "inexact or implicit steps, line searches or stated conditions"
 
 
-def _formula(statement: Statement, finding: Finding) -> RateFormula:
-    standing = Standing.PROVED if finding.certificate else Standing.CONJECTURED
-    return RateFormula(standing, finding.why, statement, finding)
+def formula_from(found: Found) -> RateFormula:
+    """Word what the search has found, and try that text on parabolas."""
+    finding = found.finding
+    question = finding.sketch.question
+    if finding.certificate:
+        theorem = theorem_of(finding.certificate, question.method, question.measure)
+        if instance := theorem.counterexample():
+            raise FalseTheorem(f"a proved theorem is false as it would be printed, on {instance}: {theorem}")
+        return RateFormula(Standing.PROVED, finding.why, theorem, found)
+    try:
+        conjecture = conjecture_of(finding.statement)
+    except Unsupported as why:
+        return RateFormula(Standing.NONE, f"not supported: {why}")
+    if instance := conjecture.counterexample():
+        return RateFormula(Standing.NONE, f"nothing was proved, and the bound that fits at numbers fails on {instance}")
+    return RateFormula(Standing.CONJECTURED, finding.why, conjecture, found)
 
 
-def rate_formula(statement: Statement, proof: Proof, seconds: float | None = None) -> RateFormula:
+def rate_formula(proof: Proof, seconds: float | None = None) -> RateFormula:
     """The theorem behind a proof at numbers.  The search ends after so many seconds of CPU time."""
     seconds = MAX_SECONDS if seconds is None else real(seconds)
     if not seconds > 0:
@@ -178,6 +206,5 @@ def rate_formula(statement: Statement, proof: Proof, seconds: float | None = Non
     try:
         found = search(round.question, proof.program.shape.take, round.one_matrix, seconds)
     except NoProof as why:
-        return RateFormula(Standing.NONE, str(why), statement)
-    several = {value: _formula(statement, finding) for value, finding in found.several.items()}
-    return replace(_formula(statement, found.finding), several=several)
+        return RateFormula(Standing.NONE, str(why))
+    return formula_from(found)

@@ -8,12 +8,10 @@ from fractions import Fraction
 
 import sympy as sp
 
-from verify_rates.theory.lyapunov._find_theorem.every_h import DRIFT, is_weighted
-from verify_rates.theory.lyapunov._find_theorem.search import Finding
+from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
-from verify_rates.theory.lyapunov._state_theorem.monomials import LAST, Monomial, factor, in_latex, monomials_of
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.lyapunov._state_theorem.monomials import LAST, Monomial, factor, in_latex
+from verify_rates.theory.lyapunov._state_theorem.region import Region
 
 Writer = Callable[[Monomial, bool], str]
 
@@ -39,13 +37,16 @@ class LetterBound:
 
         return replace(self, limits=times("c", self.limits), start=times("C", self.start), floor=times("C", self.floor))
 
-    def for_every(self, count: str) -> LetterBound:
-        """From the bound of a summed round, whose step size is gamma H and whose variance is sigma2/H."""
+    def for_every(self, count: str, share: str | None) -> LetterBound:
+        """From the bound of a summed round, whose step size is gamma H and whose variance is sigma2/H.
+
+        The letter ``share`` stands for (H - 1)/H.  Where local steps have weights, their sum W counts in place of H.
+        """
 
         def written(term: Monomial) -> Monomial:
-            drift = term.power(DRIFT.name)
-            of_count = term.power(STEP_SIZE) - term.power("sigma2") - drift
-            return term * factor(DRIFT.name, -drift) * factor(count, of_count) * factor(f"{count} - 1", drift)
+            drift = term.power(share or "")
+            of_share = (factor("H - 1") / factor("H") / factor(share or "")) ** drift
+            return term * of_share * factor(count, term.power(STEP_SIZE) - term.power("sigma2"))
 
         start, floor = (list(map(written, terms)) for terms in (self.start, self.floor))
         limits = [written(limit) / factor(count) for limit in self.limits]
@@ -140,41 +141,28 @@ def _at(term: Monomial, step: Monomial) -> Monomial:
     return term * factor(STEP_SIZE, -power) * step**power
 
 
-def printed(expression: sp.Expr, finding: Finding) -> list[Monomial]:
-    """The terms of an expression of the statement."""
-    return monomials_of(finding.sketch.in_sizes(expression), finding.statement.parameters)
+def bound_of(region: Region) -> LetterBound:
+    """The limits and the bound that the checker accepted, with their constants rounded up."""
+    said = region.said
 
-
-def bound_of(finding: Finding) -> LetterBound:
-    """What a statement with L = 1 says for every L.  Its constants are rounded up."""
-    statement, units = finding.statement, finding.sketch.units
-    is_conjecture = bool(statement.constants)
-    statement = statement.with_constants(dict.fromkeys(statement.constants, Fraction(1)))
-    chart_round = finding.sketch.round
-
-    def single(expression: sp.Expr, unit: int) -> Monomial:
-        (monomial,) = printed(expression, finding)
-        return monomial.with_unit(unit)
-
-    def terms(multiples: Mapping[Letter, sp.Expr]) -> list[Monomial]:
+    def terms(multiples: Mapping[str, str]) -> list[Monomial]:
         own = []
         for letter, multiple in multiples.items():
-            name = "F0" if letter is Letter.D and not chart_round.setting.minimiser else str(letter)
-            scaled = (one.with_unit(units[None] - units[letter]) for one in printed(multiple, finding))
-            own += [(one * factor(name)).rounded_up() for one in scaled]
+            name = "F0" if letter == "D" and said.problem["functions"] == "smooth" else letter
+            own += [(term * factor(name)).rounded_up() for term in region.terms(region.formula(multiple))]
         return sorted(own, key=_order)
 
-    is_last = statement.take is Take.LAST
+    (step_size,) = (parameter for parameter in said.parameters if parameter.name == STEP_SIZE)
+    if region.formula(step_size.low.formula) != 0:
+        raise Unsupported("a theorem is not printed for one step size alone; check-certificate states it")
     bound = LetterBound(
-        limits=[single(limit, -1) for limit in statement.limits],
-        progress=single(1 - statement.factor, 0) if is_last else None,
-        first=(statement.lag + 1 if chart_round.first_steps else statement.lag) if is_last else 1,
-        start=terms(statement.start),
-        floor=terms(statement.floor),
+        limits=[region.monomial(region.formula(high.formula)) for high in step_size.highs],
+        progress=region.monomial(1 - region.formula(said.factor)) if said.take == "last" else None,
+        first=int(said.first) if said.first.isdecimal() else region.monomial(region.formula(said.first)).text(),
+        start=terms(said.start),
+        floor=terms(said.floor),
     )
-    if chart_round.setting.summed is not None:
-        bound = bound.for_every("W" if is_weighted(finding.sketch) else "H")
-    return bound.without_numbers() if is_conjecture else bound
+    return bound.for_every(said.every_H.count, region.share_of_steps) if said.every_H else bound
 
 
 def _order(term: Monomial) -> tuple[object, ...]:

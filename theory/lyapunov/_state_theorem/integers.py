@@ -3,19 +3,27 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 
 from verify_rates.theory.lyapunov._find_theorem.floor_law import conjecture
 from verify_rates.theory.lyapunov._find_theorem.search import Finding
+from verify_rates.theory.lyapunov._state_theorem.accepted import conjectured
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
 from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor
+from verify_rates.theory.lyapunov._state_theorem.region import Region
 
-STEP_TOLERANCE = 0.3  # a slope of the longest step so far above a whole number still counts as that number
+TOLERANCE = 0.3  # a slope so far above a whole number still counts as that number
+# Each factor with the number that it adds to the letter.  The first is never 0, and the second is 0 for a plain step.
+FACTORS = {"H": {"H": 0, "H - 1": -1}, "tau": {"1 + tau": 1, "tau": 0}}
 
 
 def _slope(values: Sequence[int], sizes: Sequence[Fraction]) -> float:
     return math.log(sizes[-1] / sizes[-2]) / math.log(values[-1] / values[-2])
+
+
+def _rounded_up(slope: float) -> int:
+    return max(0, math.ceil(slope - TOLERANCE))
 
 
 def _for_short_steps(finding: Finding) -> LetterBound:
@@ -23,40 +31,48 @@ def _for_short_steps(finding: Finding) -> LetterBound:
     terms = [term._replace(guess=term.for_short_steps) for term in finding.terms]
     statement = conjecture(finding.sketch, finding.statement.limits, terms)
     numbers = {name: Fraction(guess) for name, guess in statement.constants.items()}
-    return bound_of(finding._replace(statement=statement.with_constants(numbers)))
+    said, _ = conjectured(statement.with_constants(numbers))
+    return bound_of(Region(said))
 
 
-def law_of(name: str, findings: Mapping[int, Finding]) -> LetterBound | None:
-    """From the slopes between the two largest values.  None unless the theorems have the same terms.
+def laws_of(name: str, findings: Mapping[int, Finding]) -> Iterator[LetterBound]:
+    """From the slopes between the two largest values: the law that fits best, and then a more cautious one.
 
-    The delay, or the steps of a round, always count for a limit of their own.
+    There is none unless the theorems have the same terms.  The delay, or the steps of a round, always limit the step.
     """
-    values = sorted(findings)[-2:]
     if len(findings) < 2:
-        return None
+        return
+    values = sorted(findings)[-2:]
     small, large = (_for_short_steps(findings[value]) for value in values)
     shapes = [[term**1 for term in (*one.limits, *one.start, *one.floor)] for one in (small, large)]
-    if shapes[0] != shapes[1]:
-        return None
-    less = name == "H"  # with one step a round, local steps leave no trace
+    if shapes[0] != shapes[1] or len(large.limits) > 1:
+        return
+    positive = next(iter(FACTORS[name]))
 
-    def grown(first: Monomial, second: Monomial) -> Monomial:
-        power = max(0, round(_slope([value - less for value in values], [first.size, second.size])))
-        return second * factor(f"{name} - 1" if less else name, power)
+    def slopes(first: Monomial, second: Monomial) -> dict[str, float]:
+        sizes = [first.size, second.size]
+        return {own: _slope([value + shift for value in values], sizes) for own, shift in FACTORS[name].items()}
+
+    def fitted(first: Monomial, second: Monomial) -> Monomial:
+        own, slope = min(slopes(first, second).items(), key=lambda pair: abs(pair[1] - round(pair[1])))
+        return second * factor(own, max(0, round(slope)))
+
+    def cautious(first: Monomial, second: Monomial) -> Monomial:
+        return second * factor(positive, _rounded_up(slopes(first, second)[positive]))
 
     paces = [Fraction(str(findings[value].sketch.pace.as_coeff_Mul()[0])) for value in values]
-    pace = factor(name, round(_slope(values, paces)))
+    pace = factor(positive, round(_slope(values, paces)))
     tails = [Fraction(2 ** -findings[value].law.tail) for value in values]
-    (limit,) = large.limits
-    limit /= factor(name, max(0, math.ceil(_slope(values, tails) - STEP_TOLERANCE)))
-    alone = factor("L", -1) / factor(name)
-    limits = [limit] if limit.power(name) else [limit, alone] if len(limit.powers) > 1 else [alone]
+    limit = large.limits[0] / factor(positive, _rounded_up(_slope(values, tails)))
+    alone = factor("L", -1) / factor(positive)
+    limits = [limit] if limit.power(positive) else [limit, alone] if len(limit.powers) > 1 else [alone]
     first, *others = large.start
-    law = LetterBound(
-        limits=limits,
-        progress=large.progress and large.progress**1 * pace * factor("c"),
-        first=0,
-        start=[first if large.progress else first / pace, *map(grown, small.start[1:], others)],
-        floor=list(map(grown, small.floor, large.floor)),
-    )
-    return law.without_numbers()
+    for grown in (fitted, cautious):
+        law = LetterBound(
+            limits=limits,
+            progress=large.progress and large.progress**1 * pace * factor("c"),
+            first=0,
+            start=[first if large.progress else first / pace, *map(grown, small.start[1:], others)],
+            floor=list(map(grown, small.floor, large.floor)),
+        )
+        yield law.without_numbers()

@@ -1,8 +1,9 @@
-"""The terms of a theorem as products of named factors, with L put back.  They print in text and in LaTeX."""
+"""The terms of a theorem as products of named factors.  They print in text and in LaTeX."""
 
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from decimal import ROUND_CEILING, Context
@@ -10,11 +11,11 @@ from fractions import Fraction
 
 import sympy as sp
 
+from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.latex import parameter_symbol
 from verify_rates.theory.lyapunov._find_theorem.sketch import FIRST, LAST
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
     OF_THE_DOWNLINK,
-    STEP_SIZE,
     Parameter,
     Range,
     substituted,
@@ -22,7 +23,6 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
 )
 
 DIGITS = 3  # of a constant that is rounded up
-UNITS = {STEP_SIZE: -1, "mu": 1}  # powers of L
 IN_LATEX = {
     "sigma2": (r"\sigma", 2),
     "zeta2_sup": (r"\zeta", 2),
@@ -39,7 +39,7 @@ Power = Fraction | int
 
 @dataclass(frozen=True)
 class Monomial:
-    """A number times powers of factors.  A factor is a name, or a short sum such as "1 - beta"."""
+    """A number times powers of factors.  A factor is a name, or a short sum such as "1 - beta*L"."""
 
     powers: Mapping[str, Power] = field(default_factory=dict)
     size: Fraction = Fraction(1)
@@ -59,9 +59,9 @@ class Monomial:
         """0 if the factor is missing."""
         return self.powers.get(name, 0)
 
-    def with_unit(self, unit: int) -> Monomial:
-        """Times the power of L with which it grows like ``L^unit`` if the functions do."""
-        return self * factor("L", unit - sum(own * self.power(name) for name, own in UNITS.items()))
+    def at(self, values: Mapping[str, float]) -> float:
+        """Its value, for these values of its letters."""
+        return float(substituted(self.expression, values))
 
     def rounded_up(self) -> Monomial:
         """Its number is a short decimal."""
@@ -73,7 +73,7 @@ class Monomial:
         """In SymPy."""
         product = sp.S.One * self.size
         for name, power in self.powers.items():
-            first, *rest = (sp.S.One if word == "1" else symbol(word) for word in name.split(" ")[::2])
+            first, *rest = map(_word, name.split(" ")[::2])
             base = first - sum(rest) if " - " in name else first + sum(rest)
             product *= base ** (sp.S.One * power)
         return product
@@ -108,9 +108,18 @@ class Monomial:
         return "-" * (self.size < 0) + (rf"\frac{{{top}}}{{{bottom}}}" if is_quotient else top)
 
 
+ONE, ZERO = Monomial(), Monomial(size=Fraction(0))
+
+
 def factor(name: str, power: Power = 1) -> Monomial:
     """One alone."""
     return Monomial({name: power} if power else {})
+
+
+def _word(word: str) -> sp.Expr:
+    """1, a name, or a name times or over L."""
+    name, *signs = re.split(r"([*/])L\b", word)
+    return (sp.S.One if name == "1" else symbol(name)) * symbol("L") ** (signs.count("*") - signs.count("/"))
 
 
 def _rank(name: str) -> int:
@@ -135,26 +144,40 @@ def _product_in_latex(number: str, factors: Sequence[tuple[str, Power]], may_be_
     mantissa, _, exponent = number.partition("e")
     parts = [rf"{mantissa} \cdot 10^{{{int(exponent)}}}" if exponent else mantissa] * bool(number)
     for name, power in factors:
-        words = (in_latex(word) for word in name.split(" "))
-        base, times = IN_LATEX.get(name) or (" ".join(words), 1)
+        words = re.sub(r"\w+", lambda word: in_latex(word[0]), name).replace("*", " ")
+        base, times = IN_LATEX.get(name) or (words, 1)
         if " " in name and not (may_be_bare and power == 1 and len(factors) == 1 and not number):
             base = f"({base})"
         parts.append(base if power * times == 1 else f"{base}^{{{power * times}}}")
     return " ".join(parts) or "1"
 
 
-def monomials_of(expression: sp.Expr, parameters: Iterable[Parameter]) -> list[Monomial]:
-    """The terms of a polynomial in the step size and in the parameters' shares, and in their inverses."""
+def monomials_of(
+    expression: sp.Expr, parameters: Iterable[Parameter], units: Mapping[str, int] | None = None
+) -> list[Monomial]:
+    """The terms of a polynomial in the parameters' shares, in all other letters, and in their inverses.
+
+    A parameter with a unit has its range at L = 1.  Unsupported for any other formula.
+
+    >>> rest = 1 - symbol("eta") * symbol("L")
+    >>> [term.text() for term in monomials_of(2 / rest, [Parameter("eta", Range.COMPLEMENT)], {"eta": -1})]
+    ['2/(1 - eta*L)']
+    """
     bases = {}
     shares = {}
     for name, kind, _ in parameters:
-        shares[name] = Parameter(name, kind).value(symbol(name))
-        own = {Range.COMPLEMENT: f"1 - {name}", Range.ODDS: f"1 + {name}"}.get(kind, name)
-        bases[name] = factor(own, -1 if kind in (Range.ODDS, Range.RECIPROCAL) else 1)
+        unit = (units or {}).get(name, 0)
+        shares[name] = symbol("L") ** unit * Parameter(name, kind).value(symbol(name))
+        scaled = name + ("/L" if unit > 0 else "*L") * abs(unit)
+        sums = {Range.COMPLEMENT: f"1 - {scaled}", Range.ODDS: f"1 + {scaled}"}
+        own = factor(sums[kind]) if kind in sums else factor(name) / factor("L", unit)
+        bases[name] = own ** (-1 if kind in (Range.ODDS, Range.RECIPROCAL) else 1)
     monomials = []
     for term in sp.Add.make_args(sp.expand(substituted(expression, shares))):
         size, rest = term.as_coeff_Mul()
         powers = {} if rest == 1 else rest.as_powers_dict()
+        if not all(base.is_Symbol for base in powers):
+            raise Unsupported(f"{expression} is no sum of monomials")
         parts = (bases.get(s.name, factor(s.name)) ** _fraction(power) for s, power in powers.items())
         monomials.append(math.prod(parts, start=Monomial(size=_fraction(size))))
     return [monomial for monomial in monomials if monomial.size]

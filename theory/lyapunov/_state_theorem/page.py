@@ -26,22 +26,22 @@ from verify_rates.theory.typeset.text import Block, Environment, Paragraph
 LEADING = "Each weight is shown by its leading term for short steps, to three digits."
 
 
-def page(wording: Wording, with_proof: bool) -> list[Environment]:
-    """The theorem or the conjecture, and perhaps the proof."""
+def theorem_of_page(wording: Wording) -> Environment:
+    """The theorem or the conjecture."""
     setting = Setting(wording.statement, parameters=wording.open_hypers)
-    bound, proof = wording.bound, wording.finding.proof
-    ties = [f"{in_latex(name)} = {tie.latex()}" for name, tie in wording.ties().items()]
-    *ranges, step = wording.region(latex=True)
+    ties = [f"{in_latex(name)} = {wording.written(tie, latex=True)}" for name, tie in wording.ties().items()]
+    if wording.is_weighted:
+        ties += [rf"W = \sum_{{j<H}} r^j$ with $r = {wording.written(wording.fade, latex=True)}"]
+    *ranges, step = wording.conditions(latex=True)
     region = listed([f"${condition}$" for condition in (*ranges, *ties, step)])
     stated = _page.theorem(
         setting,
-        " + ".join(bound.terms(latex=True)),
-        region=region if proof else f"{region}, where $c$ is small enough and $C$ large enough",
-        first_round=bound.first_in_latex,
-        kind="theorem" if proof else "conjecture",
+        " + ".join(wording.bound.terms(latex=True)),
+        region=region if wording.certificate else f"{region}, where $c$ is small enough and $C$ large enough",
+        first_round=wording.bound.first_in_latex,
+        kind="theorem" if wording.certificate else "conjecture",
     )
-    theorem = Environment(stated.kind, [*stated.blocks, *_complexity(wording)])
-    return [theorem, _proof(setting, wording, proof)] if proof and with_proof else [theorem]
+    return Environment(stated.kind, [*stated.blocks, *_complexity(wording)])
 
 
 def _complexity(wording: Wording) -> Iterator[Block]:
@@ -130,9 +130,11 @@ def _descent(bound: LetterBound, proof: LetterProof, letters: _Letters) -> tuple
     return descent, [Paragraph(f"The constants below are not negative, with {listed([f'${one}$' for one in limits])}.")]
 
 
-def _proof(setting: Setting, wording: Wording, proof: LetterProof) -> Environment:
+def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Environment:
+    """V in letters, and the inequality of one round."""
+    setting = Setting(wording.statement, parameters=wording.open_hypers)
     own = proof.charts[0]
-    letters = _Letters(own.chart, wording.finding.sketch)
+    letters = _Letters(own.chart, sketch)
     program = own.proof.program
     weights = [list(map(letters.weight, function)) for function in own.proof.weights]
     remark = LEADING * letters.is_rounded

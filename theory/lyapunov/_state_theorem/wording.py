@@ -1,124 +1,160 @@
-"""A theorem for all parameters in words: its region, its assumptions and its inequality."""
+"""A theorem for all parameters in words: its region, its assumptions and its inequality.
+
+Everything follows from what the checker accepted.  The table of assumptions has the sentences.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property
 
-from verify_rates.theory.lyapunov._find_theorem.every_h import DRIFT, is_weighted
-from verify_rates.theory.lyapunov._find_theorem.search import Finding
-from verify_rates.theory.lyapunov._find_theorem.sketch import SHARE
-from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
-from verify_rates.theory.lyapunov._prove_theorem.statement import OF_THE_DOWNLINK, STEP_SIZE, Parameter, Range
-from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, printed
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor
+import sympy as sp
+
+from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
+from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, Data
+from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
+from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor
+from verify_rates.theory.lyapunov._state_theorem.region import Interval, Region, relation
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.symbolic.assumptions._record import Key
+from verify_rates.theory.lyapunov.rounds.round_question import statement_of
+from verify_rates.theory.symbolic.assumptions._letters import Letters
+from verify_rates.theory.symbolic.assumptions._open_setting import by_arguments, with_letters
 from verify_rates.theory.symbolic.assumptions.statement import Statement
+from verify_rates.theory.worst_case.question import Question
 
-OF_THE_PROOF_AT_NUMBERS = ("tuned", "target", "D", Key.MEAN_OVER)
-RANGES = {  # @ is the parameter, and ? the relation at its closed end
-    Range.SHARE: "0 < @ ? 1",
-    Range.COMPLEMENT: "0 ? @ < 1",
-    Range.ODDS: "0 ? @",
-    Range.RECIPROCAL: "1 ? @",
-}
+UNKNOWN_CONSTANTS = "c is some small number and C some large one; neither depends on a parameter"
+SHOWN_STEPS = 2  # of a round, so that the update rule has both kinds of steps
 
 
 @dataclass(frozen=True)
 class Wording:
-    """``asked`` is the statement of the rate at numbers."""
+    """Without a certificate, it is a conjecture.
 
-    asked: Statement
-    finding: Finding
-    bound: LetterBound
+    ``question`` has the method and the measure at one point of the region.  None of its numbers is printed.
+    """
+
+    said: Accepted = field(repr=False)
+    question: Question = field(repr=False)
+    certificate: Data | None = field(default=None, repr=False)
+
+    @cached_property
+    def _region(self) -> Region:
+        return Region(self.said)
+
+    @cached_property
+    def bound(self) -> LetterBound:
+        """The limits of the step size and the terms, for the method's own step size and noise."""
+        bound = bound_of(self._region)
+        return bound if self.certificate else bound.without_numbers()
+
+    @property
+    def parameters(self) -> dict[str, Interval]:
+        """The ranges of all letters but L and the step size."""
+        return self._region.intervals
+
+    @cached_property
+    def hyper(self) -> dict[str, sp.Expr]:
+        """Each hyper-parameter is a number, its letter, or a formula in other letters."""
+        hyper = {name: self._region.formula(text) for name, text in self.said.hyper.items()}
+        return hyper | ({"H": symbol("H")} if self.said.every_H else {})
+
+    @cached_property
+    def problem(self) -> dict[str, object]:
+        """What is assumed, by the names of the arguments of a rate."""
+        return by_arguments(self.said.problem, self._region.formula)
 
     @property
     def open_hypers(self) -> list[str]:
-        """The hyper-parameters that have no number."""
-        statement = self.finding.statement
-        own = [name for name in statement.values if name in statement.question.hyper._fields]
-        return [STEP_SIZE, *own, *["H"] * (statement.question.setting.summed is not None)]
+        """Those that have no number."""
+        return [name for name, value in self.hyper.items() if value.free_symbols]
+
+    def written(self, value: sp.Expr, latex: bool = False) -> str:
+        """A formula in the letters."""
+        terms = sorted(self._region.terms(value), key=lambda term: term.size < 0)
+        return " + ".join(map(Monomial.latex if latex else Monomial.text, terms)).replace("+ -", "- ") or "0"
+
+    def _constant(self, formula: str) -> Letters | Fraction:
+        value = self._region.formula(formula)
+        if not value.free_symbols:
+            return Fraction(str(value))
+        text, latex = self.written(value), self.written(value, latex=True)
+        return Letters.of(f"({text})", f"({latex})") if " " in text else Letters.of(text, latex)
 
     @cached_property
     def statement(self) -> Statement:
-        """The theorem's own."""
-        sketch = self.finding.sketch
-        question = sketch.question
-        own = question.statement
-        data = {key: value for key, value in self.asked.data.items() if key not in OF_THE_PROOF_AT_NUMBERS}
-        data |= {key: own[key] for key in ("hyper", "compressor", "downlink") if key in own}
-        if question.setting.summed is not None:  # the rule then shows both kinds of steps
-            data["hyper"] = {**question.statement["hyper"], "H": 2}
-        values = self.finding.statement.values
-        data |= {key: str(values[key]) for key in ("sampled", "consensus", "pl") if key in values}
-        if multiple := question.setting.L_sample:
-            data["L_sample"] = "L" if multiple == 1 else f"({multiple} L)"
-        if of_server := {field: name for name, field in OF_THE_DOWNLINK.items() if name in values}:
-            data["downlink"] = of_server
-        if question.setting.mixing is None:
-            data["mixing"] = None
-        data[Key.STEPS_PER_ROUND] = question.steps
-        if isinstance(question.measure, str):
-            data["measure"] = question.measure
-        parameters = {parameter.name for parameter in self.finding.statement.parameters}
-        letters = {"L", *map(str, sketch.letters), *parameters.difference(self.open_hypers), *values.keys() & {"n"}}
-        return Statement(data, frozenset(letters))
+        """The assumptions, with letters in place of numbers."""
+        setting, letters = with_letters(self.question.setting, by_arguments(self.said.problem, self._constant))
+        question = replace(self.question, setting=setting)
+        if self.said.every_H:
+            question = replace(question, hyper=question.hyper._replace(H=SHOWN_STEPS))
+        return Statement(statement_of(question, self.said.take), letters)
 
-    def _is_closed(self, name: str) -> bool:
-        """Whether the theorem covers the end of a range at which the step may go another way."""
-        certificate = self.finding.certificate
-        if certificate is None:
-            return not Chart(self.finding.statement).tested()
-        (entry,) = (one for one in certificate["parameters"] if one["name"] in (name, f"root_{name}"))
-        return any(relation == "<=" for relation, _ in (entry["low"], *entry["highs"]))
+    # --- the region --------------------------------------------------------------------------------------------------
 
-    def _range(self, parameter: Parameter, latex: bool) -> str:
-        name = parameter.name
-        text = RANGES[parameter.range].replace("? 1", "? L" if name == "mu" else "? 1")
-        text = text.replace("?", (r"\le" if latex else "<=") if self._is_closed(name) else "<")
-        return text.replace("@", factor(name).latex() if latex else name)
+    @property
+    def _has_longest_step(self) -> bool:
+        (step_size,) = (parameter for parameter in self.said.parameters if parameter.name == STEP_SIZE)
+        return all(high.is_included for high in step_size.highs)
 
-    def _sizes(self, latex: bool) -> str:
-        """Of the sample and of all workers.  The share of the first may have kept its number."""
-        sketch = self.finding.sketch
-        at_most = r"\le" if latex else "<="
-        first = f"1 {at_most} {sketch.workers.name}"
-        if sketch.frees_share:
-            return f"{first} {at_most if self._is_closed(SHARE) else '<'} n"
-        part = Monomial({"n": 1}, sketch.question.setting.sampled_share)
-        return f"{first} = {part.latex() if latex else part.text()}"
+    def conditions(self, latex: bool = False) -> list[str]:
+        """The ranges, and last the limit of the step size.  The assumptions say that the workers are any number."""
+        ranges = [one.written(latex) for one in self.parameters.values() if one != Interval("n", 0, ONE, None)]
+        step_size = factor(STEP_SIZE).latex() if latex else STEP_SIZE
+        return [*ranges, f"0 < {step_size} {relation(self._has_longest_step, latex)} {self.bound.limit(latex)}"]
 
-    def _ends_of_sizes(self) -> str:
-        """Whether the theorem covers a sample of all workers."""
-        sketch = self.finding.sketch
-        size = sketch.workers.name
+    def covers(self, values: Mapping[str, float]) -> bool:
+        """Whether these values of L, the step size and all parameters lie in the region of a proved theorem."""
+        counts = {"W": sum(self.fade_at(values) ** j for j in range(int(values["H"])))} if self.is_weighted else {}
+        longest = min(limit.at({**values, **counts}) for limit in self.bound.limits)
+        is_short = 0 < values[STEP_SIZE] < longest or (self._has_longest_step and values[STEP_SIZE] == longest)
+        return is_short and all(interval.covers(values) for interval in self.parameters.values())
+
+    @property
+    def is_weighted(self) -> bool:
+        """Whether local steps have weights, whose sum W counts in place of H."""
+        return self.said.every_H is not None and self.said.every_H.count == "W"
+
+    @property
+    def fade(self) -> sp.Expr:
+        """The ratio r of those weights."""
+        assert self.said.every_H is not None
+        return self._region.formula(self.said.every_H.fade)
+
+    def fade_at(self, values: Mapping[str, float]) -> float:
+        """r at these values."""
+        return sum(term.at(values) for term in self._region.terms(self.fade))
+
+    def ties(self) -> dict[str, sp.Expr]:
+        """The hyper-parameters that follow another letter."""
+        return {name: self.hyper[name] for name in self.open_hypers if self.hyper[name] != symbol(name)}
+
+    def whole_numbers(self) -> Iterator[str]:
+        """The letters that count something."""
+        yield from (f"{name} is a whole number" for name in ("tau", "H") if name in self.parameters)
+        if (size := self._region.size) is None:
+            return
         whole = f"{size} and the number n of workers are whole numbers"
-        if not sketch.frees_share:
-            return whole
-        if self._is_closed(SHARE):
-            return f"{whole}; at {size} = n all take part, and n may be 1"
-        return f"{whole}; the step treats {size} = n apart, so ask for that without sampled"
+        if self.parameters[size].is_tied:
+            yield whole
+        elif self.parameters[size].has_high:
+            yield f"{whole}; at {size} = n all take part, and n may be 1"
+        else:
+            yield f"{whole}; the step treats {size} = n apart, so ask for that without a sample"
 
-    def region(self, latex: bool = False) -> list[str]:
-        """The ranges, and last the limit of the step size.  The assumptions tell those of L and n."""
-        sketch = self.finding.sketch
-        has_sample = bool(sketch.question.setting.sampled)
-        of_workers = (sketch.workers.name, *[SHARE] * has_sample, DRIFT.name)
-        ranges = [self._range(one, latex) for one in self.finding.statement.parameters if one.name not in of_workers]
-        ranges += [self._sizes(latex)] if has_sample else []
-        ranges += [r"1 \le H" if latex else "1 <= H"] * (sketch.question.setting.summed is not None)
-        return [*ranges, self._range(Parameter(STEP_SIZE), latex).removesuffix("1") + self.bound.limit(latex)]
+    # --- the inequality ----------------------------------------------------------------------------------------------
 
-    def ties(self) -> dict[str, Monomial]:
-        """The hyper-parameters that follow a constant of the problem."""
-        statement = self.finding.statement
-        names = {"H", *(parameter.name for parameter in statement.parameters)}
-        tied = (name for name in self.open_hypers[1:] if name not in names)
-        return {name: printed(statement.values[name], self.finding)[0] for name in tied}
+    @property
+    def steps(self) -> int | str:
+        """Of a round."""
+        return "H" if self.said.every_H else self.question.steps
+
+    @property
+    def unit(self) -> str:
+        """What k counts."""
+        return "steps" if self.steps == 1 else "rounds"
 
     def _quantity(self, index: str) -> str:
         measure = self.statement.data["measure"]
@@ -130,15 +166,9 @@ class Wording:
         left = {
             Take.LAST: self._quantity("k"),
             Take.MEAN: f"mean_{{j<k}} {self._quantity('j')}",
-            Take.MEAN_OF_STEPS: f"mean_{{t<{self.statement.steps_per_round}k}} {self._quantity('t')}",
+            Take.MEAN_OF_STEPS: f"mean_{{t<{self.steps}k}} {self._quantity('t')}",
         }
-        return f"{left[self.finding.statement.take]} <= {' + '.join(self.bound.terms())}"
-
-    @property
-    def unit(self) -> str:
-        """What k counts."""
-        is_summed = self.finding.sketch.question.setting.summed is not None
-        return "steps" if self.statement.steps_per_round == 1 and not is_summed else "rounds"
+        return f"{left[Take(self.said.take)]} <= {' + '.join(self.bound.terms())}"
 
     def complexity_of(self, bound: LetterBound) -> str:
         """Nothing if a shorter step raises the floor."""
@@ -147,32 +177,34 @@ class Wording:
         accuracy = f"eps >= {bound.least_accuracy()}" if bound.lasting else "eps"
         return f"with the best gamma, {bound.complexity()} {self.unit} reach {accuracy}"
 
-    def assumptions(self) -> Iterator[str]:
-        """All that the theorem assumes besides its region, and what its letters mean."""
+    @property
+    def given_hypers(self) -> str:
+        """Those that are no parameters, with their values."""
+        fixed = {name: _number(value) for name, value in self.hyper.items() if not value.free_symbols}
+        fixed |= {name: self.written(tie) for name, tie in self.ties().items()}
+        return ", ".join(f"{name} = {text}" for name, text in fixed.items())
+
+    def _lines(self) -> Iterator[str]:
         statement = self.statement
-        question = self.finding.sketch.question
-        fixed = {name: _number(value) for name, value in question.hyper._asdict().items()}
-        fixed = {name: text for name, text in fixed.items() if name not in self.open_hypers}
-        if question.setting.summed is not None and is_weighted(self.finding.sketch):
-            yield "W = 1 + r + ... + r^(H-1), where a local step keeps the share r of x"
-        fixed |= {name: tie.text() for name, tie in self.ties().items()}
-        values = ", ".join(f"{name} = {text}" for name, text in fixed.items())
-        yield statement.data["method"] + (f" with {values}" if values else "")
-        if self.finding.certificate is None:
-            yield "c is some small number and C some large one; neither depends on a parameter"
-        steps = statement.steps_per_round if question.setting.summed is None else "H"
-        counted = "steps" if steps == 1 else f"rounds of {steps} steps"
+        yield statement.data["method"] + (f" with {self.given_hypers}" if self.given_hypers else "")
+        if self.is_weighted:
+            yield f"W = 1 + r + ... + r^(H-1) with r = {self.written(self.fade)}"
+        if self.certificate is None:
+            yield UNKNOWN_CONSTANTS
+        counted = "steps" if self.steps == 1 else f"rounds of {self.steps} steps"
         initial = "D = ||x_0 - x*||^2" if statement.has_minimiser else "F0 = f(x_0) - inf f"
         yield f"k counts {counted}, from {self.bound.first} on; x is the mean of the workers' models; {initial}"
-        if "tau" in self.open_hypers:
-            yield "tau is a whole number"
-        if question.setting.sampled:
-            yield self._ends_of_sizes()
+        yield from self.whole_numbers()
         yield from (assumption.text for assumption in statement.assumptions)
         if statement.draws:
             yield f"the bound holds {statement.expectation}"
 
+    @property
+    def assumptions(self) -> list[str]:
+        """All that the theorem assumes besides its region, and what its letters mean."""
+        return list(self._lines())
 
-def _number(value: Fraction | int) -> str:
+
+def _number(value: sp.Expr) -> str:
     decimal = f"{float(value):.12g}"
-    return decimal if Fraction(decimal) == value else str(value)
+    return decimal if Fraction(decimal) == Fraction(str(value)) else str(value)

@@ -8,6 +8,7 @@ from typing import Any
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.kinds import every_word
+from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov.rounds._changing_graphs import (
     changing_topology,
@@ -16,10 +17,11 @@ from verify_rates.theory.lyapunov.rounds._changing_graphs import (
     spectrum_of_all,
 )
 from verify_rates.theory.sdp.backends import checked_solver
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions._table import Analysis, parsed, taken_by
 from verify_rates.theory.symbolic.assumptions.inputs import with_sample_read
 from verify_rates.theory.symbolic.reachable.reach import period
-from verify_rates.theory.worst_case.question import Question, question_of
+from verify_rates.theory.worst_case.question import Question, question_of, told_by_words
 
 OF_SCRIPTS = frozenset(name for name, row in taken_by(Analysis.RATE).items() if row.of_scripts)
 
@@ -69,3 +71,14 @@ def with_smooth_samples(question: Question) -> Question:
     if setting.L_sample or not setting.sigma2 or "grad_pair" not in every_word(question.method, question.hyper):
         return question
     return question.assuming(L_sample=setting.L)
+
+
+def statement_of(question: Question, take: str) -> dict[str, object]:
+    """The question of a rate as plain data."""
+    statement = {key: value for key, value in question.statement.items() if key not in ("steps", "initial")}
+    name = statement["measure"]
+    if callable(question.measure) and MEASURES.get(name, question.measure) is not question.measure:
+        statement["measure"] = f"your {name}"  # it must not be printed as ours
+    statement |= told_by_words(question.setting, every_word(question.method, question.hyper))
+    steps = question.steps if question.setting.summed is None else question.hyper.H
+    return statement | {"take": str(take), Key.STEPS_PER_ROUND: steps}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from decimal import Context, Decimal
 from fractions import Fraction
 
+from verify_rates.theory.symbolic.assumptions._letters import Letters
 from verify_rates.theory.symbolic.vectors.rationals import exact, typed
 
 MAX_DECIMAL_DIGITS = 20  # a longer number is written as a quotient
@@ -33,17 +34,19 @@ def _meant(number: float | Fraction) -> Fraction:
     return Fraction(repr(float(number))) if isinstance(number, float) and meant == Fraction(number) else meant
 
 
-def as_typed(number: float | Fraction) -> str:
+def as_typed(number: float | Fraction | Letters) -> str:
     """A constant of a question: the short decimal or fraction that it stands for, or else all its digits."""
-    return exactly(_meant(number))
+    return number.latex if isinstance(number, Letters) else exactly(_meant(number))
 
 
-def as_text(number: float | Fraction) -> str:
+def as_text(number: float | Fraction | Letters) -> str:
     """The same in plain text.
 
     >>> as_text(0.1), as_text(1 / 3), as_text(2**0.5), as_text(4.0)
     ('0.1', '1/3', '1.4142135623730951', '4')
     """
+    if isinstance(number, Letters):
+        return str(number)
     short = f"{float(number):.12g}"
     if float(short) == float(number):
         return short

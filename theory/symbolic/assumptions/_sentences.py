@@ -268,13 +268,9 @@ def downlink(record: Record) -> Iterator[Sentence]:
     for name, says in (("delta", contractive), ("omega", unbiased), ("", one_compressor)):
         for text, latex in says(server):
             value = constants.get(name, 0)
-            is_letter = isinstance(value, str)  # as in a theorem for all its values
-            plain, typeset = (
-                (value, rf"\{name}_{{\mathrm{{down}}}}") if is_letter else (as_text(value), as_typed(value))
-            )
             yield Sentence(
-                re.sub(r"\bC\b", "C_down", text).replace("@", plain),
-                latex.replace(r"\mathcal C", DOWNLINK).replace("@", typeset),
+                re.sub(r"\bC\b", "C_down", text).replace("@", as_text(value)),
+                latex.replace(r"\mathcal C", DOWNLINK).replace("@", as_typed(value)),
             )
 
 
@@ -365,9 +361,9 @@ def mixing(record: Record) -> Iterator[Sentence]:
         rows = "; ".join(", ".join(map(as_text, row)) for row in ends)
         yield Sentence(f"the mixing matrix of all steps has the rows {rows}")
         return
-    is_open = "s" in record.letters
-    in_letters = "-s, s" if ends[0] < 0 or not ends[1] else "0, s"
-    text, latex = (in_letters if is_open else ", ".join(map(written, ends)) for written in (as_text, as_typed))
+    text, latex = (", ".join(map(written, ends)) for written in (as_text, as_typed))
+    if "s" in record.letters:
+        text = latex = "-s, s" if ends[0] < 0 or not ends[1] else "0, s"
     which = "its own symmetric mixing matrix for every step" if changes else "one symmetric mixing matrix for all steps"
     subject = "every step that gossips has its own $W$, which is" if changes else "$W$ is the same in all steps,"
     yield Sentence(

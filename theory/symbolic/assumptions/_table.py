@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from verify_rates.errors import UnknownArgument, Unsupported, UsageError, nearest, whole
 from verify_rates.solvers._sampling import sample_size
 from verify_rates.theory.symbolic.assumptions import _sentences as say
+from verify_rates.theory.symbolic.assumptions._letters import Range
 from verify_rates.theory.symbolic.assumptions._record import Draw, Key, Record
 from verify_rates.theory.symbolic.assumptions._sentences import Sentence
 from verify_rates.theory.symbolic.vectors.rationals import at_least_zero, finite_number
@@ -82,6 +83,9 @@ class Declared:
     of_scripts : a rate parses it after it knows the words of all rounds.
     symbol : of the constant in LaTeX.  Without one, the number stands in the formula.
     draws : with a value other than 0, the bound holds in expectation over these.
+    unit : the constant grows like this power of L if the functions do.  Without one, no theorem in letters assumes it.
+    range : in which a theorem leaves it open, at L = 1.  Without one, it keeps its number, or its multiple of L.
+    letters : a theorem takes the first that the method does not use, and else the name.
     """
 
     name: str
@@ -96,6 +100,9 @@ class Declared:
     of_scripts: bool = False
     symbol: str = ""
     draws: Draw | None = None
+    unit: int | None = None
+    range: Range | None = None
+    letters: tuple[str, ...] = ()
 
     @property
     def key(self) -> str:
@@ -177,6 +184,8 @@ TABLE = (
         say.workers,
         default="any",
         option="--workers",
+        unit=0,
+        range=Range.RECIPROCAL,
     ),
     Declared(
         "groups",
@@ -201,8 +210,8 @@ TABLE = (
         say.functions,
         default="smooth_strongly_convex",
     ),
-    Declared("L", Analysis.ALL, "Smoothness.", default=1.0),
-    Declared("mu", Analysis.ALL, "Strong convexity (0: convex).", default=0.0),
+    Declared("L", Analysis.ALL, "Smoothness.", default=1.0, unit=1),
+    Declared("mu", Analysis.ALL, "Strong convexity (0: convex).", default=0.0, unit=1, range=Range.SHARE),
     Declared(
         "objective",
         Analysis.ALL,
@@ -221,6 +230,9 @@ TABLE = (
         parse=_pl,
         of_scripts=True,
         symbol=r"\mu",
+        unit=1,
+        range=Range.SHARE,
+        letters=("mu",),
     ),
     Declared(
         "norm",
@@ -237,6 +249,8 @@ TABLE = (
         "The compressor is contractive: E||C(v)-v||^2 <= (1-delta)||v||^2.",
         says=say.contractive,
         symbol=r"\delta",
+        unit=0,
+        range=Range.SHARE,
     ),
     Declared(
         "Delta2",
@@ -244,6 +258,8 @@ TABLE = (
         "The compressor is absolute: E||C(v)-v||^2 <= Delta2.",
         says=say.absolute,
         symbol=r"\Delta^2",
+        unit=2,  # where gradients are compressed; the checker derives it from the step
+        range=Range.ODDS,
     ),
     Declared(
         "omega",
@@ -252,6 +268,8 @@ TABLE = (
         says=say.unbiased,
         symbol=r"\omega",
         draws=Draw.COMPRESSORS,
+        unit=0,
+        range=Range.ODDS,
     ),
     Declared(
         "compressor",
@@ -275,6 +293,8 @@ TABLE = (
         ),
         symbol=r"\sigma^2",
         draws=Draw.NOISE,
+        unit=2,
+        range=Range.ODDS,
     ),
     Declared(
         "L_sample",
@@ -284,6 +304,7 @@ TABLE = (
         parse=_smoothness_of_a_sample,
         of_scripts=True,
         symbol=r"\tilde L",
+        unit=1,
     ),
     Declared("operators", says=say.operators, field="drawing", draws=Draw.OPERATORS),
     Declared("laws", says=say.independence),
@@ -296,6 +317,8 @@ TABLE = (
         says=say.gradients,
         parse=limit,
         symbol="G^2",
+        unit=2,
+        range=Range.ODDS,
     ),
     Declared(
         "zeta2_sup",
@@ -304,6 +327,8 @@ TABLE = (
         says=say.everywhere,
         parse=limit,
         symbol=r"\zeta^2",
+        unit=2,
+        range=Range.ODDS,
     ),
     Declared(
         "zeta2_star",
@@ -313,6 +338,8 @@ TABLE = (
         say.at_minimiser,
         default=0.0,
         symbol=r"\zeta_\star^2",
+        unit=2,
+        range=Range.ODDS,
     ),
     Declared(
         "sampled",
@@ -323,6 +350,9 @@ TABLE = (
         _sampled,
         of_scripts=True,
         draws=Draw.WORKERS,
+        unit=0,
+        range=Range.RECIPROCAL,
+        letters=("m", "S", "M"),
     ),
     Declared(
         "delays",
@@ -353,6 +383,9 @@ TABLE = (
         "For gossip: a bound on |eigenvalues| (0.5), their range (0,0.5), or a topology, with n (ring).",
         Written.TEXT,
         say.mixing,
+        unit=0,
+        range=Range.COMPLEMENT,
+        letters=("s",),
     ),
     Declared(
         "consensus",
@@ -364,6 +397,9 @@ TABLE = (
         of_scripts=True,
         symbol="p_W",
         draws=Draw.MATRICES,
+        unit=0,
+        range=Range.SHARE,
+        letters=("P", "Q", "R"),
     ),
     Declared("start", says=say.start),
     Declared("initial", says=say.initial),
@@ -371,6 +407,9 @@ TABLE = (
 
 
 # --- what follows from it --------------------------------------------------------------------------------------------
+
+ROWS = {row.name: row for row in TABLE}
+CONSTANTS = {row.name: row for row in TABLE if row.unit is not None}  # of which a theorem in letters may speak
 
 
 def taken_by(analysis: Analysis) -> dict[str, Declared]:

@@ -1,0 +1,118 @@
+"""A theorem for all parameters, from its certificate and with no search: :func:`theorem_of`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.solvers.method import Method
+from verify_rates.theory.formulas.formula import Standing
+from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement
+from verify_rates.theory.lyapunov._state_theorem.accepted import Data, Measure, checked, conjectured
+from verify_rates.theory.lyapunov._state_theorem.attack import KNOWN, Attack, Trial
+from verify_rates.theory.lyapunov._state_theorem.page import theorem_of_page
+from verify_rates.theory.lyapunov._state_theorem.read_back import printed_in
+from verify_rates.theory.lyapunov._state_theorem.wording import Wording
+from verify_rates.theory.typeset.text import Latex
+from verify_rates.theory.worst_case.solution import one_thread
+
+
+@dataclass(frozen=True)
+class Theorem(Wording):
+    """For all parameters of a region, a measure after k rounds is at most a sum of monomials."""
+
+    @property
+    def standing(self) -> Standing:
+        """Proved, or conjectured."""
+        return Standing.PROVED if self.certificate else Standing.CONJECTURED
+
+    @property
+    def method(self) -> Method:
+        """Of which it speaks."""
+        return self.question.method
+
+    @property
+    def measure(self) -> str:
+        """The name of what is bounded."""
+        return str(self.statement.data["measure"])
+
+    @property
+    def take(self) -> str:
+        """The last state, the mean over the starts of the rounds, or that over all steps."""
+        return self.said.take
+
+    @property
+    def region(self) -> list[str]:
+        """The conditions on the parameters."""
+        return self.conditions()
+
+    @property
+    def expression(self) -> sp.Expr:
+        """The bound after k rounds, in SymPy.  All its symbols are positive ones."""
+        return self.bound.expression
+
+    @property
+    def limit(self) -> sp.Expr:
+        """The longest step size, in SymPy."""
+        return sp.Min(*(limit.expression for limit in self.bound.limits))
+
+    @property
+    def complexity(self) -> str:
+        """The rounds to the accuracy eps with the best step size, as O(...)."""
+        return self.bound.complexity()
+
+    def text(self, notes: Iterable[str] = ()) -> str:
+        """The notes stand before the assumptions."""
+        lines = [f"{self.standing} for all {', '.join(self.region)}:", self.inequality, self.complexity_of(self.bound)]
+        return "\n  ".join(filter(None, [*lines, *notes, *self.assumptions]))
+
+    def counterexample(self, notes: Iterable[str] = ()) -> Trial | None:
+        """Parabolas on which the text is false as it is printed.  With notes, only the laws among them are tried."""
+        if not KNOWN.issuperset(assumption.name for assumption in self.statement.assumptions):
+            return None
+        try:
+            theorem, *laws = printed_in(self.text(notes), self.statement.data["method"])
+        except Unsupported:
+            return None
+        trials = (Attack(printed, self.method).counterexample() for printed in laws or [theorem])
+        with one_thread():
+            return next(filter(None, trials), None)
+
+    def __str__(self) -> str:
+        return self.text()
+
+    def to_dict(self) -> dict[str, object]:
+        """Plain data, without the certificate."""
+        return {
+            "standing": str(self.standing),
+            "region": self.region,
+            "inequality": self.inequality,
+            "expression": str(self.expression),
+            "limit": str(self.limit),
+            "complexity": self.complexity,
+            "least accuracy": self.bound.least_accuracy() or None,
+            "assumptions": self.assumptions,
+        }
+
+    def latex(self, proof: bool | None = None) -> Latex:
+        """The rule, the assumptions, the theorem and its complexity."""
+        return Latex.of([theorem_of_page(self)])
+
+    def _repr_markdown_(self) -> str:
+        return self.latex(proof=False).markdown
+
+
+def theorem_of(certificate: Data, method: str | Method | None = None, measure: Measure | None = None) -> Theorem:
+    """What a certificate proves.  Give the method or the measure if it is not one of ours.
+
+    Errors: Refused unless the checker accepts it for that method.  Unsupported if its terms are no monomials.
+    """
+    return Theorem(*checked(certificate, method, measure), certificate)
+
+
+def conjecture_of(statement: RateStatement) -> Theorem:
+    """A statement without a proof, in the same words.  Unsupported if no certificate could state it."""
+    return Theorem(*conjectured(statement))
