@@ -14,19 +14,19 @@ ANY = "any"  # a size of any value, by which a theorem's bound grows
 NONCONVEX = "smooth"
 
 
-class Claimed(NamedTuple):
-    """What a claim assumes.
+class Sizes(NamedTuple):
+    """Of noise and heterogeneity: those that a claim bounds by a letter, and those that it makes 0."""
 
-    Attributes
-    ----------
-    values : the constants of its problems, as formulas in its parameters.
-    bounded, zero : the sizes that it bounds, and those that it makes 0.
-    """
+    bounded: frozenset[str]
+    zero: frozenset[str]
+
+
+class Claimed(NamedTuple):
+    """What a claim assumes.  ``values`` are the constants of its problems, as formulas in its parameters."""
 
     setting: Setting
     values: Mapping[str, sp.Expr]
-    bounded: frozenset[str]
-    zero: frozenset[str]
+    sizes: Sizes
 
 
 Rule = Callable[[Claimed, str, sp.Expr], bool]  # of the claim, the name of an assumption, and the theorem's value
@@ -53,9 +53,10 @@ def _has_mu(claimed: Claimed, name: str, mu: sp.Expr) -> bool:
 
 def _has_size(claimed: Claimed, name: str, size: sp.Expr) -> bool:
     """The gradients at x* always have some size."""
+    bounded, zero = claimed.sizes
     if size == ANY:
-        return name in {*claimed.bounded, *claimed.zero, Letter.ZETA2_STAR}
-    return size == 0 and name in claimed.zero
+        return name in {*bounded, *zero, Letter.ZETA2_STAR}
+    return size == 0 and name in zero
 
 
 def _has_one_matrix(claimed: Claimed, name: str, value: sp.Expr) -> bool:

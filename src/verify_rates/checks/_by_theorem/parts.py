@@ -5,10 +5,12 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from fractions import Fraction
 from functools import cached_property
 
 import sympy as sp
 
+from verify_rates.checks._by_theorem.assumptions import Sizes
 from verify_rates.checks._by_theorem.signs import (
     GAMMA,
     PICKS,
@@ -32,7 +34,8 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 Terms = Mapping[Letter, sp.Expr]
-NEVER_HALVED = ("n", "sampled", "mu")
+NEVER_HALVED = ("n", "sampled", "mu", "tau", "half_H")
+SUMMED = "summed"  # among the values, if a round of H steps counts as one step: 1 - 1/H
 HALF = sp.Rational(1, 2)
 
 
@@ -48,13 +51,14 @@ class Bound:
 
 @dataclass(frozen=True)
 class Part:
-    """The claim at L = 1 and at fixed whole numbers, for parameters in their ranges that meet the conditions.
+    """The claim at L = 1, for parameters in their ranges that meet the conditions.
 
     Attributes
     ----------
     name : tells the parts of a claim apart.
     values : of the method's and the problem's numbers.  The step size is among them only if the claim fixes it.
     assumed : the further arguments of the question.
+    sizes : what the claim assumes of noise and heterogeneity.
     """
 
     claim: Claim
@@ -63,14 +67,17 @@ class Part:
     parameters: tuple[Parameter, ...]
     values: Mapping[str, sp.Expr]
     assumed: Mapping[str, object]
+    sizes: Sizes
     conditions: tuple[Condition, ...]
     bound: Bound
 
     def statement(self, bound: Bound, constants: Mapping[str, float] | None = None) -> RateStatement:
         """This bound for the claim's method and problems."""
         step_size = self.values.get(STEP_SIZE) or bound.limits[0]
+        values = {name: value for name, value in self.values.items() if name != SUMMED} | {STEP_SIZE: step_size}
+        question = question_for(self.claim.method, self.assumed, values, self.parameters)
         return RateStatement(
-            question_for(self.claim.method, self.assumed, {**self.values, STEP_SIZE: step_size}, self.parameters),
+            question.assuming(summed=Fraction(1)) if SUMMED in self.values else question,
             take=self.take,
             parameters=self.parameters,
             values=varying(self.values),

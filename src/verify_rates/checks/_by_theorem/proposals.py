@@ -28,6 +28,7 @@ MAX_DENOMINATOR = 1000
 DIGITS = 3
 ROUNDING = 1e-6  # relative, of a root in doubles
 WIDENINGS = (1, 1.02, 1.1, 1.3)  # of a fitted limit, until it is shown to be one
+FAR_ABOVE = 1000  # a product of powers that needs so many times the constant of its factors is no fit
 N = symbol("n")
 
 
@@ -78,9 +79,11 @@ def _simplified(part: Part, bound: Bound, has_slope: bool) -> Bound:
 
 
 def _limits(part: Part) -> Iterator[tuple[sp.Expr, ...]]:
-    """A monomial above the claim's limit.  Then the claim's own limits, without those that are never the least."""
+    """Monomials above the claim's limit.  Then the claim's own limits, without those that are never the least."""
     with suppress(Refused):
-        yield from ((limit,) for limit in itertools.islice(filter(part.allows_only_steps_up_to, _monomials(part)), 1))
+        fitted = [next(filter(part.allows_only_steps_up_to, widened), None) for widened in _monomials(part)]
+        if fitted and None not in fitted:
+            yield tuple(fitted)
     if any(sp.degree(value, GAMMA) > 1 for value, _ in part.polynomials):
         return
     signs = Signs(part.parameters)
@@ -98,7 +101,8 @@ def _longest_step(polynomials: Sequence[Sequence[sp.Expr]], values: Mapping[str,
     return min((root for root in real if root > 0), default=math.inf)
 
 
-def _monomials(part: Part) -> Iterator[sp.Expr]:
+def _monomials(part: Part) -> Iterator[list[sp.Expr]]:
+    """Each with wider and wider constants.  There is one, or one for each parameter if their minimum fits better."""
     conditions = [value for value, _ in part.polynomials if value.has(GAMMA)]
     used: list[Parameter] = [one for one in part.parameters if sp.Tuple(*conditions).has(one.symbol)]
     if len(used) > MAX_LIMITED:
@@ -114,11 +118,17 @@ def _monomials(part: Part) -> Iterator[sp.Expr]:
         if math.isinf(far * near):
             return
         powers.append(math.floor(math.log2(near / far) + SLOPE_TOLERANCE))
-    points = itertools.product(SHARES, repeat=len(used))
-    largest = max(longest(point) / math.prod(map(pow, point, powers)) for point in points)
-    if math.isfinite(largest):
-        shape = sp.Mul(*(one.share**power for one, power in zip(used, powers, strict=True)))
-        yield from (sp.factor(_simple_above(largest * widening) * shape) for widening in WIDENINGS)
+    steps = {point: longest(point) for point in itertools.product(SHARES, repeat=len(used))}
+
+    def constant(own: Sequence[int]) -> float:
+        return max(step / math.prod(map(pow, point, own)) for point, step in steps.items())
+
+    apart = [[power * (j == k) for j in range(len(used))] for k, power in enumerate(powers) if power]
+    is_minimum = len(apart) > 1 and constant(powers) > FAR_ABOVE * max(map(constant, apart))
+    for own in apart if is_minimum else [powers]:
+        if math.isfinite(constant(own)):
+            shape = sp.Mul(*(one.share**power for one, power in zip(used, own, strict=True)))
+            yield [sp.factor(_simple_above(constant(own) * widening) * shape) for widening in WIDENINGS]
 
 
 def _simple_above(number: float) -> sp.Expr:

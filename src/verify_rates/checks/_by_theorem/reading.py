@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 import sympy as sp
 
-from verify_rates.checks._by_theorem.parts import Bound, Part, Terms
+from verify_rates.checks._by_theorem.assumptions import NONCONVEX, Sizes
+from verify_rates.checks._by_theorem.parts import SUMMED, Bound, Part, Terms
 from verify_rates.checks._by_theorem.signs import GAMMA, PICKS, Condition, Signs, is_small
 from verify_rates.checks.base.ignored import LIMITS, free_names, letters_of
 from verify_rates.checks.by_worst_case.every_n import JENSEN, STARTS
@@ -32,36 +33,41 @@ from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.reachable.reach import period
 from verify_rates.theory.theorems._means import MEANS_AFTER_STEPS
 
-N, L = symbol("N"), symbol("L")
+N, L, H = symbol("N"), symbol("L"), symbol("H")
 ERRORS = (Letter.SIGMA2, Letter.ZETA2_STAR, Letter.ZETA2_SUP, Letter.G2, Letter.DELTA2)
 OF_THE_PROBLEM = {"n": Range.RECIPROCAL, "mu": Range.SHARE, "delta": Range.SHARE, "omega": Range.ODDS}
 SHARE = "sampled_share"  # with a sample of a fixed size, n is that size over this
 OF_A_SAMPLE = {SHARE: Range.SHARE, "sampled": Range.RECIPROCAL}
-OF_THE_METHOD = {"beta": Range.COMPLEMENT, "p": Range.SHARE}  # any other may be any positive number
+OF_THE_METHOD = {"beta": Range.COMPLEMENT, "p": Range.SHARE, "tau": Range.RECIPROCAL}  # others are positive
 IN_WORDS = {Range.COMPLEMENT: "0 <= {} < 1", Range.SHARE: "0 < {} <= 1", Range.ODDS: "{} > 0"}
 UNITS = {STEP_SIZE: -1, "L": 1, "mu": 1}  # the powers of L with which they grow; all other parameters have none
-COUNTS = {"H": (2, 4, 8), "tau": (1, 2, 4)}  # they stay numbers in a proof
+COUNTS = {"H": (2, 4, 8), "tau": (1, 2, 4)}  # the values that are tried one by one
+LEAST = {"H": 1, "tau": 0}  # a proof for every value of a count leaves out this one
+HALF_OF_H = Parameter("half_H", Range.RECIPROCAL)
+SOME_COUNT = 2
 RADIUS = Parameter("s", Range.COMPLEMENT)  # of the mixing matrix's spectrum: the root of rho
 LOSS = Parameter("loss", Range.COMPLEMENT)  # the root of 1 - delta
 SOME_NUMBER = 0.25
-NONCONVEX = "smooth"
 NEVER_ZERO = (STEP_SIZE, "L", "N", "n", "delta")
 
 Numbers = Mapping[str, sp.Expr]
 
 
 class Reading(NamedTuple):
-    """The parts that cover a claim at fixed whole numbers.
+    """The parts that cover a claim at some values of its whole numbers.
 
     Attributes
     ----------
-    ranges : what the parts assume and the claim does not say, in words.
+    ranges : the ranges that the parts assume and the claim does not state, in words.
+    further : the same for their problems.  Other problems of the claim are not covered.
+    steps_per_round : a number, or the letter H.
     scaled : the bound with L, for each size; empty if the claim is about L = 1.
     """
 
     parts: list[Part]
     ranges: list[str]
-    steps_per_round: int
+    further: list[str]
+    steps_per_round: sp.Expr
     scaled: Mapping[Letter, list[sp.Expr]]
 
 
@@ -132,8 +138,8 @@ def _fixed_by_conditions(claim: Claim) -> dict[str, sp.Expr]:
     return {name: value for name, value in fixed.items() if name not in (*claim.lets, "N")}
 
 
-def numbers_of(claim: Claim) -> tuple[str, tuple[int, ...], dict[str, sp.Expr]]:
-    """A count such as H and its values, and the parameters of the method that keep one value although they may vary.
+def numbers_of(claim: Claim) -> tuple[str, dict[str, sp.Expr]]:
+    """A count such as H, and the parameters of the method that keep one value although they may vary.
 
     Those are further whole numbers, what the claim never mentions, and what its domain gives one value.
     """
@@ -151,7 +157,7 @@ def numbers_of(claim: Claim) -> tuple[str, tuple[int, ...], dict[str, sp.Expr]]:
             if not isinstance(value, (int, float)):
                 raise NoProof(f"{name} has no number")
             numbers[name] = sp.Rational(str(+value))
-    return count, COUNTS.get(count, (0,)), numbers
+    return count, numbers
 
 
 def _has_sample(claim: Claim) -> bool:
@@ -228,7 +234,7 @@ class _Texts:
                 larger, smaller = self.read(relation.gts), self.read(relation.lts)
                 yield Condition(larger - smaller, relation.rel_op in ("<", ">"))
 
-    def sizes(self) -> dict[Letter, sp.Expr]:
+    def multiples(self) -> dict[Letter, sp.Expr]:
         """The multiple of each size in the bound."""
         bound = self.read(parse(self.claim.bound)).xreplace({symbol(self.start): symbol("V0")})
         sizes = {Letter.D: symbol("V0")} | {letter: symbol(letter) for letter in ERRORS}
@@ -237,27 +243,34 @@ class _Texts:
         _refuse_unless(is_linear and bound.xreplace(dict.fromkeys(sizes.values(), 0)) == 0, "the bound is not linear")
         return multiples
 
-    def assumed(self) -> dict[str, object]:
+    def sizes(self) -> Sizes:
         """A constant that the claim names may have any value.  One that it does not name bounds nothing."""
         setting = self.claim.setting
         named = letters_of(self.claim) | ({Letter.SIGMA2} if setting.noise else set())
         _refuse_unless(setting.noise or Letter.SIGMA2 not in named, "the claim has no noise, but names it")
         named = named - {Letter.DELTA2} | ({Letter.DELTA2} if setting.compressor == "absolute" else set())
         _refuse_unless(all(self.known.get(letter, 0) == 0 for letter in SQUARES), "the claim fixes a size")
-        assumed: dict[str, object] = {
-            str(letter): int(letter not in self.known) for letter in ERRORS if letter in named
-        }
-        if setting.shared_minimiser:
-            assumed[Letter.ZETA2_STAR] = 0
+        bounded = {str(letter) for letter in ERRORS if letter in named}
+        zero = bounded & self.known.keys()
+        if not setting.noise:
+            zero.add(Letter.SIGMA2)
+        if setting.shared_minimiser or setting.n == 1 or Letter.ZETA2_SUP in zero:
+            zero.add(Letter.ZETA2_STAR)
+        return Sizes(frozenset(bounded - zero), frozenset(zero))
+
+    def assumed(self) -> dict[str, object]:
+        """The arguments of a question that asks for all of the claim's problems."""
+        bounded, zero = self.sizes()
+        assumed: dict[str, object] = {Letter.ZETA2_STAR: None} | dict.fromkeys(bounded, 1) | dict.fromkeys(zero, 0)
         if _class_of(self.claim) == NONCONVEX:
-            assumed.pop(Letter.ZETA2_STAR, None)
+            del assumed[Letter.ZETA2_STAR]
         measure = MEANS_AFTER_STEPS[self.claim.measure] if self.claim.take == "run" else self.claim.measure
         return assumed | {"functions": _class_of(self.claim), "measure": measure}
 
 
-def _bound(texts: _Texts, steps_per_round: int) -> tuple[sp.Expr, Terms, Terms]:
+def _bound(texts: _Texts, steps_per_round: sp.Expr) -> tuple[sp.Expr, Terms, Terms]:
     """The factor, the start and the floor."""
-    multiples = texts.sizes()
+    multiples = texts.multiples()
     if "N" in texts.known:
         _refuse_unless(texts.claim.take != "last" and Letter.D in multiples, "the step size depends on N")
         return sp.S.One, {Letter.D: multiples.pop(Letter.D) * texts.known["N"] / steps_per_round}, multiples
@@ -281,13 +294,18 @@ def _bound(texts: _Texts, steps_per_round: int) -> tuple[sp.Expr, Terms, Terms]:
 
 
 def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
-    """With these values of some parameters of the method.  NoProof if the claim is no such rate."""
+    """With these values of some parameters of the method.  NoProof if the claim is no such rate.
+
+    A count without a value stays a letter, above its least value.
+    """
     texts = _Texts(claim, numbers)
     method = get_method(claim.method)
     values = {field: texts.read(symbol(field)) for field in texts.hyper}
+    counts = {field for field in COUNTS if values.get(field) == symbol(field)}
     sample = {field: int(value) if value.is_Integer else SOME_NUMBER for field, value in values.items()}
-    hyper = method.hypers(**sample)
-    steps_per_round = period(method, hyper)
+    hyper = method.hypers(**sample | dict.fromkeys(counts, SOME_COUNT))
+    words = check_kinds(method, hyper, period(method, hyper))
+    steps_per_round = H if "H" in counts else sp.Integer(period(method, hyper))
     factor, start, floor = _bound(texts, steps_per_round)
     conditions = list(texts.conditions())
     used = _names(factor, *start.values(), *floor.values(), *values.values(), *(one.value for one in conditions))
@@ -301,7 +319,11 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
         values["sampled"] = texts.read(symbol("sampled"))
         ranges |= OF_A_SAMPLE
     ranges |= {field: OF_THE_METHOD.get(field, Range.ODDS) for field in texts.hyper if field != STEP_SIZE}
-    if "gossip" in check_kinds(method, hyper, steps_per_round):
+    if "H" in counts:
+        ranges["H"] = Range.RECIPROCAL
+    further = []
+    if "gossip" in words:
+        further += ["symmetric mixing matrices that each meet rho"] * (not claim.setting.one_matrix)
         _refuse_unless("rho" not in free_names(claim), "the claim's rho is not that of the mixing matrix")
         radius = sp.sqrt(texts.read(symbol("rho")))
         values["mixing"] = (-radius, radius)
@@ -324,9 +346,40 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     if "mu" in values and _class_of(claim) == NONCONVEX:
         values["pl"] = values.pop("mu")
     take = Take.LAST if claim.take == "last" else Take.MEAN_OF_STEPS
-    whole = Part(claim, name, take, parameters, values, texts.assumed(), tuple(conditions), Bound(factor, start, floor))
+    bound = Bound(factor, start, floor)
+    whole = Part(claim, name, take, parameters, values, texts.assumed(), texts.sizes(), tuple(conditions), bound)
     whole = whole.where("L", sp.S.One)
-    return Reading(_simplest(whole, texts.hyper), list(_assumed_ranges(whole, texts.hyper)), steps_per_round, scaled)
+    assumed_ranges = list(_assumed_ranges(whole, texts.hyper))
+    whole = _summed(whole) if "H" in counts else whole
+    return Reading(_simplest(whole, texts.hyper), assumed_ranges, further, steps_per_round, scaled)
+
+
+def _summed(whole: Part) -> Part:
+    """The part for every H from 2 on, where a round is one step.
+
+    That step has the size ``gamma H`` and the variance ``sigma2/H``.
+    """
+    others = sp.Tuple(*(value for name, value in whole.values.items() if name not in ("H", STEP_SIZE)))
+    _refuse_unless(not others.has(H, GAMMA), "another parameter depends on H or on the step size")
+    values = {**whole.values, "H": sp.S.One, SUMMED: 1 - 1 / H}
+    if STEP_SIZE in values:
+        values[STEP_SIZE] *= H
+    own = whole.bound
+    start, floor = (
+        {letter: term * H if letter is Letter.SIGMA2 else term for letter, term in terms.items()}
+        for terms in (own.start, own.floor)
+    )
+    part = replace(whole, values=values, bound=Bound(_below_power(own.factor), start, floor))
+    if part.bound.factor != own.factor:
+        _require_nonnegative_start(part)
+    return part.where(STEP_SIZE, GAMMA / H).where("H", 2 * HALF_OF_H.symbol, HALF_OF_H)
+
+
+def _below_power(factor: sp.Expr) -> sp.Expr:
+    """``1 + m (q - 1) <= q^m`` by Bernoulli's inequality.  A theorem's factor is never negative, so neither is q."""
+    if not factor.is_Pow or not (factor.exp / H).is_Integer or factor.exp / H < 1:
+        return factor
+    return 1 + factor.exp * (factor.base - 1)
 
 
 def _assumed_ranges(whole: Part, hyper: tuple[str, ...]) -> Iterator[str]:
@@ -334,7 +387,7 @@ def _assumed_ranges(whole: Part, hyper: tuple[str, ...]) -> Iterator[str]:
     if whole.bounds_noise_by_G2(whole.bound):
         yield "G2 as a bound on the noisy gradients"
     for one in whole.parameters:
-        if one.name in hyper:
+        if one.name in hyper and one.name not in COUNTS:
             yield IN_WORDS[one.range].format(one.name)
         face, others = {"mu": (0, "mu > 0"), "rho": (1, "rho < 1")}.get(one.name, (None, ""))
         if others:
@@ -378,7 +431,11 @@ def _without_exponential(part: Part) -> Part:
     factor = part.bound.factor
     if not isinstance(factor, sp.exp):
         return part
+    _require_nonnegative_start(part)
+    return replace(part, bound=replace(part.bound, factor=1 + factor.exp))
+
+
+def _require_nonnegative_start(part: Part) -> None:
     signs = Signs(part.parameters)
     starts = part.bound.start.values()
     _refuse_unless(all(term.is_positive or signs.is_nonnegative(term) for term in starts), "a start may be negative")
-    return replace(part, bound=replace(part.bound, factor=1 + factor.exp))

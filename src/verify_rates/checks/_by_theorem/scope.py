@@ -17,9 +17,20 @@ from typing import NamedTuple
 import sympy as sp
 from sympy.polys.polyerrors import BasePolynomialError
 
+from verify_rates.checks._by_theorem.assumptions import ANY, Claimed, not_implied
 from verify_rates.checks._by_theorem.parts import Bound, Part
 from verify_rates.checks._by_theorem.proposals import proposals, rounded_up
-from verify_rates.checks._by_theorem.reading import UNITS, Reading, has_form_of_a_rate, numbers_of, read, unit_of
+from verify_rates.checks._by_theorem.reading import (
+    COUNTS,
+    LEAST,
+    UNITS,
+    Numbers,
+    Reading,
+    has_form_of_a_rate,
+    numbers_of,
+    read,
+    unit_of,
+)
 from verify_rates.checks._by_theorem.signs import GAMMA
 from verify_rates.checks.attacks.summands import with_strict_conditions
 from verify_rates.checks.base.arithmetic import hides_a_constant
@@ -93,9 +104,13 @@ class Source:
             with suppress(*FAILURES):
                 yield certificate_of(prove(part.statement(bound, guesses), self.left * SHARE_OF_A_TRY))
 
+    def has(self, *names: str) -> bool:
+        """Whether one of these parts is kept, or a smaller part of one."""
+        return any(name.startswith(names) for name in self.kept)
+
     def has_smaller(self, part: Part) -> bool:
         """Whether a half of this part is kept."""
-        return any(name.startswith((f"{part.name}-0", f"{part.name}-1")) for name in self.kept)
+        return self.has(f"{part.name}-0", f"{part.name}-1")
 
 
 def kept_of(claim: Claim) -> dict[str, Path]:
@@ -120,31 +135,70 @@ def scope_of(claim: Claim, source: Source) -> Scope | None:
 
 def _scope(claim: Claim, source: Source, conditions: Sequence[str]) -> Scope | None:
     """The conditions stand for those that hide a constant."""
-    proved: list[Proved] = []
-    readings: dict[int, Reading] = {}
-    with suppress(*FAILURES):
-        count, values, numbers = numbers_of(claim)
-        for value in values:
-            name = f"{count}{value}" if count else "all"
-            reading = read(claim, numbers | ({count: sp.Integer(value)} if count else {}), name)
-            if all(part.is_empty for part in reading.parts):
-                continue
-            own = [one for part in reading.parts for one in _covered(part, reading, source)]
-            constants = _constants([*proved, *own])
-            proved += own
-            readings[value] = reading
+    try:
+        count, numbers = numbers_of(claim)
+    except FAILURES:
+        return None
+    proof = _over_count(claim, source, count, numbers)
+    readings = proof.readings.values()
     if not readings:
         return None
-    places = [f"{count} = {_listed(list(map(str, readings)))}"] * bool(count)
-    places += [f"{name} = {value}" for name, value in numbers.items()]
-    ranges = list(dict.fromkeys(text for reading in readings.values() for text in reading.ranges))
-    has_rounds = any(reading.steps_per_round > 1 for reading in readings.values())
+    places = [*proof.places, *(f"{name} = {value}" for name, value in numbers.items())]
+    further = [text for reading in readings for text in reading.further]
+    ranges = list(dict.fromkeys([*(text for reading in readings for text in reading.ranges), *further]))
+    has_rounds = any(reading.steps_per_round != 1 for reading in readings)
     text = "for all parameters" + f" with {_listed(ranges)}" * bool(ranges) + f" at {', '.join(places)}" * bool(places)
-    if choices := [*conditions, *(f"{name} = {float(value):g}" for name, value in constants.items())]:
+    if choices := [*conditions, *(f"{name} = {float(value):g}" for name, value in proof.constants.items())]:
         text += f", where {_listed(choices)} will do"
     text += ", after whole rounds" * has_rounds
-    certificates = {one.part.name: one.certificate for one in proved}
-    return Scope(text, not (places or has_rounds), certificates)
+    certificates = {one.part.name: one.certificate for one in proof.proved}
+    return Scope(text, not (places or further or has_rounds), certificates)
+
+
+@dataclass
+class _Proof:
+    """The theorems that cover a claim at some values of its count.  ``places`` names these, unless they are all."""
+
+    claim: Claim
+    source: Source
+    numbers: Numbers
+    proved: list[Proved] = field(default_factory=list)
+    readings: dict[str, Reading] = field(default_factory=dict)
+    constants: dict[str, sp.Expr] = field(default_factory=dict)
+    places: list[str] = field(default_factory=list)
+
+    def covers(self, name: str, **counts: int) -> bool:
+        """Add the theorems for these values, if there are any.  Values that the claim excludes need none."""
+        try:
+            values = {count: sp.Integer(value) for count, value in counts.items()}
+            reading = read(self.claim, {**self.numbers, **values}, name)
+            if all(part.is_empty for part in reading.parts):
+                return True
+            own = [one for part in reading.parts for one in _covered(part, reading, self.source)]
+            self.constants = _constants([*self.proved, *own])
+        except FAILURES:
+            return False
+        self.proved += own
+        self.readings[name] = reading
+        return True
+
+
+def _over_count(claim: Claim, source: Source, count: str, numbers: Numbers) -> _Proof:
+    """Single values of H or tau come first, since their proofs are quicker and exist more often."""
+    listed, every = _Proof(claim, source, numbers), _Proof(claim, source, numbers)
+    if not count:
+        listed.covers("all")
+        return listed
+    name, least = f"every_{count}", LEAST[count]
+    for value in () if source.has(name) else COUNTS[count]:
+        if not listed.covers(f"{count}{value}", **{count: value}):
+            break
+    listed.places = [f"{count} = {_listed([part.removeprefix(count) for part in listed.readings])}"]
+    if not (source.has(name) or source.left >= LEAST_SECONDS) or not every.covers(name):
+        return listed
+    if not every.covers(f"{count}{least}", **{count: least}):
+        every.places = [f"every {count} >= {least + 1}"]
+    return every
 
 
 def _listed(texts: Sequence[str]) -> str:
@@ -171,8 +225,9 @@ def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> li
 
 def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
     """Refused unless the certificate proves a theorem that implies the claim on this part, for every L."""
-    check_theorem(certificate)
+    sentence = check_theorem(certificate)
     steps_per_round = 1 if "coins" in certificate else len(certificate["steps"])
+    steps_per_round = symbol("W" if "gamma/W" in sentence else "H") if "summed" in certificate else steps_per_round
     if "first" in certificate or steps_per_round != reading.steps_per_round:
         raise Refused("it counts its rounds in another way")
     parameters = parameters_of(certificate["parameters"])
@@ -183,6 +238,8 @@ def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
     if any(unit is None or unit != needed.get(letter, unit) for letter, unit in units):
         raise Refused("the claim's bound does not scale with L")
     symbols = {name: symbol(name) for name in parameters} | {"L": sp.S.One}
+    if further := not_implied(Claimed(part.claim.setting, part.values, part.sizes), _assumed(certificate, symbols)):
+        raise Refused(f"it assumes more of {further[0]} than the claim does")
     stated = certificate["bound"]
     start, floor = (
         {Letter(name): expression(text, symbols) for name, text in stated[side].items()} for side in ("start", "floor")
@@ -192,6 +249,17 @@ def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
     require_subject(certificate, lambda: part.statement(proved.bound))
     _constants([proved])
     return proved
+
+
+def _assumed(certificate: Json, symbols: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:
+    def value(text: str | list[str]) -> sp.Expr:
+        if isinstance(text, list):
+            return tuple(map(value, text))
+        return text if text == ANY else expression(text, symbols)
+
+    problem = {name: text for name, text in certificate["problem"].items() if text is not None}
+    assumed = {name: text if name in ("functions", "picked") else value(text) for name, text in problem.items()}
+    return assumed | ({"one_matrix": True} if "one matrix" in certificate else {})
 
 
 def _faces_left_out(part: Part, certificate: Json) -> Iterator[Part]:
