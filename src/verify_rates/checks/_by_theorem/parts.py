@@ -34,7 +34,7 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 Terms = Mapping[Letter, sp.Expr]
-NEVER_HALVED = ("n", "sampled", "mu", "tau", "half_H")
+NEVER_HALVED = ("n", "sampled", "mu", "half_H")
 SUMMED = "summed"  # among the values, if a round of H steps counts as one step: 1 - 1/H
 HALF = sp.Rational(1, 2)
 

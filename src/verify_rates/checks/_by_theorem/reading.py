@@ -417,7 +417,19 @@ def _simplest(whole: Part, hyper: tuple[str, ...]) -> list[Part]:
             parts = [side for part in parts for side in part.around_scale(one)]
         elif one.range is Range.ODDS:
             parts = [_with_own_scale(part, one) for part in parts]
-    return [_without_exponential(part) for part in parts]
+    return [_without_exponential(side) for part in parts for side in _by_length_of_delay(part)]
+
+
+def _by_length_of_delay(part: Part) -> list[Part]:
+    """The step size is limited by the delay or by the compression, as tau is above or below 1/delta."""
+    tau, delta = Parameter("tau", Range.RECIPROCAL), Parameter("delta")
+    if not {tau, delta} <= {*part.parameters}:
+        return [part]
+    longer, shorter = (one._replace(name="tau_delta") for one in (tau, delta))
+    return [
+        part.where(tau.name, longer.symbol / delta.symbol, longer, "-long"),
+        part.where(delta.name, shorter.symbol / tau.symbol, shorter, "-short"),
+    ]
 
 
 def _with_own_scale(part: Part, parameter: Parameter) -> Part:
