@@ -11,6 +11,7 @@ import sympy as sp
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates.checks._by_theorem.assumptions import Claimed, Sizes, not_implied
 from verify_rates.checks._by_theorem.budget import VARIABLE
 from verify_rates.checks._by_theorem.reading import read
 from verify_rates.checks._by_theorem.scope import KEPT, Source, kept_of, scope_of
@@ -23,6 +24,7 @@ from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, gossip, grad, mean
 from verify_rates.theory.claims import Claim, Setting, claims
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter, symbol
+from verify_rates.theory.symbolic.assumptions._table import TABLE
 
 AT_H = "at H = 2, 4 and 8"
 ROUNDS = ", after whole rounds"
@@ -32,7 +34,9 @@ SCOPES = {
     "deco.5.per_worker": " at tau = 1, 2 and 4",
     "gorbunov_2020.dcgd": "",
     "khaled_2019.cor1": f" {AT_H}{ROUNDS}",
+    "dpsgd.2.per_worker": "",
     "lian_2017.thm1": "",
+    "matcha.6": " with symmetric mixing matrices that each meet rho",
     "mergecomp.2": ", where C = 1.4 will do",
 }
 
@@ -119,6 +123,43 @@ def test_a_kept_theorem_does_not_prove_another_claim(name):
 @pytest.mark.parametrize("name", IMPLIED)
 def test_a_kept_theorem_proves_a_weaker_claim(name):
     assert kept_scope(IMPLIED[name], ("H2", "tau1"))
+
+
+def test_a_claim_is_not_given_a_shared_minimiser():
+    """From x* one step of two workers with opposite gradients and unlike compressors moves away."""
+    fields = {"measure": "distance", "bound": "2*V0*(1 - gamma*mu/2)**N", "lets": {"gamma": "delta/(8*L)"}}
+    setting = Setting(per_worker=True, compressor="contractive")
+    claim = Claim("mine.1", "No floor.", "ef_sgd", setting=setting, source="me", **fields)
+    (part,) = read(claim, {}, "all").parts
+    assert part.statement(part.bound).question.setting.zeta2_star is None
+    assert not_implied(Claimed(setting, part.values, part.sizes), {"zeta2_star": 0}) == ["zeta2_star"]
+
+
+def test_a_theorem_for_equal_workers_proves_no_claim_about_others():
+    """Only zeta2_star tells the two problems apart, since the theorem's bound does not grow with zeta2_sup."""
+    claim = changed(LOCAL, bound=claims()[LOCAL].bound + " + gamma*zeta2_sup", when=("gamma <= 1/(4*L)",))
+    (part,) = read(claim, {"H": sp.Integer(2)}, "H2").parts
+    theorem = {"zeta2_star": 0, "zeta2_sup": "any", "sigma2": "any"}
+    assert not_implied(Claimed(claim.setting, part.values, part.sizes), theorem) == ["zeta2_star"]
+
+
+@pytest.mark.parametrize("name", [*(row.name for row in TABLE), "one_matrix", "a later assumption"])
+def test_what_a_claim_does_not_name_is_not_assumed(name):
+    silent = Claimed(Setting("smooth", per_worker=True), {}, Sizes(frozenset(), frozenset()))
+    assert not_implied(silent, {name: sp.Rational(1, 2)}) == [name]
+    if name != "mu":
+        assert not_implied(silent, {name: sp.S.Zero}) == [name]
+    if name != "zeta2_star":
+        assert not_implied(silent, {name: "any"}) == [name]
+
+
+def test_a_theorem_for_every_delay_leaves_out_no_delay_unsaid():
+    claim = claims()["dpsgd.2.per_worker"]
+    scope = kept_scope(claim, "every_tau")
+    assert (scope.text, scope.is_whole) == ("for all parameters at every tau >= 1", False)
+    assert kept_scope(replace(claim, when=(*claim.when, "tau >= 1")), "every_tau").is_whole
+    assert kept_scope(changed(claim.id, "tau*sigma2", "sigma2"), "every_tau") is None
+    assert kept_scope(changed(claim.id, lets={"gamma": "c/(4*L*Max(1, sqrt(tau)))"}), "every_tau") is None
 
 
 def test_half_of_a_region_is_no_proof():

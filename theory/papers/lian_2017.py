@@ -5,6 +5,8 @@ Theorem 1 has a second nonnegative term on its left side. The claim leaves it ou
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import NOISY_NONCONVEX, WAVES, around
@@ -24,7 +26,7 @@ CLAIMS = [
         measure="grad_norm",
         take="mean",
         initial="function_gap",
-        setting=NOISY_NONCONVEX,
+        setting=replace(NOISY_NONCONVEX, one_matrix=True),
         bound="(V0/(gamma*N) + gamma*L*sigma2/(2*n) + gamma**2*L**2*n/b*(sigma2/(1-rho) + 9*zeta2_sup/q**2))/a",
         lets={
             "q": "1-sqrt(rho)",
