@@ -16,11 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.errors import UsageError
-from verify_rates.proofs_check._checker.long_rounds import FORMATS as LONG_RATES
-from verify_rates.proofs_check._checker.long_rounds import check_long_rate
-from verify_rates.proofs_check._checker.rates import FORMATS as RATES
-from verify_rates.proofs_check._checker.schedules import FORMAT as SCHEDULE
-from verify_rates.proofs_check._checker.theorems import FORMAT as THEOREM
+from verify_rates.proofs_check._checker.check import check_rate
+from verify_rates.proofs_check._checker.formats import FORMATS as RATES
 from verify_rates.proofs_check.chain_checker import FORMAT as CHAIN
 from verify_rates.proofs_check.checker import FORMAT, Refused, Statement, Sum, read, seal
 from verify_rates.proofs_check.checker import check as check_settled
@@ -49,8 +46,6 @@ from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.vectors.algebra import typed
 
 with later():
-    from verify_rates.proofs_check._writers.schedules import confirm_schedule
-    from verify_rates.proofs_check._writers.theorems import confirm_theorem
     from verify_rates.proofs_check.chains import confirm_chain
     from verify_rates.proofs_check.rates import certificate_of_contraction, confirm_rate
     from verify_rates.theory.lyapunov._noiseless.contraction import ChainedContraction
@@ -68,8 +63,8 @@ def check(certificate: Any, expected: Mapping[str, Any] | None = None) -> str:
     """The sentence that a certificate of a worst case proves, by the independent checker of its format;
     Refused otherwise.
     """
-    if isinstance(certificate, dict) and certificate.get("format") in LONG_RATES:  # as certify_contraction may return
-        return check_long_rate(certificate, None if expected is None else dict(expected))
+    if isinstance(certificate, dict) and certificate.get("format") in RATES:  # as certify_contraction may return
+        return check_rate(certificate, expected)
     random = isinstance(certificate, dict) and certificate.get("format") == RANDOM_FORMAT
     return (check_random if random else check_settled)(certificate, expected)
 
@@ -237,12 +232,8 @@ def confirm(made: Mapping[str, Any], method: str | Method | None = None, **probl
     """
     if isinstance(made, dict) and made.get("format") == CHAIN:
         return confirm_chain(made, method, **problem)
-    if isinstance(made, dict) and made.get("format") in (*RATES, *LONG_RATES):
+    if isinstance(made, dict) and made.get("format") in RATES:
         return confirm_rate(made, method, problem.get("measure"))
-    if isinstance(made, dict) and made.get("format") == THEOREM:
-        return confirm_theorem(made, method, problem.get("measure"))
-    if isinstance(made, dict) and made.get("format") == SCHEDULE:
-        return confirm_schedule(made, method)
     sentence = check(made)
     about = made["about"]
     if not (isinstance(about["steps"], str) and about["steps"].isdecimal() and len(about["steps"]) <= MOST_DIGITS):

@@ -23,6 +23,7 @@ from PIL import Image
 import verify_rates as vr
 from verify_rates.guaranteed.curves import Guarantee
 from verify_rates.pages.compare import text_difference
+from verify_rates.proofs_check._checker.check import accepted
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.traced.latex import parameter_symbol
@@ -54,8 +55,8 @@ ASSUMPTIONS = {  # by the field of a certificate's problem, and its value
     ("delta", "delta"): r"$\|\mathcal C(v) - v\|^2 \le (1 - \delta) \|v\|^2$",
     ("omega", "omega"): r"$\mathcal C$ is unbiased, with $\mathbb E\|\mathcal C(v) - v\|^2 \le \omega \|v\|^2$",
     ("mixing", "['-s', 's']"): "the mixing matrix is symmetric, and its other eigenvalues lie in $[-s, s]$",
-    ("sigma2", "any"): r"gradients have [noise](../worst_cases.md#the-noise-model) of variance at most $\sigma^2$",
-    ("zeta2_star", "any"): r"$\frac1n \sum_i \|\nabla f_i(x^\star)\|^2 \le \zeta_\star^2$",
+    ("sigma2", "sigma2"): r"gradients have [noise](../worst_cases.md#the-noise-model) of variance at most $\sigma^2$",
+    ("zeta2_star", "zeta2_star"): r"$\frac1n \sum_i \|\nabla f_i(x^\star)\|^2 \le \zeta_\star^2$",
 }
 
 
@@ -277,7 +278,9 @@ def _for_all_parameters(example: Example, rule: str) -> list[str]:
     fixed = [name for name, value in hyper.items() if value != name and _shows(rule, name)]
     values = [f"${in_latex(name)} = {_sum(hyper[name])}$" for name in fixed]
     region = listed([*values, *map(_range, certificate["parameters"])])
-    assumptions = [ASSUMPTIONS[name, str(value)] for name, value in certificate["problem"].items() if value]
+    assumptions = [
+        ASSUMPTIONS[name, str(value)] for name, value in accepted(certificate).problem.items() if name != "L"
+    ]
     bound = _bound(certificate)
     start, *floor = bound.terms(latex=True)
     unit = "rounds" if "H" in hyper else "steps"

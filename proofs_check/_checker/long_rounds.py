@@ -1,4 +1,4 @@
-"""An independent checker of the rates of long rounds: standard library and the checker of rates, no solver.
+"""The rate of a long round, whose proof does not grow with the number of its steps.
 
 The certificate is that of a rate of the last state, with another proof of the descent.  One of its steps stands for a
 *run* of many equal ones.  The checker sees that this step takes one gradient and does not communicate.  A storage S_k
@@ -21,6 +21,7 @@ b_j(k) = binom(k,j) binom(m-1-k,p-j) / binom(m-1,p), which are not negative and 
     m S_k = sum_j b_j(k) ((m-j) C_j + j C_(j-1))        m S_(k+1) = sum_j b_j(k) ((m-p+j) C_j + (p-j) C_(j+1)).
 
 So p + 1 inequalities give all links of the piece.  A single link has m = p = 1, and needs only j = 0.
+Local SGD with H = 40 has "run": {"step": 0, "count": 39}.  Two of these steps are in the closing, and 37 are links.
 """
 
 from __future__ import annotations
@@ -41,16 +42,14 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     added,
     combined,
 )
-from verify_rates.proofs_check._checker.rates import MAX_STEPS, Rate, check_rate
+from verify_rates.proofs_check._checker.rates import Rate
 from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.problem import SMOOTH
 from verify_rates.proofs_check._checker.steps.scripts import GRADIENTS
+from verify_rates.proofs_check._checker.subject import MAX_RUN, MAX_STEPS
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
 
-FORMAT = "verify-rates long rate 2"
-FORMATS = (FORMAT, "verify-rates long rate 1")
 LEAD_STEPS = 2  # of the run are in the closing
-MAX_RUN = 10**9
 MAX_LINKS = 2000  # inequalities of all pieces
 SETTLED_BLOCKS = (0, 1)
 LINK_CONDITIONS = ("pair", "noise")  # they hold for each worker
@@ -64,14 +63,14 @@ class Pins(NamedTuple):
     points: list[int]
 
 
-class Piece(NamedTuple):
+class Stretch(NamedTuple):
     """So many links, and the multipliers of the inequalities that imply them."""
 
     length: int
     links: Sequence[object]
 
     @classmethod
-    def of(cls, data: object) -> Piece:
+    def of(cls, data: object) -> Stretch:
         """A piece whose degree is low enough for its length."""
         fields = _keys(data, ("length", "links"), "a piece")
         length = _index(fields["length"], MAX_RUN, "the length of a piece")
@@ -98,11 +97,7 @@ def _joined(run: Run, vectors: Sequence[Vector]) -> Past:
 
 
 class LongRate(Rate):
-    """What a certificate of a long round states, parsed; and its descent."""
-
-    format = FORMAT
-    formats = FORMATS
-    more_fields = ("rate", "run", "storage")  # "rate" is the factor, as the certificate of a contraction names it
+    """A rate with another descent.  The field "rate" is its factor, as the certificate of a contraction names it."""
 
     def __init__(self, data: dict) -> None:
         super().__init__(data)
@@ -120,7 +115,6 @@ class LongRate(Rate):
         run = _keys(data["run"], ("step", "count"), "the run")
         self.first = _index(run["step"], min(len(self.steps), MAX_STEPS), "the step of the run")
         self.count = _index(run["count"], MAX_RUN, "the length of the run")
-        self.period = len(self.steps) - 1 + self.count
         self.local = self.steps[self.first]
         words = [call.word for call in self.local.calls]
         _need(len(words) == 1 and words[0] in GRADIENTS, "a local step takes one gradient, and makes no other call")
@@ -137,9 +131,9 @@ class LongRate(Rate):
             return [[_index(k, vectors, "a vector of the storage") for k in _list(row, "a product", 2)] for row in rows]
 
         self.products = pairs("products")
-        self.settled = pairs("settled")
-        _need(self.noisy or not self.settled, "a storage has settled products only with noise")
-        self.size = len(self.products) + 1 + pins + len(self.settled)
+        self.settled_products = pairs("settled")
+        _need(self.noisy or not self.settled_products, "a storage has settled products only with noise")
+        self.size = len(self.products) + 1 + pins + len(self.settled_products)
 
     def _asked(self, run: Run, places: Sequence[Vector]) -> int:
         """The point at which a local step from this state takes its gradient."""
@@ -162,7 +156,7 @@ class LongRate(Rate):
             run.product(next(remaining), vectors[i], vectors[j])
         for k in (point, *pins.points):
             run.values[k] += next(remaining)
-        for i, j in self.settled:
+        for i, j in self.settled_products:
             weight = next(remaining)
             for block in SETTLED_BLOCKS:
                 run.product(weight, vectors[i], vectors[j], block=block)
@@ -234,7 +228,7 @@ class LongRate(Rate):
             [fraction(c, "a weight") for c in _list(weights, "a coefficient of the storage", self.size)]
             for weights in _list(data["storage"], "the storage")
         ]
-        pieces = [Piece.of(piece) for piece in _list(data["pieces"], "pieces")]
+        pieces = [Stretch.of(piece) for piece in _list(data["pieces"], "pieces")]
         _need(LEAD_STEPS + sum(piece.length for piece in pieces) == self.count, "the pieces do not add up to the run")
         _need(sum(len(piece.links) for piece in pieces) <= MAX_LINKS, "there are too many links")
         _need(len(storage) == 1 + sum(piece.degree for piece in pieces), "the coefficients do not fit the pieces")
@@ -246,8 +240,3 @@ class LongRate(Rate):
                 total += Fraction(self._link(coefficients, piece.length, j, rows, random_start), len(piece.links))
             first += piece.degree
         return total
-
-
-def check_long_rate(certificate: dict, expected: dict | None = None) -> str:
-    """The proved sentence; Refused if the certificate does not prove it, or states something else than expected."""
-    return check_rate(certificate, expected, LongRate)

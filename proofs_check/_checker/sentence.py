@@ -1,120 +1,174 @@
-"""The theorem of a certificate, in one sentence.  Its formulas are the texts that the checker has read."""
+"""What a certificate states, as plain data and in one sentence.  All numbers are the texts that the checker has read.
+
+Every bound has one form here.  With start = {"D": "2", "1": "3"} and floor = {"sigma2": "gamma"} it is
+
+    factor^(k - skipped) (2 D + 3) + gamma sigma2,    or for a mean    (2 D + 3)/k + gamma sigma2.
+
+A schedule has a ``decay`` in place of the factor.
+"""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Mapping, Sequence
+import copy
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from verify_rates.proofs_check._checker.algebra.formulas import NAME
 from verify_rates.proofs_check._checker.algebra.region import Parameter
-from verify_rates.proofs_check._checker.rates import _measure_in_words
-from verify_rates.proofs_check._checker.steps.problem import DELAYS
-from verify_rates.proofs_check.checker import _need
-
-ASSUMPTIONS = {
-    "sigma2": "the noise of a gradient has the mean 0 and a variance of at most {}",
-    "zeta2_star": "mean_i |grad f_i(x*)|^2 <= {}",
-    "zeta2_sup": "mean_i |grad f_i - grad f|^2 <= {} everywhere",
-    "G2": "mean_i |grad f_i|^2 <= {} where steps ask",
-    "Delta2": "a compressor's squared error is at most {}",
-}
-COMPRESSORS = {"delta": "contractive", "omega": "unbiased"}
-LABEL = r"[\w.<>-]{1,100}"
+from verify_rates.proofs_check._checker.steps.every_h import EveryH
+from verify_rates.proofs_check._checker.steps.problem import bracketed, equation, in_one_phrase
+from verify_rates.proofs_check._checker.subject import Subject
+from verify_rates.proofs_check._checker.theorems import Scaled
 
 
-def told(certificate: dict, parameters: Sequence[Parameter], is_weighted: bool = False) -> str:
-    """The sentence that is proved."""
-    about, problem = certificate["about"], certificate["problem"]
-    labels = (about["method"], about["measure"], *about["hyper"])
-    _need(all(re.fullmatch(LABEL, label) for label in labels), "a method, a measure and a parameter have plain names")
-    shown = {name: formula for name, formula in about["hyper"].items() if name != "H" or "summed" not in certificate}
-    hyper = ", ".join(_equation(name, formula) for name, formula in shown.items() if name != formula)
-    method = f"the method written in it, called {about['method']}" + (hyper and f", with {hyper}")
-    if "choices" in certificate:
-        method += f", whichever of its {certificate['choices']} choices each round takes before it draws"
-    D = "f(x_0) - inf f" if problem["functions"] == "smooth" else "|x_0 - x*|^2"
-    region = ", ".join(["L > 0", *map(str, parameters)])
-    assumed = _problem(problem, "one matrix" in certificate)
-    if "summed" in certificate:
-        count = "W" if is_weighted else "H"
-        assumed += f"; for every whole H >= 1 with 1 - 1/H <= {certificate['summed']}, if the method's step size is "
-        assumed += f"gamma/{count} and the variance of its noise is {count} sigma2"
-        assumed += "; W = 1 + r + ... + r^(H-1), where a local step keeps the share r of x" * is_weighted
-    return f"for all {region}: {_inequality(certificate)}, of {method}; D = {D}; for {assumed}"
+class Decay(NamedTuple):
+    """The bound of a schedule: ``start/(k + shift)^power + sum_j terms[j]/(k + shift)^j``."""
+
+    shift: str
+    power: int
+    terms: list[str]
 
 
-def _equation(name: str, formula: str) -> str:
-    return name if name == formula else f"{name} = {formula}"
+class Accepted(NamedTuple):
+    """A statement about a method, whatever format it was stored in.
+
+    Attributes
+    ----------
+    is_usual_measure : the script is the distance, the gap or the squared gradient that ``measure`` names.
+    parameters : the region, beside L > 0.  Empty at numbers.
+    problem : the fields that assume something.  An error that may have any value is its own name.
+    assumptions : the same in words, with what the steps assume.
+    D : in words.
+    steps : of a round; "H" with ``every_H``.
+    choices : among which an adversary picks each round, or 1.
+    first : the bound holds for all k from here on.
+    units : the power of L in the multiple of each letter.
+    lemmas : the names of those in ``steps/summed.py`` and ``steps/queues.py`` that the proof may use.
+    """
+
+    method: str
+    hyper: dict[str, str]
+    measure: str
+    is_usual_measure: bool
+    parameters: tuple[Parameter, ...]
+    problem: dict
+    assumptions: list[str]
+    D: str
+    one_matrix: bool
+    steps: str
+    choices: int
+    first_rounds: int
+    take: str
+    lag: int | str
+    first: str
+    factor: str
+    skipped: str
+    start: dict[str, str]
+    floor: dict[str, str]
+    decay: Decay | None
+    units: dict[str, int]
+    every_H: EveryH | None
+    lemmas: list[str]
+
+    @property
+    def in_letters(self) -> bool:
+        """Whether it is a theorem for all L."""
+        return self.problem["L"] == "L"
+
+    @property
+    def sentence(self) -> str:
+        """All of it."""
+        region = f"for all {', '.join(['L > 0', *map(str, self.parameters)])}: " * self.in_letters
+        parts = [f"{region}{_inequality(self)}, for every k >= {self.first}, of {_method(self)}"]
+        parts += ["t counts steps from 0"] * bool(self.decay)
+        parts += [f"D = {self.D}", f"for {in_one_phrase(self.assumptions)}"]
+        if self.every_H:
+            count, share, fade, _ = self.every_H
+            changes = f"the method has gamma/{count} in place of gamma, and the variance of its noise is {count} sigma2"
+            parts.append(f"for every whole H >= 1 with 1 - 1/H <= {share}, if {changes}")
+            parts += [f"W = 1 + r + ... + r^(H-1), where r = {fade}"] * (count == "W")
+        return "; ".join(parts)
 
 
-def _bracketed(formula: str) -> str:
-    return formula if re.fullmatch(rf"{NAME}|[0-9]+", formula) else f"({formula})"
-
-
-def _terms(multiples: Mapping[str, str]) -> list[str]:
-    return [name if formula == "1" else f"{_bracketed(formula)} {name}" for name, formula in multiples.items()]
-
-
-def _inequality(certificate: dict) -> str:
-    bound, take, lag = certificate["bound"], certificate["take"], certificate["lag"]
-    measure = f"E {_measure_in_words(certificate)}"
-    steps = 1 if "coins" in certificate else len(certificate["steps"]) // certificate.get("choices", 1)
-    steps = "H" if "summed" in certificate else steps
-    rounds = "k steps" if steps == 1 else f"k rounds of {steps} steps"
-    start = f"({' + '.join(_terms(bound['start'])) or 0})"
-    floor = "".join(f" + {term}" for term in _terms(bound["floor"]))
-    if take == "last":
-        first = _bracketed(lag) if isinstance(lag, str) else lag + bool(certificate.get("first"))
-        power = f"{_bracketed(bound['factor'])}^{f'(k - {first})' if first else 'k'}"
-        return f"{measure} <= {power} {start}{floor} after {rounds}, for every k >= {first}"
-    if steps != 1 and take == "mean_of_steps":
-        rounds = f"all steps in {rounds}"
-    return (
-        f"the mean of {measure} at the {'ends' if lag else 'starts'} of {rounds} is at most {start}/k{floor}, "
-        "for every k >= 1"
+def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) -> Accepted:
+    """From the fields, and from what the checker has made of them."""
+    about, bound, lag = fields["about"], fields["bound"], fields["lag"]
+    if subject.take != "last":
+        first = str(max(1, subject.first_rounds))
+    else:
+        first = str(lag if subject.drains else subject.lag + subject.first_rounds)
+    if in_letters:
+        start, floor = dict(bound["start"]), dict(bound["floor"])
+    elif "shift" in fields:
+        start, floor = {"D": bound["constant"]}, {}
+    else:
+        start, floor = {"D": bound["constant"], "1": bound["offset"]}, {"1": bound["floor"]}
+    D = "|x_0 - x*|^2" if subject.problem.convex else "f(x_0) - inf f"
+    problem = {name: copy.deepcopy(value) for name, value in fields["problem"].items() if value is not None}
+    return Accepted(
+        method=about["method"],
+        hyper=dict(about["hyper"]),
+        measure=about["measure"],
+        is_usual_measure=subject.usual_measure is not None and subject.usual_measure == about["measure"],
+        parameters=tuple(in_letters.parameters.values()) if in_letters else (),
+        problem=problem,
+        assumptions=subject.problem.clauses,
+        D="the sum of squares written in it as 'initial', at the first state" if subject.initial else D,
+        one_matrix=subject.problem.one_matrix,
+        steps=str(fields["summed"][0] if subject.summed else subject.period),
+        choices=len(subject.laws),
+        first_rounds=subject.first_rounds,
+        take=subject.take,
+        lag=lag,
+        first=first,
+        factor=bound.get("factor", "1"),
+        skipped=first if in_letters and subject.take == "last" else "0",
+        start=start,
+        floor=floor,
+        decay=Decay(fields["shift"], bound["power"], list(bound["terms"])) if "shift" in fields else None,
+        units=in_letters.units if in_letters else {},
+        every_H=in_letters.every_H if in_letters else None,
+        lemmas=([subject.summed.lemma] if subject.summed else []) + ["in flight"] * bool(subject.problem.tau),
     )
 
 
-def _problem(problem: dict, has_one_matrix: bool) -> str:
-    kind = "convex" if problem["mu"] == "0" else f"{_bracketed(problem['mu'])}-strongly convex"
-    functions = f"L-smooth {'nonconvex' if problem['functions'] == 'smooth' else kind} functions"
-    workers = "one worker" if problem["n"] == "1" else f"{_bracketed(problem['n'])} workers"
-    limits = [
-        f"compressors are {kind} with {_equation(name, problem[name])}"
-        for name, kind in COMPRESSORS.items()
-        if problem[name] is not None
-    ]
-    limits += [
-        f"shared vectors have a compressor of their own, which is {kind} with {_equation(f'{name}_down', formula)}"
-        for name, kind in COMPRESSORS.items()
-        if (formula := problem.get(f"{name}_down")) is not None
-    ]
-    if problem.get("sampled") is not None:
-        size = _bracketed(problem["sampled"])
-        limits.append(f"a sample has exactly {size} workers, drawn uniformly and independently of the past")
-        limits.append("both numbers of workers are whole")
-    if problem.get("consensus") is not None:
-        kind = "matrices" if problem["mixing"] else "doubly stochastic matrices"
-        left = f"at most 1 - {_bracketed(problem['consensus'])} of squared deviations"
-        limits.append(f"a round's {kind} leave {left} in expectation given the earlier rounds")
-        limits.append("no matrix depends on a draw of its own round")
-    if problem.get("L_sample") is not None:
-        kind = "in the mean square" if problem["functions"] == "smooth" else "and convex"
-        limits.append(f"a draw that is asked at two points is {_bracketed(problem['L_sample'])}-smooth {kind}")
-    if problem.get("tau") is not None:
-        tau = _bracketed(problem["tau"])
-        limits += [f"{tau} is a whole number", DELAYS["picked" in problem].format(tau)]
-    if problem.get("pl") is not None:
-        limits.append(f"|grad f|^2 >= 2 {_bracketed(problem['pl'])} (f - inf f) everywhere")
-    if problem["mixing"] is not None:
-        matrices = "all steps mix by one symmetric matrix" if has_one_matrix else "mixing is symmetric"
-        limits.append(f"{matrices} with eigenvalues in [{', '.join(problem['mixing'])}] on deviations")
-        limits.append("mixing keeps the mean")
-        if problem.get("consensus") is None and not has_one_matrix:
-            limits.append("no matrix depends on a draw")
-    for name, assumption in ASSUMPTIONS.items():
-        if problem[name] is not None:
-            limits.append(assumption.format(name if problem[name] == "any" else 0))
-    if problem["sigma2"] == "any" or problem["omega"] is not None or problem.get("omega_down") is not None:
-        limits.append("workers draw independently by laws that read only their own points and draws")
-    return f"{workers} with {functions}" + (f", where {', '.join(limits)}" if limits else "")
+def _method(stated: Accepted) -> str:
+    shown = {name: value for name, value in stated.hyper.items() if name != "H" or not stated.every_H}
+    hyper = ", ".join(equation(name, value) for name, value in shown.items() if name != value)
+    text = f"the method written in it, called {stated.method}" + (hyper and f", with {hyper}")
+    if stated.choices > 1:
+        text += f", whichever of its {stated.choices} choices each round takes before it draws"
+    return text
+
+
+def _terms(multiples: Mapping[str, str]) -> list[str]:
+    def term(name: str, formula: str) -> str:
+        if name == "1":
+            return formula
+        return name if formula == "1" else f"{bracketed(formula)} {name}"
+
+    return [term(name, formula) for name, formula in multiples.items()]
+
+
+def _inequality(stated: Accepted) -> str:
+    measure = stated.measure if stated.is_usual_measure else f"[the measure written in it, called {stated.measure}]"
+    rounds = "k steps" if stated.steps == "1" else f"k rounds of {stated.steps} steps"
+    if stated.decay:
+        return f"E {measure} <= {_decaying(stated.start['D'], stated.decay)} after {rounds}"
+    start = f"({' + '.join(_terms(stated.start)) or 0})"
+    floor = "".join(f" + {term}" for term in _terms(stated.floor))
+    if stated.take == "last":
+        power = "k" if stated.skipped == "0" else f"(k - {bracketed(stated.skipped)})"
+        return f"E {measure} <= {bracketed(stated.factor)}^{power} {start}{floor} after {rounds}"
+    if stated.take == "mean_of_steps" and stated.steps != "1":
+        rounds = f"all steps in {rounds}"
+    if stated.lag or stated.steps != "1":
+        rounds = f"the {'ends' if stated.lag else 'starts'} of {rounds}"
+    return f"the mean of E {measure} over {rounds} is at most {start}/k{floor}"
+
+
+def _decaying(constant: str, decay: Decay) -> str:
+    def over(power: int) -> str:
+        return f"/(k + {decay.shift})" * (power > 0) + f"^{power}" * (power > 1)
+
+    terms = [f"({c}){over(j)}" for j, c in enumerate(decay.terms) if c != "0"]
+    return " + ".join([f"({constant}) D{over(decay.power)}", *terms])

@@ -8,9 +8,9 @@ from decimal import ROUND_CEILING, Context
 from fractions import Fraction
 from typing import Any, cast
 
-from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, NAMING_FIELDS
+from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, CONSTANTS, NAMING_FIELDS
 from verify_rates.proofs_check._writers.operators import problem_of, spec_of
-from verify_rates.proofs_check.checker import RELATIONS, Refused
+from verify_rates.proofs_check.checker import RELATIONS, Refused, fraction
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
@@ -117,12 +117,8 @@ def _problem(setting: Setting) -> Data:
     problem["mixing"] = None if setting.mixing is None else [str(end) for end in setting.mixing]
     if setting.downlink:
         problem["downlink"] = {name: str(c) for name, c in setting.downlink._asdict().items() if c is not None}
-    if setting.pl:
-        problem["pl"] = str(setting.pl)
-    if setting.sampled:
-        problem["sampled"] = str(setting.sampled)
-    if setting.L_sample:
-        problem["L_sample"] = str(setting.L_sample)
+    optional = {name: getattr(setting, name, None) for name in ASSUMPTIONS if name not in CONSTANTS}
+    problem |= {name: str(value) for name, value in optional.items() if value}
     if setting.consensus:
         problem["consensus"] = [str(setting.consensus), str(setting.window)]
     if setting.adversary:
@@ -229,5 +225,5 @@ def _number(text: str | list[str] | None) -> object:
         return [_number(item) for item in text]
     if text is None or text[:1].isalpha():
         return text
-    number = Fraction(text)
+    number = fraction(text)
     return int(number) if number.denominator == 1 else number

@@ -6,9 +6,14 @@ from collections.abc import Mapping
 from fractions import Fraction
 from typing import cast
 
+import sympy as sp
+
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.proofs_check._checker.algebra.formulas import names_in
-from verify_rates.proofs_check._checker.schedules import FORMAT, check_schedule, sums_of
+from verify_rates.proofs_check._checker.algebra.formulas import names_in, value_of
+from verify_rates.proofs_check._checker.check import check_rate
+from verify_rates.proofs_check._checker.formats import FORMAT
+from verify_rates.proofs_check._checker.schedules import RateOfSchedule
+from verify_rates.proofs_check._checker.steps.units import Units
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data
 from verify_rates.proofs_check._writers.stating import expression, formula
@@ -23,6 +28,8 @@ from verify_rates.theory.lyapunov._schedules.steps import at_step
 from verify_rates.theory.lyapunov.proof.rate_program import RateProgram
 from verify_rates.theory.symbolic._scripts.random_round import Letter, Name
 
+MAX_DEGREE = 16  # of a schedule in t
+
 
 def certificate_of_schedule(answer: ScheduledRate) -> Data:
     """The certificate of an answer with a bound, accepted by the checker."""
@@ -35,6 +42,8 @@ def certificate_of_schedule(answer: ScheduledRate) -> Data:
     certificate = {
         "format": FORMAT,
         **_stated(scripted),
+        "take": "last",
+        "lag": 0,
         "spans": [list(map(_rate_fields._combination, span)) for span in scripted.centred_spans],
         "features": _rate_fields._script(scripted.features),
         "functions": functions,
@@ -45,9 +54,11 @@ def certificate_of_schedule(answer: ScheduledRate) -> Data:
             "terms": list(map(_rate_fields._rounded_up, answer.terms)),
         },
     }
-    certificate["bases"] = bases_of(sums_of(certificate).forms, proof.evidence, has_minimiser=True, count=1, plain=0)
+    certificate["bases"] = bases_of(
+        RateOfSchedule(certificate).remainders, proof.evidence, has_minimiser=True, count=1, plain=0
+    )
     certificate["sha256"] = seal(certificate)
-    check_schedule(certificate)
+    check_rate(certificate)
     return certificate
 
 
@@ -70,16 +81,25 @@ def _function(function: Function, program: RateProgram) -> Data:
     }
 
 
+def _schedule(text: str) -> sp.Expr:
+    """The checker's arithmetic reads it first, since that limits its work."""
+    units = Units({"t": 0})
+    value = units.box.lifted(value_of(text, {"t": units.values["t"]}))
+    if units.box.degree(value.top) + units.box.degree_of(value.factors) > MAX_DEGREE:
+        raise Refused(f"the degrees of a schedule add up to at most {MAX_DEGREE}")
+    return expression(text, {"t": symbol("t")})
+
+
 def confirm_schedule(certificate: Data, method: str | Method | None = None) -> str:
     """Check a certificate, and trace the method again to see that the scripts are its steps in every round.
 
     Returns the proved sentence.
     """
-    sentence = check_schedule(certificate)
+    sentence = check_rate(certificate)
     about = certificate["about"]
     try:
         texts = about["hyper"].items()
-        schedules = {name: expression(text, {"t": symbol("t")}) for name, text in texts if names_in(text)}
+        schedules = {name: _schedule(text) for name, text in texts if names_in(text)}
         first = about["hyper"] | {name: str(Fraction(value)) for name, value in at_step(schedules, 0).items()}
         question = _rate_fields._question(certificate | {"about": about | {"hyper": first}}, method, None)
         traced = _stated(scheduled_round(question, schedules, Fraction(certificate["shift"])))

@@ -17,12 +17,13 @@ from typing import cast
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._checker import theorems as checker
 from verify_rates.proofs_check._checker.algebra.formulas import value_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of
 from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, is_shown
+from verify_rates.proofs_check._checker.formats import migrated
+from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, ERRORS
 from verify_rates.proofs_check._checker.steps.units import Units
-from verify_rates.proofs_check._checker.theorems import ANY, ERRORS, NONE, OF_THE_PROBLEM, OPTIONAL_FORMULAS
+from verify_rates.proofs_check._checker.theorems import units_of_bound
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused
@@ -51,6 +52,8 @@ ENDS = {  # the low end and whether it is included; the same of the high end
     Range.RECIPROCAL: (1, True, None, False),
 }
 NUMBER = r"[-0-9/]+|\(.*"  # as the search prints a fraction, or a quotient of polynomials
+OF_THE_PROBLEM = {"mu": 1, "n": 0} | {name: row.unit for name, row in ASSUMPTIONS.items() if not row.is_error}  # units
+OF_LINKS = ("mixing", "downlink", "consensus")  # further formulas, in lists and fields
 SCALE = ("L_above", "L_below")
 UNITS = (0, -1, 1)  # that are tried for a parameter of a method
 SOME_WORKERS = 4
@@ -168,30 +171,26 @@ def _traced(chart: Chart) -> Data:
     """The method and its problems, at L = 1."""
     scripted = chart.round
     fields = _rate_fields._round(scripted)
-    problem = fields["problem"] | {"mu": str(scripted.strong)}
-    downlink = problem.pop("downlink", {})
-    problem |= {name: downlink.get(field) for name, field in OF_THE_DOWNLINK.items()}
-    problem["consensus"] = _rate_fields._text(scripted.setting.consensus)
-    stated_formulas = [name for name in OF_THE_PROBLEM if problem.get(name) or name not in OPTIONAL_FORMULAS]
-    known = {"functions", "L", "mixing", "picked", *OF_THE_PROBLEM, *ERRORS}
-    if unknown := [name for name, value in problem.items() if value and name not in known]:
+    problem = fields["problem"] | {"L": "L", "mu": str(scripted.strong)}
+    problem |= {name: name for name in ERRORS if problem.get(name) not in (None, "0")}
+    if "consensus" in problem:  # it is that of a whole round
+        problem["consensus"] = [problem["consensus"][0], "1"]
+    known = {"functions", "L", "picked", *OF_THE_PROBLEM, *OF_LINKS, *ERRORS}
+    if unknown := [name for name in problem if name not in known]:
         raise Unsupported(f"a certificate for all parameters with {unknown[0]}")
     if problem["n"] == "any":
         raise Unsupported("a certificate for all parameters, if n is neither a parameter nor a number")
     fields["hyper"] = {name: str(exact(value)) for name, value in scripted.question.hyper._asdict().items()}
-    fields["problem"] = {
-        name: problem[name] for name in ("functions", *stated_formulas, "mixing", "picked") if name in problem
-    }
+    fields["problem"] = problem
     if scripted.one_matrix:
         fields["one matrix"] = True
     if scripted.setting.summed is not None:
-        fields |= {"summed": str(scripted.setting.summed), "steps": []}
+        fields |= {"summed": ["H", str(scripted.setting.summed)], "steps": []}
     fields = cast(Data, _in_parameters(chart)(fields))
     if "summed" in fields:
         own, H = chart.statement, Parameter("H", Range.RECIPROCAL)
         any_H = Chart(replace(own, parameters=(*own.parameters, H), values={**own.values, "H": H.symbol}))
         fields["steps"] = _in_parameters(any_H)([_rate_fields._script(one.script) for one in any_H.round.two_steps])
-    fields["problem"] |= {name: problem[name] and (NONE if problem[name] == "0" else ANY) for name in ERRORS}
     named = chart.statement.question.statement
     return {
         "about": {"method": str(named["method"]), "hyper": fields.pop("hyper"), "measure": named["measure"]}
@@ -219,7 +218,7 @@ def stated(statement: RateStatement) -> Data:
     fields = _traced(chart)
     for units in _guesses(chart):
         with suppress(Refused):
-            of_bound = checker.units_of_bound(fields, Units(units))
+            of_bound = units_of_bound(fields, Units(units))
             break
     else:
         raise Unsupported("a theorem for all L, if the step or the measure does not scale with L")
@@ -252,6 +251,7 @@ def stated(statement: RateStatement) -> Data:
 
 def statement_of(certificate: Data, method: str | Method | None, measure: Measure | None) -> RateStatement:
     """What an accepted certificate says about the method that it names, at L = 1."""
+    certificate = migrated(certificate)
     *others, step_size = parameters_of(certificate["parameters"]).values()
     symbols = {one.name: symbol(one.name) for one in (*others, step_size)} | {"L": sp.S.One}
 
@@ -266,19 +266,23 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
             parameters.append(Parameter(name, Range.SHARE if highs[0].is_included else Range.COMPLEMENT))
     about, problem, bound = certificate["about"], certificate["problem"], certificate["bound"]
     texts = {name: problem[name] for name in OF_THE_PROBLEM if problem.get(name) is not None} | about["hyper"]
+    downlink = problem.get("downlink", {})
+    texts |= {name: downlink[field] for name, field in OF_THE_DOWNLINK.items() if field in downlink}
+    if "consensus" in problem:
+        texts["consensus"], _ = problem["consensus"]
     values = {name: read(text) for name, text in texts.items()}
     if problem["mixing"]:
         values["mixing"] = tuple(map(read, problem["mixing"]))
     limits = tuple(read(high.formula) for high in step_size.highs)
-    assumed: Data = {name: int(problem[name] == ANY) for name in ERRORS if problem[name] is not None}
+    assumed: Data = {name: int(problem[name] == name) for name in ERRORS if problem.get(name) is not None}
     assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
     assumed |= dict.fromkeys(problem.get("picked", ()), "any")
     if "n" in about["hyper"]:  # a theorem then has one worker
         assumed["n"] = 1
     question = question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters)
     if "summed" in certificate:
-        question, values["summed"] = question.assuming(summed=Fraction(1)), read(certificate["summed"])
-    if question.setting.consensus:
+        question, values["summed"] = question.assuming(summed=Fraction(1)), read(certificate["summed"][1])
+    elif question.setting.consensus:
         window = max(1, len(certificate["steps"]) // question.steps)
         question = replace(question, steps=window * question.steps).assuming(window=window)
     return RateStatement(
@@ -303,7 +307,10 @@ def varying(values: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:
 def question_for(
     method: str | Method, assumed: Mapping[str, object], values: Mapping[str, sp.Expr], parameters: Sequence[Parameter]
 ) -> Question:
-    """A statement's question: the values of the method's and the problem's numbers, at some point of the region."""
+    """A statement's question: the values of the method's and the problem's numbers, at some point of the region.
+
+    What ``assumed`` does not name is not assumed, although ``rate`` would take a shared minimiser.
+    """
     point = {one.name: one.value(SOME_VARIABLE) for one in parameters}
     point[STEP_SIZE] = substituted(values[STEP_SIZE], point)
 
@@ -315,7 +322,8 @@ def question_for(
 
     hyper = {name: number(value) for name, value in values.items()}
     of_problem = hyper.keys() - get_method(method).hyper._fields
-    problem = {**assumed, **{name: hyper.pop(name) for name in (*OF_THE_PROBLEM, "mixing") if name in of_problem}}
+    names = (*OF_THE_PROBLEM, *OF_THE_DOWNLINK, "mixing", "consensus")
+    problem = {"zeta2_star": None, **assumed, **{name: hyper.pop(name) for name in names if name in of_problem}}
     if values["n"].free_symbols and "sampled" in problem:
         share = substituted(values["sampled"] / values["n"], point)
         multiple = SOME_WORKERS if values["sampled"].free_symbols else int(values["sampled"])

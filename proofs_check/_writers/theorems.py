@@ -7,18 +7,16 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of
+from verify_rates.proofs_check._checker.check import check_rate, unproved
+from verify_rates.proofs_check._checker.formats import FORMAT, migrated
+from verify_rates.proofs_check._checker.in_formulas import Remainder, evaluated, scripts_at
 from verify_rates.proofs_check._checker.steps.units import Units
-from verify_rates.proofs_check._checker.theorems import (
-    FORMAT,
-    OF_THE_PROBLEM,
-    check_theorem,
-    evaluated,
-    scripts_at,
-    sums_of,
-)
+from verify_rates.proofs_check._checker.theorems import RateOnPiece
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
 from verify_rates.proofs_check._writers.stating import (
+    OF_LINKS,
+    OF_THE_PROBLEM,
     expression,
     formula,
     stated,
@@ -34,7 +32,7 @@ from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, Eviden
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Laurent, from_laurent
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Range, RateStatement, symbol
 
-FORMULAS = (*OF_THE_PROBLEM, "mixing")
+FORMULAS = (*OF_THE_PROBLEM, *OF_LINKS)
 SETTLED_BLOCKS = 2  # their columns are unknowns; those of a draw's block are an unknown and a side
 
 
@@ -46,8 +44,14 @@ def certificate_of(proof: LetterProof) -> Data:
     certificate = {"format": FORMAT, **stated(proof.statement)}
     certificate["pieces"] = [_piece(certificate, chart) for chart in proof.charts]
     certificate["sha256"] = seal(certificate)
-    check_theorem(certificate)
+    check_rate(certificate)
     return certificate
+
+
+def is_weighted(statement: RateStatement) -> bool:
+    """Whether the sum W of the weights stands for H in a summed round.  Refused unless that scales away."""
+    every_H = unproved(stated(statement)).every_H
+    return every_H is not None and every_H.count == "W"
 
 
 def confirm_theorem(certificate: Data, method: str | Method | None = None, measure: Measure | None = None) -> str:
@@ -55,7 +59,7 @@ def confirm_theorem(certificate: Data, method: str | Method | None = None, measu
 
     Returns the proved sentence.
     """
-    sentence = check_theorem(certificate)
+    sentence = check_rate(certificate)
     require_subject(certificate, lambda: statement_of(certificate, method, measure))
     return sentence
 
@@ -64,7 +68,7 @@ def require_subject(certificate: Data, statement: Callable[[], RateStatement]) -
     """Refuse unless an accepted certificate has the method, the problems, the region and the take of a statement."""
     try:
         traced = stated(statement())
-        own, again = (_read(fields, certificate) for fields in (certificate, traced))
+        own, again = (_read(fields, certificate) for fields in (migrated(certificate), traced))
     except (Refused, UsageError, Unsupported, ValueError, TypeError, ArithmeticError, LookupError) as error:
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name, value in again.items():
@@ -86,12 +90,13 @@ def _read(fields: Data, certificate: Data) -> Data:
         ends = [(evaluated(one.formula, values), one.is_included and other.is_included) for one, other in limits]
         region.append((name, unit, ends))
     about = fields["about"]
+    problem = {name: value for name, value in fields["problem"].items() if value is not None}
     return {
         "parameters": region,
         "about": about | {"hyper": evaluated(about["hyper"], values)},
-        "problem": fields["problem"] | {name: evaluated(fields["problem"].get(name), values) for name in FORMULAS},
+        "problem": problem | {name: evaluated(problem.get(name), values) for name in FORMULAS},
         **{name: fields.get(name) for name in ("start", "take", "lag", "choices", "one matrix")},
-        **{name: evaluated(fields.get(name), values) for name in ("coins", "summed")},
+        **{name: evaluated(fields.get(name), values) for name in ("coins", "first coins", "summed")},
         "measure": scripts_at([fields["measure"]], values),
         **{name: scripts_at(fields.get(name, []), values) for name in ("steps", "first")},
     }
@@ -113,12 +118,12 @@ def _piece(certificate: Data, own: ChartProof) -> Data:
     }
     if proof.program.round.keeps_sums:
         piece["potentials"] = _rate_fields._script(proof.program.round.potentials)
-    _, sums = sums_of(certificate, piece)
-    return piece | {"bases": bases_of(sums.forms, own.matrices, sums.problem.convex, own.chart.count, own.plain)}
+    sums = RateOnPiece(certificate, piece)
+    return piece | {"bases": bases_of(sums.remainders, own.matrices, sums.problem.convex, own.chart.count, own.plain)}
 
 
 def bases_of(
-    sums: Sequence[tuple[str, dict[int, dict]]],
+    remainders: Sequence[Remainder],
     matrices: Mapping[tuple[int, int], Evidence],
     has_minimiser: bool,
     count: int,
@@ -126,13 +131,15 @@ def bases_of(
 ) -> list[list[object]]:
     """The search's bases for the checker's forms.  The last ``plain`` of the ``count`` variables are expanded first."""
     bases: list[list[object]] = []
-    for number, (_, forms) in enumerate(sums):
-        for block, form in forms.items():
+    for number, remainder in enumerate(remainders):
+        for block, form in remainder.forms.items():
             unknowns, _ = matrix_of(form)
             if len(unknowns) > 1 and (number, block) in matrices:
                 evidence = matrices[number, block]
-                rows = _rows(evidence, unknowns, block, has_minimiser)
-                bases.append([number, block, _way(evidence, rows, count, plain)])
+                own = [remainder.name_of(block, unknown) for unknown in unknowns]
+                named = own if block < 0 else _names(evidence, remainder, block, has_minimiser)
+                columns = list(dict.fromkeys([*named, *own]))
+                bases.append([number, block, {"columns": columns, **_way(evidence, count, plain)}])
     return bases
 
 
@@ -155,28 +162,24 @@ def _steps(chart: Chart) -> Iterator[list[str]]:
     yield from cuts[first:]
 
 
-def _rows(evidence: Evidence, unknowns: list, block: int, has_minimiser: bool) -> list[int]:
-    """The checker's row for each column of the search.  Without a minimiser, the checker has one unknown more."""
-    if block < 0:
-        return list(range(len(unknowns)))
+def _names(evidence: Evidence, remainder: Remainder, block: int, has_minimiser: bool) -> list[str]:
+    """Of the columns of the search.  Without a minimiser, the checker has one unknown more."""
     labels = [(k + (not has_minimiser), side) for k, side in evidence.columns]
-    columns = [k for k, _ in labels] if block < SETTLED_BLOCKS else labels
-    order = [*unknowns, *(column for column in columns if column not in unknowns)]
-    return list(map(order.index, columns))
+    return [remainder.name_of(block, k if block < SETTLED_BLOCKS else (k, side)) for k, side in labels]
 
 
-def _way(evidence: Evidence, rows: Sequence[int], count: int, plain: int) -> Data:
+def _way(evidence: Evidence, count: int, plain: int) -> Data:
     def text(polynomial: Laurent) -> str:
         return str(from_laurent({(*e, *[0] * (count - len(e))): c for e, c in polynomial.items()}))
 
     def move(one: Exchange | Division) -> list:
         if isinstance(one, Division):
-            return [rows[one.column], [[rows[one.column], f"1/({text(one.factor)})"]]]
-        return [rows[one.column], [[rows[j], text(share)] for j, share in one.row.items()]]
+            return [one.column, [[one.column, f"1/({text(one.factor)})"]]]
+        return [one.column, [[j, text(share)] for j, share in one.row.items()]]
 
     moves = []
     for index, piece in evidence.pieces.items():
         changes = [[i, terms] for i, terms in map(move, piece.moves) if terms != [[i, "1"]]]
         moves += [[list(index), changes]] if changes else []
     expand = [[variable(k), degree] for k, degree in enumerate(evidence.degrees, count - plain)]
-    return {"times": str(evidence.scale), "order": 1 + max(rows), "expand": expand, "moves": moves}
+    return {"times": str(evidence.scale), "expand": expand, "moves": moves}

@@ -10,7 +10,7 @@ from test_theorem_certificates import sealed
 from with_tex import compiled
 
 import verify_rates as vr
-from verify_rates.proofs_check._checker.theorems import check_theorem
+from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.theory.lyapunov._find_theorem import parameters
@@ -86,18 +86,20 @@ def test_an_unbiased_downlink_multiplies_the_noise():
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        ({"delta_down": "delta_down/2"}, "semidefinite"),
-        ({"delta_down": "2*delta_down"}, "keep its sign"),
-        ({"omega_down": "1"}, "delta or omega"),
+        ({"downlink": {"delta": "delta_down/2"}}, "semidefinite"),
+        ({"downlink": {"delta": "2*delta_down"}}, "keep its sign"),
+        ({"downlink": {"delta": "delta_down", "omega": "1"}}, "delta or omega"),
     ],
 )
 def test_another_downlink_is_refused(changes, reason):
     with pytest.raises(Refused, match=reason):
-        check_theorem(with_problem(at_the_server().certificate, **changes))
+        check_rate(with_problem(at_the_server().certificate, **changes))
 
 
 def test_a_downlink_is_not_passed_off_as_the_class_of_both_links():
-    certificate = with_problem(at_the_server().certificate, delta="delta_down", delta_down=None)
+    certificate = with_problem(at_the_server().certificate, delta="delta_down")
+    del certificate["problem"]["downlink"]
+    certificate = sealed(certificate)
     with pytest.raises(Refused, match="is not that of"):
         confirm(certificate, feedback_on_both_links)
 
@@ -131,21 +133,21 @@ def test_the_last_state_on_changing_graphs_has_no_long_lag():
     certificate = vr.rate("gossip_sgd", {"gamma": 0.01}, consensus=0.5, **STRONG).formula().certificate
     assert "strongly convex" in confirm(certificate)
     with pytest.raises(Refused, match="lag 0 or 1"):
-        check_theorem(sealed(certificate | {"lag": 2}))
+        check_rate(sealed(certificate | {"lag": 2}))
 
 
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [
-        ('"consensus": "P"', '"consensus": "P/2"', "semidefinite"),
-        ('"consensus": "P"', '"consensus": null', "new_gossip"),
+        ('"consensus": ["P"', '"consensus": ["P/2"', "semidefinite"),
+        (', "consensus": ["P", "1"]', "", "new_gossip"),
         ("P^2)", "P)", "multiples of zeta2_sup"),
         ('[["<=", "P/(4*L)"]]', '[["<=", "1/(4*L)"]]', "upper limit of gamma"),
     ],
 )
 def test_too_strong_a_theorem_on_changing_graphs_is_refused(old, new, reason):
     with pytest.raises(Refused, match=reason):
-        check_theorem(forged(changing_graphs().certificate, old, new))
+        check_rate(forged(changing_graphs().certificate, old, new))
 
 
 @pytest.mark.parametrize(

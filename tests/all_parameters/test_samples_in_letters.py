@@ -15,7 +15,7 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.checks._by_theorem.reading import read
-from verify_rates.proofs_check._checker.theorems import check_theorem
+from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import REGISTRY, Method
@@ -84,7 +84,7 @@ def test_a_floor_over_all_workers_is_refused(letter):
     bound = certificate["bound"]
     floor = bound["floor"] | {letter: f"share*{bound['floor'][letter]}"}
     with pytest.raises(Refused, match=f"multiples of {letter}"):
-        check_theorem(sealed(certificate | {"bound": bound | {"floor": floor}}))
+        check_rate(sealed(certificate | {"bound": bound | {"floor": floor}}))
 
 
 @pytest.mark.parametrize(
@@ -100,19 +100,19 @@ def test_a_floor_over_all_workers_is_refused(letter):
 )
 def test_another_sample_is_refused(changes, reason):
     with pytest.raises(Refused, match=reason):
-        check_theorem(with_problem(sampled_sgd().certificate, **changes))
+        check_rate(with_problem(sampled_sgd().certificate, **changes))
 
 
 def test_the_bound_on_the_mean_is_no_identity():
     certificate = sampled_sgd().certificate
     with pytest.raises(Refused, match="denominator"):
-        check_theorem(forged(certificate, "sample bound", "sample mean"))
+        check_rate(forged(certificate, "sample bound", "sample mean"))
     changed = json.loads(json.dumps(certificate))
     (descent,) = changed["pieces"][0]["multipliers"]["descent"]
     (row,) = (row for row in descent if row[0] == "sample bound")
     row[-1] = f"-({row[-1]})"
     with pytest.raises(Refused, match="semidefinite"):
-        check_theorem(sealed(changed))
+        check_rate(sealed(changed))
 
 
 def test_a_step_that_treats_all_workers_apart_leaves_them_out():

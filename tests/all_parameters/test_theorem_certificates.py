@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from test_given_statements import A, B, C, E, gamma, mu, n, omega, statement
 
 from verify_rates.cli import main
-from verify_rates.proofs_check._checker.theorems import check_theorem
+from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._writers.theorems import certificate_of
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
@@ -67,14 +67,14 @@ def test_the_powers_of_L_are_put_back():
 )
 def test_a_statement_that_is_made_too_strong_is_refused(old, new, reason):
     with pytest.raises(Refused, match=reason):
-        check_theorem(replaced("compression", old, new))
+        check_rate(replaced("compression", old, new))
 
 
 def test_a_proof_without_one_of_its_pieces_is_refused():
     whole = certificate("two pieces")
     for piece in whole["pieces"]:
         with pytest.raises(Refused, match="do not cover"):
-            check_theorem(sealed(whole | {"pieces": [piece]}))
+            check_rate(sealed(whole | {"pieces": [piece]}))
 
 
 def test_no_multiplier_of_a_round_and_no_weight_can_grow_at_will():
@@ -85,7 +85,7 @@ def test_no_multiplier_of_a_round_and_no_weight_can_grow_at_will():
         row = [*changed["multipliers"]["descent"][0], *changed["functions"][0]["products"]][number]
         row[-1] = f"({row[-1]}) + u0^-5"
         with pytest.raises(Refused):
-            check_theorem(sealed(whole | {"pieces": [changed]}))
+            check_rate(sealed(whole | {"pieces": [changed]}))
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_no_multiplier_of_a_round_and_no_weight_can_grow_at_will():
 )
 def test_a_proof_under_another_name_is_refused(old, new):
     changed = replaced("compression", old, new)
-    assert check_theorem(changed)
+    assert check_rate(changed)
     with pytest.raises(Refused, match=r"is not that of|cannot be traced"):
         confirm(changed)
 
@@ -104,6 +104,6 @@ def test_a_face_that_the_step_treats_apart_is_left_out_in_print():
     step = given.stalls_without_momentum
     assert "0 < beta < 1" in confirm(certificate("a face apart"), step)
     wider = replaced("a face apart", '"beta", "low": ["<"', '"beta", "low": ["<="')
-    assert "0 <= beta < 1" in check_theorem(wider)  # true of the scripts, which are not the step there
+    assert "0 <= beta < 1" in check_rate(wider)  # true of the scripts, which are not the step there
     with pytest.raises(Refused, match="'parameters' is not that of"):
         confirm(wider, step)

@@ -229,9 +229,11 @@ def test_a_certificate_of_another_length_is_refused():
         confirm_rate(forged(("about", "hyper", "H", lambda _: "400")))
 
 
-def test_the_checker_of_short_rounds_takes_no_long_one():
+def test_a_long_round_is_not_passed_off_as_a_short_one():
+    assert check_rate(certificate()) == check_long_rate(certificate())
+    short = {name: value for name, value in certificate().items() if name not in ("run", "rate", "storage")}
     with pytest.raises(Refused):
-        check_rate(certificate())
+        check_rate(short | {"sha256": seal(short)})
 
 
 def test_the_command_accepts_a_certificate(tmp_path):

@@ -164,7 +164,7 @@ def test_pl_lies_between_a_quadratic_and_the_classical_factor():
     answer = vr.rate("gd", {"gamma": 1}, functions="smooth", n=1, pl=0.1)
     assert 0.81 <= answer.factor < 0.86
     assert any("2 * 0.1" in line for line in answer.assumptions)
-    assert "|grad f|^2 >= 2 * 1/10" in confirm_rate(certificate_of(answer))
+    assert "|grad f|^2 >= 2 (1/10) (f - inf f)" in confirm_rate(certificate_of(answer))
 
 
 # --- what a bound is worth -------------------------------------------------------------------------------------------

@@ -15,7 +15,7 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.proofs_check._checker.schedules import check_schedule
+from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.theory.typeset.text import Latex
@@ -92,7 +92,7 @@ def test_a_stored_certificate_proves_its_sentence():
 )
 def test_a_forged_certificate_is_refused(path, change, words):
     with pytest.raises(Refused, match=words):
-        check_schedule(forged(path, change))
+        check_rate(forged(path, change))
 
 
 @pytest.mark.parametrize("gamma", ["20/(t + 201)", "1/10", "20/(k + 200)", "__import__('os')"])
@@ -104,7 +104,7 @@ def test_the_named_schedule_must_be_that_of_the_steps(gamma):
 def test_the_checker_needs_the_standard_library_alone():
     code = (
         "import sys; from verify_rates.proofs_check._parameters import schedule_checker as checker\n"
-        "assert checker.main(sys.argv[1:], checker.check_schedule) == 0\n"
+        "assert checker.main(sys.argv[1:], checker.check_rate) == 0\n"
         "assert not [name for name in sys.modules if name.startswith(('numpy', 'flint', 'verify_rates.theory'))]"
     )
     subprocess.run([sys.executable, "-c", code, STORED, "method=ef_sgd", "power=3"], capture_output=True, check=True)

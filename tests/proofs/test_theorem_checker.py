@@ -13,7 +13,8 @@ from verify_rates.proofs_check._checker.algebra.formulas import value_of
 from verify_rates.proofs_check._checker.algebra.matrices import is_shown_semidefinite
 from verify_rates.proofs_check._checker.algebra.region import Piece, covers, parameters_of, piece_of
 from verify_rates.proofs_check._checker.algebra.scalars import OPEN, Box, Ends, is_shown
-from verify_rates.proofs_check._checker.theorems import FORMAT, check_theorem
+from verify_rates.proofs_check._checker.check import check_rate
+from verify_rates.proofs_check._checker.formats import FORMAT
 from verify_rates.proofs_check.checker import Refused, seal, semidefinite
 
 DISTANCE = [[[0, "-1"], [1, "1"]], []]
@@ -26,7 +27,7 @@ SGD = {
         {"name": "mu", "unit": 1, "low": ["<", "0"], "highs": [["<=", "L"]]},
         {"name": "gamma", "unit": -1, "low": ["<", "0"], "highs": [["<=", "1/L"]]},
     ],
-    "problem": {"functions": "smooth_strongly_convex", "mu": "mu", "n": "n", "sigma2": "any"}
+    "problem": {"functions": "smooth_strongly_convex", "L": "L", "mu": "mu", "n": "n", "sigma2": "sigma2"}
     | dict.fromkeys(("delta", "omega", "mixing", "zeta2_star", "zeta2_sup", "G2", "Delta2")),
     "start": [1],
     "steps": [{"calls": [["grad", [[[1, "1"]], []]]], "vectors": [[[[1, "1"], [2, "-gamma"]], []]], "forms": []}],
@@ -67,12 +68,12 @@ def in_pieces(*cuts):
 
 
 def test_the_textbook_proof_of_sgd_is_accepted():
-    assert check_theorem(edited()) == (
+    assert check_rate(edited()) == (
         "for all L > 0, 1 <= n, 0 < mu <= L, 0 < gamma <= 1/L: E distance <= (1 - gamma*mu)^k (D) + (gamma/(mu*n)) "
         "sigma2 after k steps, for every k >= 0, of the method written in it, called gd; D = |x_0 - x*|^2; "
         "for n workers with L-smooth mu-strongly convex functions, "
         "where the noise of a gradient has the mean 0 and a variance of at most sigma2, "
-        "workers draw independently by laws that read only their own points and draws"
+        "workers draw independently, from distributions that depend only on their own points and draws"
     )
 
 
@@ -87,7 +88,7 @@ def test_the_textbook_proof_of_sgd_is_accepted():
     ],
 )
 def test_what_follows_from_the_proof_is_accepted(change):
-    assert check_theorem(edited(change))
+    assert check_rate(edited(change))
 
 
 DESCENT = ("pieces", 0, "multipliers", "descent", 0)
@@ -116,7 +117,17 @@ TAMPERED = {
         "does not scale",
     ),
     "less convexity": ([("problem", "mu", "mu/2")], "semidefinite"),
-    "nonconvex functions": ([("problem", "functions", "smooth")], "unit"),
+    "nonconvex functions": ([("problem", "functions", "smooth"), ("problem", "mu", "0")], "unit"),
+    "nonconvex functions with a mu": ([("problem", "functions", "smooth")], "convex functions for a mu"),
+    "another L": ([("problem", "L", "2*L")], "L-smooth"),
+    "a number for an error": ([("problem", "sigma2", "1")], "sigma2 is 'sigma2', '0' or null"),
+    "a sum of functions": ([("problem", "others", [{"name": "h", "mu": "0", "L": None}])], "no sums"),
+    "the factor 1": ([("bound", "factor", "1"), ("pieces", 0, "functions", 0, "factor", "1")], "has no limit"),
+    "a basis that leaves out a column": ([("pieces", 0, "bases", [[2, 0, {"columns": ["state"]}]])], "does not name"),
+    "a basis that takes all time": (
+        [("pieces", 0, "bases", [[2, 0, {"order": 100, "expand": [["t", 400], ["m", 400]]}]])],
+        "too many terms",
+    ),
     "one worker": ([("problem", "n", "1")], "semidefinite"),
     "no bound on the noise": ([("problem", "sigma2", None), ("bound", "floor", {})], "no sigma2"),
     "another step": ([("steps", 0, "vectors", 0, 0, 1, 1, "-2*gamma")], "semidefinite"),
@@ -158,19 +169,19 @@ TAMPERED = {
 def test_a_tampered_certificate_is_refused(name):
     changes, reason = TAMPERED[name]
     with pytest.raises(Refused, match=reason):
-        check_theorem(edited(*changes))
+        check_rate(edited(*changes))
 
 
 def test_a_broken_seal_and_another_statement_are_refused():
     with pytest.raises(Refused, match="sha256"):
-        check_theorem(edited() | {"lag": 1})
+        check_rate(edited() | {"lag": 1})
     with pytest.raises(Refused, match="it states method = gd, not ef_sgd"):
-        check_theorem(edited(), {"method": "ef_sgd"})
+        check_rate(edited(), {"method": "ef_sgd"})
 
 
 def test_the_checker_needs_the_standard_library_alone():
     code = (
-        "import sys, verify_rates.proofs_check._checker.theorems\n"
+        "import sys, verify_rates.proofs_check._checker.check\n"
         "print(*(name for name in sys.modules if name.startswith(('numpy', 'flint', 'sympy', 'verify_rates.theory'))))"
     )
     assert not subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.strip()

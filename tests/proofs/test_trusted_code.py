@@ -19,5 +19,12 @@ def test_it_imports_the_standard_library_and_the_checker_of_single_certificates(
     assert outside == {"verify_rates.proofs_check.checker"}
 
 
-def test_it_seals_nothing():
-    assert "seal" not in {node.id for node in NODES if isinstance(node, ast.Name)}
+def test_it_only_compares_seals():
+    compared = [side for node in NODES if isinstance(node, ast.Compare) for side in node.comparators]
+    seals = [node for node in NODES if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "seal"]
+    assert seals and all(call in compared for call in seals)
+
+
+def test_no_class_name_occurs_twice():
+    names = [node.name for node in NODES if isinstance(node, ast.ClassDef)]
+    assert len(names) == len(set(names))

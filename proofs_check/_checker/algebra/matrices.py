@@ -4,17 +4,22 @@ Without its denominators it is a polynomial.  It is enough that all its coeffici
 semidefinite.  A certificate may say how to get there, and nothing that it says has to be trusted:
 
     times     a positive function that multiplies it
-    order     rows and columns of zeros are added up to this order
+    columns   the names of the unknowns, in the order of the rows; one that does not occur gets a row of zeros
+    order     in older files, in place of the names: the rows keep their order, and are filled up with zeros
     expand    pairs of a variable and a degree; the matrix gives way to its coefficients in these variables
     moves     for each such coefficient, by its index, changes of basis [i, [[j, c_j], ...]]: the unknown i gives way
               to sum_j c_j unknown_j, where c_i is not 0
+
+The matrix [[1, a], [a, a^2]] has a coefficient that is not semidefinite.  The move [0, [[0, "1"], [1, "-a"]]] turns it
+into [[1, 0], [0, 0]].
 """
 
 from __future__ import annotations
 
 import itertools
+import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import cast
 
@@ -27,6 +32,7 @@ from verify_rates.proofs_check.checker import Refused, _index, _keys, _list, _ne
 
 ELEVATIONS = (0, 1, 2, 3)
 MAX_ORDER = 100
+WORK_OF_AN_ENTRY, WORK_OF_A_MATRIX = 40, 4000  # in products of terms
 
 Matrix = list[list[Scalar]]
 
@@ -39,15 +45,18 @@ def matrix_of(form: Mapping[tuple, Scalar]) -> tuple[list, Matrix]:
     return unknowns, [[entries.get((min(a, b), max(a, b)), zero) for b in unknowns] for a in unknowns]
 
 
-def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece) -> bool:
-    """Whether the stated way shows it."""
-    plain = {"times": "1", "order": len(matrix), "expand": [], "moves": []}
-    data = _keys(plain | cast(dict, way or {}), plain, "a basis")
-    order = _index(data["order"], MAX_ORDER + 1, "the order of a matrix")
-    _need(len(matrix) <= order, "a matrix has more rows than its basis")
-    padded = [[*row, *[Fraction(0)] * (order - len(row))] for row in (*matrix, *[[]] * (order - len(matrix)))]
+def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece, names: Sequence[str] = ()) -> bool:
+    """Whether the stated way shows it.  ``names`` are those of its rows."""
+    stated = cast(dict, way or {})
+    plain: dict = {"times": "1", "expand": [], "moves": []} | (
+        {"columns": []} if "columns" in stated else {"order": len(matrix)}
+    )
+    data = _keys(plain | stated, plain, "a basis")
+    padded = _arranged(matrix, names, data)
     pairs = [_list(pair, "a variable and its degree", 2) for pair in _list(data["expand"], "expand")]
     degrees = {list(piece.variables).index(str(name)): _index(n, MAX_DEGREE, "a degree") for name, n in pairs}
+    count = math.prod(n + 1 for n in degrees.values())
+    piece.box.spend(count * (WORK_OF_A_MATRIX + WORK_OF_AN_ENTRY * len(padded) ** 2))
     rows = (_list(row, "an index and its moves", 2) for row in _list(data["moves"], "moves"))
     moves = {tuple(_list(index, "an index")): _list(own, "moves") for index, own in rows}
     with piece.box.inside():
@@ -59,6 +68,25 @@ def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece) -> bool:
             if not _has_semidefinite_coefficients(coefficient, piece.box):
                 return False
     return True
+
+
+def _arranged(matrix: Matrix, names: Sequence[str], way: Mapping[str, object]) -> Matrix:
+    """With the rows that the basis asks for."""
+    if "columns" in way:
+        columns = _list(way["columns"], "columns")
+        order = _index(len(columns), MAX_ORDER + 1, "the order of a matrix")
+        missing = [name for name in names if name not in columns]
+        _need(not missing, f"a matrix has rows that its basis does not name: {', '.join(missing)}")
+        places = list(map(columns.index, names))
+    else:
+        order = _index(way["order"], MAX_ORDER + 1, "the order of a matrix")
+        _need(len(matrix) <= order, "a matrix has more rows than its basis")
+        places = list(range(len(matrix)))
+    arranged: Matrix = [[Fraction(0)] * order for _ in range(order)]
+    for i, row in zip(places, matrix, strict=True):
+        for j, c in zip(places, row, strict=True):
+            arranged[i][j] = c
+    return arranged
 
 
 def _places(order: int) -> list[tuple[int, int]]:

@@ -12,6 +12,9 @@ The others replace a variable.  Of those in one line each covers a part, so the 
     flip v              1 - v
     below v c, above v c        c v, and c + (1 - c) v
     smaller v w, smaller w v    v becomes v w, and w becomes w v
+
+So 0 < gamma <= min(delta, 1/tau) has two pieces, one for each smaller limit.  With delta = v and tau = 1/w, they are
+reached by "smaller v w" and "smaller w v".
 """
 
 from __future__ import annotations

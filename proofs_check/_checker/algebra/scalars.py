@@ -3,6 +3,9 @@
 They stand in for fractions.  A division is refused unless the divisor keeps one sign on the whole box, so every
 function is continuous there.  An order such as ``a < b`` is True or False only if it is so on the whole box, and is
 refused otherwise.  ``a == b`` asks whether the two are one function.
+
+For example, take 0 < u <= 1.  Then ``1/u`` is allowed and ``1/(1 - u)`` is not.  ``u*(1 - u) >= 0`` is True, since no
+coefficient of it is negative in Bernstein's basis u^2, u (1 - u), (1 - u)^2.  ``u > 1/2`` is refused.
 """
 
 from __future__ import annotations
@@ -108,9 +111,13 @@ class Box:
 
     def times(self, first: Polynomial, second: Polynomial) -> Polynomial:
         """A product, which counts as work."""
-        self.work += len(first) * len(second)
-        _need(self.work <= MAX_WORK, "its polynomials have too many terms")
+        self.spend(len(first) * len(second))
         return polynomials.product(first, second)
+
+    def spend(self, work: int) -> None:
+        """Refuse before too much is done."""
+        self.work += work
+        _need(self.work <= MAX_WORK, "its polynomials have too many terms")
 
     def expanded(self, polynomial: Polynomial, factors: Factors, known: Factors) -> Polynomial:
         """The polynomial times the factors, without those that are known."""
@@ -256,6 +263,14 @@ def is_shown(value: Scalar | int, strictly: bool = False) -> bool:
     if isinstance(value, Quotient):
         return value.box.shows(value.top, strictly)
     return value > 0 if strictly else value >= 0
+
+
+def is_shown_inside(value: Scalar | int) -> bool:
+    """Whether a function is shown to be positive on its box without the faces."""
+    if not isinstance(value, Quotient):
+        return value > 0
+    with value.box.inside():
+        return is_shown(value, strictly=True)
 
 
 def _decided(difference: Scalar, strictly: bool) -> bool:

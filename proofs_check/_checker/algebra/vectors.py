@@ -1,9 +1,14 @@
-"""Vectors and forms of the checker of rates, in fractions."""
+"""Vectors and forms of the checker of rates.
+
+Each worker i has its own v_i = mean + deviation_i.  Both are sparse combinations of unknowns, so ({1: 2}, {1: 2, 3: 1})
+is twice unknown 1, plus the deviation of unknown 3.  Means and deviations are orthogonal in the mean over the workers.
+The coefficients are fractions, or functions that compute like them.
+"""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -48,13 +53,20 @@ def added(*terms: tuple[Number, Vector]) -> Vector:
     return tuple(combined((factor, v[side]) for factor, v in terms) for side in BOTH)
 
 
-def rank(rows: Iterable[Coefficients]) -> int:
-    """Of sparse rows."""
+def reduced(row: Coefficients, pivots: Mapping[int, Coefficients]) -> Coefficients:
+    """What is left of a row beside an echelon form."""
+    row = combined([(1, row)])
+    for k, known in pivots.items():
+        if k in row:
+            row = combined([(1, row), (-row[k] / known[k], known)])
+    return row
+
+
+def echelon(rows: Iterable[Coefficients]) -> dict[int, Coefficients]:
+    """Independent rows by their pivots.  These are numbers where they can be, since a function may vanish somewhere."""
     pivots: dict[int, Coefficients] = {}
-    for row in rows:
-        row = combined([(1, row)])
-        for k, known in pivots.items():
-            row = combined([(1, row), (-row.get(k, 0) / known[k], known)])
-        if row:
-            pivots[min(row)] = row
-    return len(pivots)
+    for given in rows:
+        if row := reduced(given, pivots):
+            numbers = [k for k, c in row.items() if isinstance(c, Fraction)]
+            pivots[min(numbers or row)] = row
+    return pivots

@@ -1,4 +1,52 @@
-"""The conditions of a run, and the test that their sum leaves nothing negative.  ``rate_checker.py`` lists them."""
+"""The conditions that hold for every problem of the class, and the test that their sum leaves nothing negative.
+
+A multiplier is a row [name, numbers, value].  So ["noise", 0, "1/4"] adds (E|noise of call 0|^2 - sigma2)/4 to the sum,
+and charges sigma2/4 to the bound.  The sum must have no function value left, and semidefinite Gram matrices.
+Here i and j are points, k and l are calls, and b is a block (``running.py``).
+
+    pair i j          the inequality of two points of one function (Taylor, Hendrickx and Glineur 2017, Theorem 4)
+    across i j        the same for two different workers, if all have one function
+    noise k           E|noise of call k|^2 <= sigma2
+    compressor k      E|m - v|^2 <= (1-delta) E|v|^2, or omega E|v|^2           absolute k   E|m - v|^2 <= Delta2
+    gossip k b        <m - low*v, m - high*v> <= 0 for the deviations, in block b
+    at minimiser      |g(x*)|^2 <= zeta2_star           heterogeneity i   |deviation of g_i|^2 <= zeta2_sup
+    gradient i        |g_i|^2 <= G2 where a step asks    infimum i         inf f <= f_i - |mean g_i|^2/(2*L)
+    initial           the definition of D
+    sector k l b      <m_k - low*v_k, m_l - high*v_l> in block b; these multipliers must form a semidefinite matrix
+    symmetry k l b    <m_k, v_l> = <v_k, m_l> in block b; it has a multiplier of any sign
+    pl i              2 pl (f_i - inf f) <= |mean g_i|^2, at a point that all workers share
+    strong i j        f_i >= f_j + <g_j, x_i - x_j> + mu/2 |x_i - x_j|^2, and "strong across" for two workers
+
+Sector and symmetry need one matrix for both calls.  With parameters, "pair" has mu = 0, so that nothing divides by
+L - mu.  Where n is a formula, "across" is that of any number of workers.
+
+The classes are those of checker.py.  Operators have relations, and quadratics a linear map M with the ends low and
+high.  Here u and v are the points i and j, less x*:
+
+    relation i j r    the r-th relation of the class     relation across i j r   the same for two different workers
+    spectrum i j      <M u, M v> - (low+high)/2 (<M u, v> + <u, M v>) + low*high <u, v>; a semidefinite matrix again
+    adjoint i j       <M u, v> = <u, M v>, or its negative for a skew map
+    trapezoid i       f_i - f* = <g* + M u/2, u>
+
+With "consensus" p, every new_gossip draws a matrix W of norm 1, apart from all draws.  A sample gives
+Z v = (b_i - p) v_i, for independent b_i or for exactly "sampled" ones.  Here u and v are the arguments of the calls:
+
+    norm k l b            <W u, W v> - <u, v> in block b, for one matrix; these multipliers form a semidefinite matrix
+    window k l b          the same for the product of a round's matrices and the factor 1 - p, if they follow u and v
+    sample square k l     <Z u, Z v> = p(1-p) <u, v> + (1-2p) <u, Z v>; the last is 0 if the sample follows u and v
+    sample symmetry k l   <Z u, v> = <u, Z v>
+    sample mean k l       <mean Z u, mean Z v> = p(1-p)/(n-1) <deviations of u, of v>, if the sample follows u and v
+    sample bound k l      the same with <= and p/n, which has no pole at n = 1; a semidefinite matrix again
+
+A call k of same_grad takes the draw of the grad before it.  G_i is the drawn gradient at point i, which is one of these
+two points or x*.  The drawn function is smooth with "L_sample", and convex if the class is:
+
+    smooth sample k i j   |G_i - G_j|^2 <= L_sample^2 |x_i - x_j|^2
+    convex sample k i j   f_j + <g_j, x_i - x_j> + |G_i - G_j|^2/(2*L_sample) <= f_i
+
+Further conditions are in ``summed.py`` (local steps), ``queues.py`` (delays), ``operators.py`` (nonlinear words) and
+``stated.py`` (those that a step states itself).
+"""
 
 from __future__ import annotations
 
@@ -46,7 +94,7 @@ from verify_rates.proofs_check.checker import (
 # The conditions whose multipliers may be negative.
 OF_LINEAR_MAPS = ("spectrum", "adjoint", "trapezoid")
 OF_SAMPLES = ("sample square", "sample symmetry", "sample mean")
-UNSIGNED = ("sector", "symmetry", "norm", "window", "stated equal", *OF_SAMPLES, *OF_LINEAR_MAPS)
+UNSIGNED = ("sector", "symmetry", "norm", "window", "stated equal", "sample bound", *OF_SAMPLES, *OF_LINEAR_MAPS)
 
 
 class Run(Running):
@@ -77,11 +125,14 @@ class Run(Running):
         _need(p.function == q.function, "the points of a pair belong to one function")
         return [(1, p.x, "i"), (-1, q.x, "j")], [(1, p.g, "i"), (-1, q.g, "j")], self._class(p.function)
 
-    def pair(self, w: Number, i: int, j: int, meeting: Number = 1) -> None:
+    def pair(self, w: Number, i: int, j: int, meeting: Number = 1, is_strong: bool = False) -> None:
         """Deviations at point i meet those at point j with this factor: 1 at one worker, -1/(n-1) between two."""
         dx, dg, functions = self._differences(i, j)
         _need(functions.has_pairs, f"the class {functions.name} has no condition 'pair'")
         mu, L = self.problem.curvatures[self._at(i).function]
+        if is_strong:
+            _need(self.problem.convex and self._at(i).function == OWN, "nonconvex functions are not strongly convex")
+            mu, L = self.problem.mu, None
         terms: list[Product] = [(1, [(1, self._at(j).g, "j")], dx)]
         if L is None:
             terms.append((mu / 2, dx, dx))
@@ -131,10 +182,16 @@ class Run(Running):
         """The factor with which the deviations of two different workers meet."""
         n = self.problem.n
         _need(self.problem.is_common(self._at(i).function) and n != 1, "the workers need not have one function")
-        return -1 / (n - 1) if n else 0  # 0 lies between, for every n
+        return -1 / (n - 1) if isinstance(n, Fraction) else 0  # 0 lies between, for every n
 
     def _across(self, w: Fraction, i: int, j: int) -> None:
         self.pair(w, i, j, self._meeting(i))
+
+    def _strong(self, w: Fraction, i: int, j: int) -> None:
+        self.pair(w, i, j, is_strong=True)
+
+    def _strong_across(self, w: Fraction, i: int, j: int) -> None:
+        self.pair(w, i, j, self._meeting(i), is_strong=True)
 
     def _relation_across(self, w: Fraction, i: int, j: int, r: int) -> None:
         self._relation(w, i, j, r, self._meeting(i))
@@ -187,11 +244,11 @@ class Run(Running):
     def _of_drawn_function(self, k: int, i: int, j: int) -> tuple[Vector, Vector, Fraction]:
         """The change of its gradient and of the point from j to i, and its smoothness."""
         noises = self.noises.get(k, {})
-        if self.problem.L_sample is None or i not in noises or j not in noises:
+        if "L_sample" not in self.problem.constants or i not in noises or j not in noises:
             raise Refused("this condition needs L_sample, and two points of one draw")
         p, q = self._at(i), self._at(j)
         change = added((1, p.g), (1, noises[i]), (-1, q.g), (-1, noises[j]))
-        return change, added((1, p.x), (-1, q.x)), self.problem.L_sample
+        return change, added((1, p.x), (-1, q.x)), self.problem.constant("L_sample")
 
     def _smooth_sample(self, w: Fraction, k: int, i: int, j: int) -> None:
         change, move, smoothness = self._of_drawn_function(k, i, j)
@@ -306,6 +363,14 @@ class Run(Running):
         self.product(w, Zu, Zv, (MEAN,))
         self.product(-w * p * (1 - p) / ((self.problem.n or 0) - 1), u, v, (DEVIATION,))
 
+    def _sample_bound(self, w: Fraction, first: int, second: int) -> None:
+        """A sample has at least one worker, so p(1-p)/(n-1) <= p/n."""
+        u, Zu, v, Zv, p, follows = self._of_one_sample(first, second)
+        _need(follows and self.problem.sampled, "this needs a sample of a fixed size that comes after both vectors")
+        both = self._entry(w, ("sample", self.sample_of[first][0]), first, second)
+        self.product(both, Zu, Zv, (MEAN,))
+        self.product(-both * p / cast(Fraction, self.problem.n), u, v, (DEVIATION,))
+
     def _at_minimiser(self, w: Fraction) -> None:
         _need(self.problem.convex, "nonconvex functions have no x*")
         slopes = added(*((1, self.points[k].g) for k in self.problem.objective))
@@ -327,10 +392,10 @@ class Run(Running):
         self.values[i] -= w
 
     def _pl(self, w: Fraction, i: int) -> None:
-        _need(self.problem.pl, "the certificate has no pl")
+        pl = self.problem.constant("pl")
         g = self._shared_gradient(i)
         self.product(-w, g, g, (MEAN,))
-        self.values[i] += 2 * w * (self.problem.pl or 0)
+        self.values[i] += 2 * w * pl
 
     def _stated(self, w: Fraction, inequality: Inequality) -> None:
         constant, terms = inequality
@@ -384,6 +449,8 @@ class Run(Running):
         rules: dict = {
             ("pair", 2): self.pair,
             ("across", 2): self._across,
+            ("strong", 2): self._strong,
+            ("strong across", 2): self._strong_across,
             ("relation", 3): self._relation,
             ("relation across", 3): self._relation_across,
             ("spectrum", 2): self._spectrum,
@@ -404,6 +471,7 @@ class Run(Running):
             ("sample square", 2): self._sample_square,
             ("sample symmetry", 2): self._sample_symmetry,
             ("sample mean", 2): self._sample_mean,
+            ("sample bound", 2): self._sample_bound,
             ("at minimiser", 0): self._at_minimiser,
             ("heterogeneity", 1): self._heterogeneity,
             ("gradient", 1): self._gradient_bound,

@@ -1,22 +1,78 @@
 """A proof about a summed round at H = 1 is one for every H, if H can be scaled away.
 
 With the step size gamma/H, the summed round must be that of H = 1, once each register is divided by a power of H.
-Points and gradients keep their size.  The noise of the summed gradient has the variance sigma2/H.
+Points and gradients keep their size.  The noise of the summed gradient has the variance sigma2/H.  Where the steps have
+weights, their sum W takes the place of H.
+
+Local SGD gives  x - (gamma/H) H local_grad,  which has no H.  A field that adds up the gradients of a round has the
+power 1, so it must move x with the factor gamma/H.
+
+Compressors, matrices, samples and queues commute with such a factor.  A compressor with Delta2 does not.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from fractions import Fraction
+from typing import NamedTuple, cast
 
+from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.algebra.scalars import Scalar
-from verify_rates.proofs_check._checker.algebra.vectors import Vector
+from verify_rates.proofs_check._checker.algebra.vectors import Number, Vector
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, Script
+from verify_rates.proofs_check._checker.steps.summed import Layout, Summed
 from verify_rates.proofs_check.checker import _need
 
 UNSCALED = "its round depends on H in another way than through gamma H"
 OF_POINTS = ("local_grad", "full_grad", "prox")
+ONE = Fraction(1)
 Link = tuple[int, Vector, Vector]  # a register, and a vector of the same size for any H and for H = 1
+Equation = tuple[int, int, int]  # the power of register k is that of register j, plus p
+
+
+class EveryH(NamedTuple):
+    """A theorem holds for all whole H with 1 - 1/H <= share.
+
+    Its gamma is ``count`` times the step size, and its sigma2 is the variance divided by ``count``, which is H or W.
+    A local step multiplies one field by ``fade``, if that is not 0.  W is the sum of its first H powers.
+    Place k of the method's state is ``count^powers[k]`` times that of the proof.
+    """
+
+    count: str
+    share: str
+    fade: str
+    powers: list[int]
+
+
+class Scaling(NamedTuple):
+    """The letter that scales away, its power in each place, and the layout of the round for which that was seen."""
+
+    count: str
+    powers: list[int]
+    layout: Layout
+
+
+def scaling_of(
+    steps_at: Callable[[Scalar, Scalar], list[Script]], values: Values, start: Sequence[int], absolute: bool
+) -> Scaling:
+    """Refused unless H scales away.
+
+    ``steps_at`` gives the two steps at H and gamma.  ``absolute`` says that a compressor has Delta2.
+    """
+    H, W, gamma = (cast(Fraction, values[name]) for name in ("H", "W", "gamma"))
+    at_one = Summed(steps_at(ONE, gamma), start, ONE, ONE)
+    name, count = ("W", W) if at_one.lemma == "proximal drift" else ("H", H)
+    any_H = Summed(steps_at(H, gamma / count), start, H, ONE, W)
+    _need(any_H.lemma == at_one.lemma, UNSCALED)
+    _need(any_H.fade == at_one.fade, "the factor by which a field fades depends on H or on gamma")
+    equations = list(_equations(_links(any_H.script, at_one.script, absolute), count))
+    powers = _solved(equations, {k: 0 for k, starts in enumerate([1, *start]) if starts})
+    return Scaling(name, [powers.get(k, 0) for k in range(1, len(start) + 1)], at_one.layout)
+
+
+def _of_origin(c: Number) -> Vector:
+    """A vector with the size of a point or a gradient, times c."""
+    return ({0: cast(Fraction, c)} if c else {}), {}
 
 
 def _links(any_H: Script, one: Script, absolute: bool) -> Iterator[Link]:
@@ -26,28 +82,32 @@ def _links(any_H: Script, one: Script, absolute: bool) -> Iterator[Link]:
         _need(call.word == other.word and call.step_size == other.step_size, UNSCALED)
         yield k, call.argument, other.argument
         if call.word in OF_POINTS or (absolute and call.word in COMPRESSIONS):
-            yield k, ({0: Fraction(1)}, {}), ({0: Fraction(1)}, {})
+            yield k, _of_origin(ONE), _of_origin(ONE)
         if call.drift and other.drift:
             _need(call.drift.loop == other.drift.loop, UNSCALED)
             for (c, b, v), (own_c, own_b, own_v) in zip(call.drift.terms, other.drift.terms, strict=True):
                 _need(c == own_c, UNSCALED)
-                yield from ((k, v, own_v), (k, ({0: b} if b else {}, {}), ({0: own_b} if own_b else {}, {})))
+                yield from ((k, v, own_v), (k, _of_origin(b), _of_origin(own_b)))
 
 
-def require_scaling(any_H: Script, one: Script, start: list[int], H: Scalar, absolute: bool) -> None:
-    """``absolute`` says that a compressor has Delta2, so that its argument must keep its size."""
+def _equations(links: Iterator[Link], H: Fraction) -> Iterator[Equation]:
+    """Each coefficient must be that of H = 1, times a power of H."""
     ratios = {-2: 1 / (H * H), -1: 1 / H, 0: 1, 1: H, 2: H * H}
-    equations = []  # the power of register k is that of register j, plus p
-    for k, v, own in _links(any_H, one, absolute):
+    for k, v, own in links:
         for side, own_side in zip(v, own, strict=True):
             _need(side.keys() == own_side.keys(), UNSCALED)
             for j, c in side.items():
                 fitting = [p for p, ratio in ratios.items() if c == own_side[j] * ratio]
                 _need(fitting, UNSCALED)
-                equations += [(k, j, fitting[0]), (j, k, -fitting[0])]
-    powers = {k: 0 for k, starts in enumerate([1, *start]) if starts}
+                yield from ((k, j, fitting[0]), (j, k, -fitting[0]))
+
+
+def _solved(equations: Sequence[Equation], known: dict[int, int]) -> dict[int, int]:
+    """A register that nothing ties to the known ones gets the power 0."""
+    powers = dict(known)
     for free, _, _ in equations:
         while new := {k: powers[j] + p for k, j, p in equations if j in powers and k not in powers}:
             powers |= new
         powers.setdefault(free, 0)
     _need(all(powers[k] == powers[j] + p for k, j, p in equations), UNSCALED)
+    return powers

@@ -1,11 +1,23 @@
 """The word delay for any tau: a call returns its argument v of tau rounds before, and 0 in the first tau rounds.
 
-One place must hold S, the sum of the items in flight.  The certificate names a combination p of the places that is 0
-at the start.  Let w = v + (next p) - p, let xi be the draws in w, and u the rest.  The p cancel in the sum, so
+One place holds S, the sum of the items in flight.  The certificate names a potential p, a combination of the places.
+Let w = v + (next p) - p, let xi be the draws in w, and u the rest.  The p cancel in the sum, so
 
     S + p = (the last tau of u) + (the last tau of xi) + (p of tau rounds before).
 
-These three and the arrival are known before the round.  Let r be the factor of V.  Each of these holds in the sum over
+For delayed SGD, p is 0, u is the gradient and xi its noise.  For delayed error feedback, p is the error memory.
+
+Hypotheses.  Each is tested where its name stands in the code.  ``problem.py`` sees that tau is whole and at least 1.
+
+    equal rounds   All rounds are the same steps from the usual start, with no matrices that change.
+    sum            For each call, a place starts at 0 and moves by v - arrival.
+    potential      p is 0 at the start.  It is always 0 if the delays vary.
+    slow           The factor r of V has tau (1 - r) <= 1/4.  By Bernoulli's inequality, r^-tau <= kappa = 4/3.
+                   For a mean, r and kappa are 1.
+    one storage    All descents have the same multipliers of these conditions.
+    arrivals       With the lag tau, the delay is fixed, and the measure reads means that only arrivals move.
+
+Lemma, "in flight".  The three parts and the arrival are known before the round.  Each of these holds in the sum over
 the rounds t < k with the weights r^-t, for the queue q and the side s:
 
     in flight q s 0    |arrival|^2 <= kappa |v|^2                a shift by j <= tau costs r^-j <= kappa
@@ -16,58 +28,133 @@ the rounds t < k with the weights r^-t, for the queue q and the side s:
                        the left side sums to the last |S + p|^2, and its parts all lie in the last tau rounds
 
 So the weighted sum of what they leave over is a storage that starts at 0 and is never negative.  It is a hidden term of
-V.  kappa is 1 for a mean, and else 4/3 with tau (1 - r) <= 1/4, by Bernoulli's inequality.
-If an adversary picks each delay from 0 to tau before the round draws, then p is 0, up to tau + 1 items arrive at once,
-and one may be the newest.
+V.  If an adversary picks each delay from 0 to tau before the round draws, alike for all workers, then up to tau + 1
+items arrive at once, and one may be the newest.  Condition 0 then has kappa (tau + 1).
+
+``scripts/of_queues.py`` proves the steps of this.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
+from typing import NamedTuple, cast
 
-from verify_rates.proofs_check._checker.algebra.vectors import BOTH, MEAN, ZERO, Vector, added
+from verify_rates.proofs_check._checker.algebra.vectors import BOTH, DEVIATION, MEAN, ZERO, Number, Vector, added
+from verify_rates.proofs_check._checker.steps.problem import Problem
 from verify_rates.proofs_check._checker.steps.running import Running
-from verify_rates.proofs_check.checker import _need
+from verify_rates.proofs_check._checker.steps.scripts import Script
+from verify_rates.proofs_check.checker import _list, _need
 
+KAPPA = Fraction(4, 3)
+OF_THE_SUM = 4  # the number of the last condition
 States = tuple[Sequence[Vector], Sequence[Vector]]  # before and after a round
+Squares = list[tuple[Number, Vector]]
 
 
-def _calls(run: Running, start: Sequence[int], states: States) -> Iterator[tuple[int, Vector, Vector]]:
-    """For each call of delay: the place of S, the item and the arrival."""
-    moves = [None if starts else added((1, new), (-1, old)) for starts, old, new in zip(start, *states, strict=True)]
-    for _, v, arrived in (call for call in run.calls if call[0] == "delay"):
-        _need(added((1, v), (-1, arrived)) in moves, "no place holds the sum of the items in flight")
-        yield moves.index(added((1, v), (-1, arrived))), v, arrived
+class Queue(NamedTuple):
+    """One call of delay: the place of S, the item and the arrival."""
+
+    place: int
+    item: Vector
+    arrival: Vector
 
 
-def state_in_flight(run: Running, start: Sequence[int], states: States, potentials: States, r: Fraction) -> None:
-    """Give the run of a descent its conditions."""
-    tau, vary = run.problem.tau, run.problem.any_delays
-    _need(4 * tau * (1 - r) <= 1, "a factor is too fast for this delay")
-    kappa = 1 if r == 1 else Fraction(4, 3)
-    for q, ((place, v, arrived), p, next_p) in enumerate(zip(_calls(run, start, states), *potentials, strict=True)):
-        _need(not vary or p == ZERO, "delays that vary have no potential")
-        w = added((1, v), (1, next_p), (-1, p))
-        xi = tuple({k: c for k, c in side.items() if k in run.draws or k in run.parts} for side in w)
-        held = added((1, states[0][place]), (1, p))
-        for s in (s for s in BOTH if arrived[s]):
-            parts = [one for one in ((tau, tau, added((1, w), (-1, xi))), (tau, 1, xi), (1, 1, p)) if one[2][s]]
-            free = [run.unknown(sides=(s,)) for _ in parts[1:]]
-            sums = [arrived, added((1, held), *((-1, u) for u in free)), *free]
-            pairs = enumerate(zip(sums, [(1, tau + 1 if vary else 1, v), *parts], strict=False))
-            forms = {j: [(1, left), (-kappa * rounds * c, u)] for j, (left, (rounds, c, u)) in pairs}
-            forms[4] = [(1, added((1, held), (1, w), (-1, arrived))), (-r, held)]
-            forms[4] += [(-kappa * len(parts) * c, u) for _, c, u in parts]
-            for j, squares in forms.items():
-                run.in_flight[q, s, j] = [(c, (u[s], {}) if s == MEAN else ({}, u[s])) for c, u in squares]
+class Part(NamedTuple):
+    """One of u, xi and p.  S + p holds it from so many rounds, and the square of that sum is at most ``spread`` times
+    the sum of the squares.
+    """
+
+    vector: Vector
+    rounds: Number
+    spread: Number
 
 
-def drained(run: Running, start: Sequence[int], states: States, places: Sequence[Vector], k: int) -> Vector:
-    """The mean of place k, tau rounds after ``places``.  In the run, nothing but arrivals may have moved it."""
-    sums = {j: places[place] for place, _, arrived in _calls(run, start, states) for j in arrived[MEAN]}
-    move = added((1, states[1][k]), (-1, states[0][k]))[MEAN]
+def drains(data: dict, problem: Problem) -> bool:
+    """Whether a certificate with calls of delay has the lag tau."""
+    is_late = data["take"] == "last" and type(data["lag"]) not in (bool, float) and data["lag"] == problem.tau
+    are_equal = data.keys().isdisjoint({"coins", "choices", "first", "initial"}) and not problem.consensus
     _need(
-        move.keys() <= sums.keys() and not run.problem.any_delays, "the lag tau needs a model that only arrivals move"
-    )
-    return added((1, places[k]), *((c, sums[j]) for j, c in move.items()))[MEAN], {}
+        are_equal and (is_late or data["lag"] == 0), "delay goes with equal rounds, and the lag 0 or tau"
+    )  # equal rounds
+    return is_late
+
+
+def require_one_storage(descents: Sequence[object]) -> None:
+    """Of the multipliers of all descents."""
+    first, *others = map(_rows_in_flight, descents)
+    are_equal = all(rows == first for rows in others)  # one storage
+    _need(are_equal, "the multipliers of a queue belong to V, so they are those of its descent")
+
+
+def _rows_in_flight(multipliers: object) -> list[object]:
+    return [row for row in _list(multipliers, "multipliers") if _list(row, "a multiplier")[:1] == ["in flight"]]
+
+
+def _queues(run: Running, start: Sequence[int], states: States) -> Iterator[Queue]:
+    moves = [None if starts else added((1, new), (-1, old)) for starts, old, new in zip(start, *states, strict=True)]
+    for _, item, arrival in (call for call in run.calls if call[0] == "delay"):
+        move = added((1, item), (-1, arrival))
+        _need(move in moves, "no place holds the sum of the items in flight")  # sum
+        yield Queue(moves.index(move), item, arrival)
+
+
+def state_in_flight(run: Running, start: Sequence[int], states: States, potentials: Script, r: Fraction) -> None:
+    """Give the run of a descent its conditions."""
+    _need(0 <= 4 * cast(Fraction, run.problem.tau) * (1 - r) <= 1, "a factor is too fast for this delay")  # slow
+    kappa = 1 if r == 1 else KAPPA
+    first = [run.origin if starts else ZERO for starts in start]
+    at_start, before, after = (run.run(potentials, state)[0] for state in (first, *states))
+    reads_minimiser = any(0 in v[MEAN] for v in potentials.vectors)
+    _need(all(p == ZERO for p in at_start) and not reads_minimiser, "a potential is 0 at the start")  # potential
+    for number, (queue, p, next_p) in enumerate(zip(_queues(run, start, states), before, after, strict=True)):
+        _need(p == ZERO or not run.problem.any_delays, "delays that vary have no potential")  # potential
+        held = added((1, states[0][queue.place]), (1, p))
+        w = added((1, queue.item), (1, next_p), (-1, p))
+        for side in (side for side in BOTH if queue.arrival[side]):
+            parts = [part for part in _parts(run, w, p) if part.vector[side]]
+            conditions = dict(enumerate(_shifted(run, queue, held, parts, side, kappa)))
+            next_held = added((1, held), (1, w), (-1, queue.arrival))
+            allowed = [(-kappa * len(parts) * part.spread, part.vector) for part in parts]
+            conditions[OF_THE_SUM] = [(1, next_held), (-r, held), *allowed]
+            for j, squares in conditions.items():
+                run.in_flight[number, side, j] = [(c, _on_side(v, side)) for c, v in squares]
+
+
+def _parts(run: Running, w: Vector, p: Vector) -> list[Part]:
+    tau = cast(Fraction, run.problem.tau)
+    drawn = {*run.draws, *run.parts}
+    xi = tuple({k: c for k, c in side.items() if k in drawn} for side in w)
+    return [Part(added((1, w), (-1, xi)), tau, tau), Part(xi, tau, 1), Part(p, 1, 1)]
+
+
+def _shifted(
+    run: Running, queue: Queue, held: Vector, parts: Sequence[Part], side: int, kappa: Number
+) -> Iterator[Squares]:
+    """The conditions 0 to 3.  The sums of the parts are unknowns that add up to S + p."""
+    at_once = cast(Fraction, run.problem.tau) + 1 if run.problem.any_delays else 1
+    yield [(1, queue.arrival), (-kappa * at_once, queue.item)]
+    free = [run.unknown(sides=(side,)) for _ in parts[1:]]
+    sums = [added((1, held), *((-1, u) for u in free)), *free]
+    for total, part in zip(sums, parts, strict=False):
+        yield [(1, total), (-kappa * part.rounds * part.spread, part.vector)]
+
+
+def _on_side(v: Vector, side: int) -> Vector:
+    return (v[MEAN], {}) if side == MEAN else ({}, v[DEVIATION])
+
+
+def drained(
+    run: Running, start: Sequence[int], states: States, measure: Script, places: Sequence[Vector]
+) -> list[Vector]:
+    """The means that the measure reads, tau rounds after ``places``.  ``run`` has made one round between ``states``."""
+    _need(not any(v[DEVIATION] for v in measure.inputs), "the lag tau needs a measure of means")  # arrivals
+    read = {register - 1 for v in measure.inputs for register in v[MEAN]}
+    in_flight = {k: places[queue.place] for queue in _queues(run, start, states) for k in queue.arrival[MEAN]}
+    later = [ZERO] * len(places)
+    for place in read.intersection(range(len(places))):
+        move = added((1, states[1][place]), (-1, states[0][place]))[MEAN]
+        is_known = move.keys() <= in_flight.keys() and not run.problem.any_delays  # arrivals
+        _need(is_known, "the lag tau needs a model that only arrivals move")
+        later[place] = _on_side(added((1, places[place]), *((c, in_flight[k]) for k, c in move.items())), MEAN)
+    return later

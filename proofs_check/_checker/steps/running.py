@@ -1,11 +1,28 @@
-"""Scripts on unknown random vectors, with the record of what depends on which draw."""
+"""Scripts on unknown random vectors, with the record of what depends on which draw.
+
+A call gives its result new unknowns: a gradient, a noise, or the error of a compressor.  For example, grad(x) is g + e,
+where g depends on the draws that x depends on, and e is a new draw.
+
+Independence is derived, not stated.  A random vector is a sum of martingale differences, one for each draw, and they
+are orthogonal.  So there is one Gram block for the settled means, one for the settled deviations, and one for each
+draw.  A draw occurs in its own block alone.  If a vector depends on a draw only through its own worker, these
+differences are independent: their mean has the share 1/n of every product, and their deviations have the rest.
+
+x* minimises the sum of the functions that "objective" lists, and point k is x* for function k.  If a class is defined
+by a minimiser and the workers' gradients at x* may differ, point 1 is each worker's own one.  Further points are
+numbered as they first occur, and calls as they are made.
+
+An unknown is named by what made it: "point 2" is the gradient there, and "call 0" the noise or error of that call.
+The others are "origin" and "state".  A second unknown of one maker is "call 0 #1".
+"""
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from fractions import Fraction
 
+from verify_rates.proofs_check._checker.algebra.scalars import is_shown_inside
 from verify_rates.proofs_check._checker.algebra.vectors import (
     BOTH,
     DEVIATION,
@@ -31,10 +48,10 @@ from verify_rates.proofs_check._checker.steps.scripts import (
     MIXINGS,
     SAMPLES,
     Call,
+    Drift,
     Script,
 )
 from verify_rates.proofs_check._checker.steps.stated import STATING, Requirement
-from verify_rates.proofs_check._checker.steps.summed import Drift
 from verify_rates.proofs_check.checker import (
     Refused,
     _index,
@@ -51,6 +68,9 @@ class Running:
         self.problem = problem
         self.own: list[set[int]] = []  # of each unknown: the draws of its worker that it depends on
         self.others: list[set[int]] = []  # and those of the other workers
+        self.names: list[str] = []
+        self.made: Counter[str] = Counter()  # unknowns, by their maker
+        self.in_script = False
         self.draws: list[int] = []  # the unknown of each draw
         self.parts: dict[int, int] = {}  # further unknowns that are a part of a draw, and its number
         self.noises: dict[int, dict[int, Vector]] = {}  # of one draw, by the call of same_grad and the point
@@ -79,7 +99,7 @@ class Running:
         self.charged: dict[str, Fraction] = defaultdict(Fraction)  # multiples of the constants
         self.sectors: dict[tuple, dict] = defaultdict(lambda: defaultdict(Fraction))  # multipliers, by matrix and calls
         self.operated = operators.Calls(self, problem.operators)
-        self.origin = self.unknown(sides=(MEAN,))  # x*, or any point
+        self.origin = self.unknown(sides=(MEAN,), maker="origin")  # x*, or any point
         self.own_minimiser = 0  # the point of which a class speaks that is defined by a minimiser
         if problem.convex:
             self._place_minimiser()
@@ -110,12 +130,15 @@ class Running:
             others |= self.others[k] if v[MEAN].get(k) == v[DEVIATION].get(k) else self.own[k]
         return own, others
 
-    def unknown(self, past: Past | None = None, sides: Sequence[int] = BOTH) -> Vector:
+    def unknown(self, past: Past | None = None, sides: Sequence[int] = BOTH, maker: str = "") -> Vector:
         """A new unknown.  A mean or a deviation alone depends on all workers."""
         k = len(self.own)
         _need(k < MAX_UNKNOWNS, "the scripts need too many unknowns")
         own, others = past or (set(), set())
         sides = [side for side in sides if side == MEAN or self.problem.n != 1]
+        maker = maker or (f"call {len(self.calls)}" if self.in_script else "state")
+        self.names.append(f"{maker} #{self.made[maker]}" if self.made[maker] else maker)
+        self.made[maker] += 1
         self.own.append(own)
         self.others.append(others if len(sides) == 2 else own)
         return tuple({k: Fraction(1)} if side in sides else {} for side in BOTH)
@@ -139,7 +162,7 @@ class Running:
     def _gradient(self, at: Vector, function: int) -> Vector:
         """One function has one gradient at a shared point, and one proximal point."""
         shared = self.problem.is_common(function) and not at[DEVIATION]
-        return self.unknown(self.past(at), (MEAN,) if shared else BOTH)
+        return self.unknown(self.past(at), (MEAN,) if shared else BOTH, f"point {len(self.points)}")
 
     def point(self, x: Vector, function: int = OWN) -> int:
         """The number of a point."""
@@ -219,8 +242,10 @@ class Running:
         return all(t < draw for t in self.past(v)[0])
 
     def _new_sample(self, p: Number) -> None:
+        """Its conditions hold for p = 0 and p = 1 too, which a formula may reach."""
         n, drawn = self.problem.n, self.problem.sampled
-        _need(n and 0 < p < 1 and drawn in (None, p * n), "a sample needs n, and 0 < p < 1 that fits its size")
+        is_share = is_shown_inside(p) and is_shown_inside(1 - p)
+        _need(n and is_share and drawn in (None, p * n), "a sample needs n, and 0 < p < 1 that fits its size")
         t = len(self.draws)
         self.draws.append(len(self.own))
         self.unknown((set(range(t + 1)), set(range(t + bool(drawn)))))  # only its past is used
@@ -343,7 +368,7 @@ class Running:
         """The vectors and the forms of a script."""
         registers = [self.origin, *places]
         points = {}  # by register
-        self.in_step = is_step
+        self.in_step, self.in_script = is_step, True
 
         def read(v: Vector) -> Vector:
             _need(self.problem.convex or 0 not in v[MEAN], "nonconvex functions have no x*")
@@ -367,6 +392,7 @@ class Running:
                 points[len(registers)] = self.point(v, function)
             registers.append(self.call(word, v, function, step_size))
         self._end_step(places)
+        self.in_script = False
         valued = {self.points[points[k]].function for form in script.forms for _, k in form.values}
         _need(all(self._class(function).has_values for function in valued), "an operator has no values")
         if is_step:

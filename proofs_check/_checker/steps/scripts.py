@@ -1,4 +1,12 @@
-"""The scripts of a certificate of a rate: calls on linear combinations of registers."""
+"""The scripts of a certificate of a rate: calls on linear combinations of registers.
+
+Register 0 is x*.  The places of the state follow, and then the results of the calls.  A vector is a combination of the
+registers' means over the workers, and one of their deviations from these means.  This is a step of SGD:
+
+    {"calls": [["grad", [[[1, "1"]], []]]], "vectors": [[[[1, "1"], [2, "-1/10"]], []]], "forms": []}
+
+Its one call asks at the mean of register 1.  The new place 1 is that mean, less 1/10 of the mean of the result.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +22,6 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
 )
 from verify_rates.proofs_check._checker.steps import operators
 from verify_rates.proofs_check._checker.steps.stated import Requirement, requirement_of
-from verify_rates.proofs_check._checker.steps.summed import Drift, Summed
 from verify_rates.proofs_check.checker import (
     _index,
     _keys,
@@ -31,6 +38,14 @@ MIXINGS = ("gossip", "new_gossip")
 SAMPLES = ("sample", "same_sample")
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, *MIXINGS, *SAMPLES)
 MAX_PLACES = 200
+
+
+class Drift(NamedTuple):
+    """The numbers of a condition of ``summed.py``.  ``variance`` is s2/sigma2."""
+
+    terms: list[tuple[Number, Number, Vector]]
+    variance: Number
+    loop: Number = 0
 
 
 class Call(NamedTuple):
@@ -69,6 +84,13 @@ class Script:
             squares = [(fraction(c), _vector(v, registers, "a square")) for c, v in terms]
             self.forms.append(Form([(c, k) for k, c in values.items()], list(squares)))
 
+    @property
+    def inputs(self) -> list[Vector]:
+        """All vectors that a measure reads."""
+        arguments = [call.argument for call in self.calls]
+        further = [v for call in self.calls if call.operation for v in call.operation.more]
+        return [*arguments, *further, *(v for form in self.forms for _, v in form.squares)]
+
     @staticmethod
     def _call(row: object, registers: int, words: Sequence[str]) -> Call:
         def vector_of(data: object) -> Vector:
@@ -97,21 +119,6 @@ class Script:
             return Call(word, vector_of(argument), function_of(details[0]), gradient=vector_of(details[1]))
         step_size = fraction(details[1], "a step size") if word == "prox" else 0
         return Call(str(word), vector_of(argument), function_of(details[0]) if details else OWN, step_size)
-
-
-def sum_up(steps: Sequence[Script], start: Sequence[int], H: Number, share: Number, W: Number | None = None) -> Summed:
-    """Turn the last of two steps into H - 1 times the first and then itself."""
-    local, last = steps
-    is_local = local.calls == last.calls[:1] and [call.word for call in local.calls] in (["grad"], ["full_grad"])
-    _need(is_local and local.calls[0].function == OWN, "both steps begin with one gradient, and the first has no more")
-    are_plain = all(call.word in (*WORDS, "delay") for call in last.calls)
-    _need(are_plain, "a summed round has no operators, and states no conditions")
-    _need(all(call.word != "same_grad" for call in last.calls), "a summed round asks no sample at two points")
-    summed = Summed(local.calls[0].argument, local.vectors, last.vectors, start, local.calls[0].word == "grad")
-    first = [Call(word, v, drift=drift) for word, v, drift in summed.calls(H, share, W)]
-    last.calls = [*first, *(call._replace(argument=summed.rewritten(call.argument)) for call in last.calls[1:])]
-    last.vectors = list(map(summed.rewritten, last.vectors))
-    return summed
 
 
 def _vector(data: object, registers: int, what: str) -> Vector:

@@ -3,6 +3,8 @@
 Multiply the functions by L and keep all lengths.  A quantity has the unit u if it then grows like L^u: a point has 0,
 a gradient and a value have 1, and a step size has -1.  Compressors, matrices and samples keep the unit of their
 argument, since each of their classes is the same at every scale.
+
+So ``x - gamma*grad(x)`` scales if gamma has the unit -1, and ``x - grad(x)/10`` does not.
 """
 
 from __future__ import annotations
@@ -92,7 +94,7 @@ class Units:
         registers = dict(self.places)
         for k, call in enumerate(script.calls, 1 + places):
             unit = self._of_vector(call.argument, registers)
-            if call.word in (*GRADIENTS, "prox"):
+            if call.word in (*GRADIENTS, "prox", "value"):
                 _need(unit in (None, POINT), UNSCALED)
                 unit = POINT if call.word == "prox" else GRADIENT
             if call.word in COMPRESSIONS:

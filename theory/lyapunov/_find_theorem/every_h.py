@@ -6,8 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._checker.theorems import check_every_H
-from verify_rates.proofs_check._writers.stating import stated
+from verify_rates.proofs_check._writers.theorems import is_weighted
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.theory.formulas.field import OutOfTime
 from verify_rates.theory.lyapunov._find_theorem.parameters import SHARE_OF_STEPS
@@ -21,18 +20,14 @@ DRIFT = Parameter(SHARE_OF_STEPS)  # at least 1 - 1/H
 SHARE_OF_DRIFT = 0.3  # of the whole time
 
 
-def is_weighted(sketch: Sketch) -> bool:
-    """Whether W stands for H.  Refused unless that scales away."""
-    fields = stated(sketch._chart.statement)
-    return check_every_H(fields, [one["name"] for one in fields["parameters"]])
-
-
 def for_every_H(first: Sketch, clock: Clock) -> Finding:
     """Without further parameters, the terms that vanish at H = 1 show it.  NoProof or Unsupported for none."""
     sketch = replace(first, question=summed_question(first.question, 1).assuming(summed=ONE))
     try:
         sketch.require_readable()
-        has_drift = not is_weighted(sketch) and {DRIFT.name, "summed"}.isdisjoint(first.question.hyper._fields)
+        has_drift = not is_weighted(sketch._chart.statement) and {DRIFT.name, "summed"}.isdisjoint(
+            first.question.hyper._fields
+        )
     except Refused as why:
         raise Unsupported(f"a theorem for every H, since {why}") from None
     finding = best_finding(sketch, clock)

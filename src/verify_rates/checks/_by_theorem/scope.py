@@ -37,8 +37,9 @@ from verify_rates.checks.base.arithmetic import hides_a_constant
 from verify_rates.checks.base.records import Json
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._checker.algebra.region import parameters_of
-from verify_rates.proofs_check._checker.steps.units import Units
-from verify_rates.proofs_check._checker.theorems import check_theorem, units_of_bound
+from verify_rates.proofs_check._checker.check import accepted
+from verify_rates.proofs_check._checker.sentence import Accepted
+from verify_rates.proofs_check._checker.steps.problem import ERRORS
 from verify_rates.proofs_check._writers.stating import expression
 from verify_rates.proofs_check._writers.theorems import certificate_of, require_subject
 from verify_rates.proofs_check.checker import Refused
@@ -225,41 +226,39 @@ def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> li
 
 def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
     """Refused unless the certificate proves a theorem that implies the claim on this part, for every L."""
-    sentence = check_theorem(certificate)
-    steps_per_round = 1 if "coins" in certificate else len(certificate["steps"])
-    steps_per_round = symbol("W" if "gamma/W" in sentence else "H") if "summed" in certificate else steps_per_round
-    if "first" in certificate or steps_per_round != reading.steps_per_round:
+    said = accepted(certificate)
+    steps_per_round = symbol(said.every_H.count) if said.every_H else int(said.steps)
+    if said.first_rounds or said.choices > 1 or steps_per_round != reading.steps_per_round:
         raise Refused("it counts its rounds in another way")
-    parameters = parameters_of(certificate["parameters"])
+    parameters = {one.name: one for one in said.parameters}
     if STEP_SIZE not in parameters or any(one.unit != UNITS.get(one.name, 0) for one in parameters.values()):
         raise Refused("its parameters scale differently with L")
-    needed = units_of_bound(certificate, Units({one.name: one.unit for one in parameters.values()}))
     units = ((letter, unit_of(term)) for letter, terms in reading.scaled.items() for term in terms)
-    if any(unit is None or unit != needed.get(letter, unit) for letter, unit in units):
+    if any(unit is None or unit != said.units.get(letter, unit) for letter, unit in units):
         raise Refused("the claim's bound does not scale with L")
     symbols = {name: symbol(name) for name in parameters} | {"L": sp.S.One}
-    if further := not_implied(Claimed(part.claim.setting, part.values, part.sizes), _assumed(certificate, symbols)):
+    if further := not_implied(Claimed(part.claim.setting, part.values, part.sizes), _assumed(said, symbols)):
         raise Refused(f"it assumes more of {further[0]} than the claim does")
-    stated = certificate["bound"]
     start, floor = (
-        {Letter(name): expression(text, symbols) for name, text in stated[side].items()} for side in ("start", "floor")
+        {Letter(name): expression(text, symbols) for name, text in side.items()} for side in (said.start, said.floor)
     )
     limits = tuple(expression(high.formula, symbols) for high in parameters[STEP_SIZE].highs)
-    proved = Proved(part, certificate, Bound(expression(stated["factor"], symbols), start, floor, limits))
+    proved = Proved(part, certificate, Bound(expression(said.factor, symbols), start, floor, limits))
     require_subject(certificate, lambda: part.statement(proved.bound))
     _constants([proved])
     return proved
 
 
-def _assumed(certificate: Json, symbols: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:
-    def value(text: str | list[str]) -> sp.Expr:
+def _assumed(said: Accepted, symbols: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:
+    def value(name: str, text: str | list[str]) -> sp.Expr:
+        if name in ("functions", "picked", "downlink"):
+            return text
         if isinstance(text, list):
-            return tuple(map(value, text))
-        return text if text == ANY else expression(text, symbols)
+            return tuple(value(name, one) for one in text)
+        return ANY if name in ERRORS and text == name else expression(text, symbols)
 
-    problem = {name: text for name, text in certificate["problem"].items() if text is not None}
-    assumed = {name: text if name in ("functions", "picked") else value(text) for name, text in problem.items()}
-    return assumed | ({"one_matrix": True} if "one matrix" in certificate else {})
+    assumed = {name: value(name, text) for name, text in said.problem.items() if name != "L"}
+    return assumed | ({"one_matrix": True} if said.one_matrix else {})
 
 
 def _faces_left_out(part: Part, certificate: Json) -> Iterator[Part]:

@@ -1,0 +1,93 @@
+"""The door of the checker: a certificate of any format of rates goes in, and what it proves comes out.
+
+``accepted(certificate)`` checks the seal, migrates an older format, reads the statement and checks its proof.  It
+raises Refused, or returns plain data with a ``sentence`` such as
+
+    E distance <= (19/20)^k (D + 0) + 5/4 after k steps, for every k >= 0, of the method written in it, called gd, ...
+
+That the scripts are the steps of the named method is not checked here.  ``certificates.confirm`` traces it again.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from verify_rates.proofs_check._checker.formats import kind_of, migrated, opened
+from verify_rates.proofs_check._checker.long_rounds import LongRate
+from verify_rates.proofs_check._checker.rates import Rate, check_at_numbers
+from verify_rates.proofs_check._checker.schedules import check_schedule
+from verify_rates.proofs_check._checker.sentence import Accepted, described
+from verify_rates.proofs_check._checker.steps.problem import ERRORS
+from verify_rates.proofs_check._checker.subject import Subject
+from verify_rates.proofs_check._checker.theorems import check_pieces, scaled
+from verify_rates.proofs_check.checker import Expected, Refused, _keys, _need, _reading
+
+LABEL = r"[\w.<>-]{1,100}"
+
+
+def accepted(certificate: object, expected: Expected = None) -> Accepted:
+    """What a certificate proves.  Refused if it does not prove it, or states something else than expected."""
+    fields = opened(certificate)
+    kind = kind_of(fields)
+    with _strictly():
+        _check_about(fields)
+        _agree(fields, expected)
+        if kind == "parameters":
+            statement = scaled(fields)
+            check_pieces(fields, statement)
+            return described(fields, statement.subject, statement)
+        if kind == "shift":
+            return described(fields, check_schedule(fields))
+        rate = LongRate(fields) if kind == "run" else Rate(fields)
+        check_at_numbers(rate, fields)
+        return described(fields, rate)
+
+
+def check_rate(certificate: object, expected: Expected = None) -> str:
+    """The same, as one sentence."""
+    return accepted(certificate, expected).sentence
+
+
+def unproved(statement: dict) -> Accepted:
+    """What the fields of a rate or a theorem would state.  Its units are checked, but no seal and NO PROOF."""
+    with _strictly():
+        fields = migrated(statement)
+        if kind_of(fields) == "parameters":
+            in_letters = scaled(fields)
+            return described(fields, in_letters.subject, in_letters)
+        return described(fields, Subject(fields))
+
+
+@contextmanager
+def _strictly() -> Iterator[None]:
+    """Data of the wrong shape are refused, and so are numbers that cannot be computed with."""
+    try:
+        with _reading("the certificate"):
+            yield
+    except ZeroDivisionError:
+        raise Refused("the certificate divides by 0") from None
+    except (IndexError, OverflowError) as error:
+        raise Refused(f"the certificate is malformed ({type(error).__name__})") from None
+
+
+def _check_about(fields: dict) -> None:
+    about = _keys(fields["about"], ("method", "hyper", "measure"), "about")
+    _need(isinstance(about["hyper"], dict), "it does not name its hyper-parameters")
+    if "parameters" in fields:
+        labels = (about["method"], about["measure"], *fields["about"]["hyper"])
+        _need(
+            all(re.fullmatch(LABEL, label) for label in labels), "a method, a measure and a parameter have plain names"
+        )
+
+
+def _agree(fields: dict, expected: Expected) -> None:
+    """An error that is its own letter is "any"."""
+    problem = fields["problem"]
+    stated = {**fields["about"], **problem, **fields["bound"], "take": fields["take"], "shift": fields.get("shift")}
+    stated |= {f"{name}_down": value for name, value in problem.get("downlink", {}).items()}
+    for key, value in (expected or {}).items():
+        own = str(stated.get(key, "nothing"))
+        is_any = own == key and value == "any" and key in ERRORS
+        _need(own == str(value) or is_any, f"it states {key} = {own}, not {value}")

@@ -1,0 +1,167 @@
+"""What a certificate is about: the problem, the rounds of the method, and the measure.
+
+The state has places.  "start" has a 1 for each place that starts at x_0, and a 0 for each that starts at 0.  A round
+is the scripts in "steps", one after the other.  So gradient descent has the start [1], and one step.
+
+Rounds may differ:
+
+    coins         the probabilities of the outcomes of one step; "steps" then has one script for each
+    choices       so many rounds are in "steps", and an adversary picks one of them before it draws
+    first         the steps of the first rounds, for each outcome that "first coins" lists
+    run           one of the steps is taken "count" times (``long_rounds.py``)
+    summed        the first of two steps is taken H - 1 times (``steps/summed.py``)
+
+"take" says whether the last state is bounded, the mean over the rounds, or that over all steps.  A mean with the
+"lag" 1 is taken after the steps, not before them.  Three more fields are optional:
+
+    one matrix    every gossip has the same matrix
+    initial       D is this form of the first state, which may be any state inside the spans
+    of the move   the measure reads the change of the state in a round
+"""
+
+from __future__ import annotations
+
+from fractions import Fraction
+
+from verify_rates.proofs_check._checker.algebra.formulas import Values
+from verify_rates.proofs_check._checker.algebra.vectors import OWN
+from verify_rates.proofs_check._checker.formats import kind_of
+from verify_rates.proofs_check._checker.steps import operators, queues
+from verify_rates.proofs_check._checker.steps.problem import Problem, _present
+from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, SAMPLES, WORDS, Script
+from verify_rates.proofs_check._checker.steps.stated import STATING
+from verify_rates.proofs_check._checker.steps.summed import Summed, summed_round
+from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
+
+TAKES = ("last", "mean", "mean_of_steps")
+MAX_STEPS = 64
+MAX_FIRST_STEPS = 256  # of all outcomes
+MAX_RUN = 10**9
+
+Outcomes = list[tuple[Fraction, list[Script]]]  # the probability and the steps of every way in which a round can go
+
+
+class Subject:
+    """The statement of a certificate without its bound, parsed.
+
+    The formulas of the scripts must have been evaluated.  Those of the problem are read at ``values``.
+
+    Attributes
+    ----------
+    laws : the outcomes of a round, for each choice of the adversary.
+    period : the steps of a round.  A summed round counts as one.
+    drains : the lag is tau, so the measure reads the model after all that is in flight has arrived.
+    """
+
+    def __init__(self, data: dict, values: Values | None = None) -> None:
+        self.problem = Problem(data["problem"], values)
+        _need(data.get("one matrix", True) is True, "the field 'one matrix' is true, or left out")
+        self.problem.one_matrix = "one matrix" in data
+        _need(not (self.problem.one_matrix and self.problem.consensus), "one matrix does not change")
+        self.take = data["take"]
+        _need(self.take in TAKES, f"take must be one of {', '.join(TAKES)}")
+        self.start = [_index(c, 2, "a place of the start") for c in _list(data["start"], "start")]
+        self.places = _index(len(self.start), MAX_PLACES + 1, "the number of places")
+        self._read_steps(data)
+        self._read_rounds(data)
+        self._read_lag(data)
+        self._read_measure(data)
+
+    def _read_steps(self, data: dict) -> None:
+        kind = kind_of(data)
+        _need(not (kind and _present(data["problem"], operators.FIELDS)), "this format has no operators")
+        _need(kind in (None, "parameters") or not self.problem.tau, "this format has no call of delay")
+        self.operate = () if kind else ("operate",)
+        words = (*WORDS, *self.operate, *(() if kind else STATING), *["delay"] * bool(self.problem.tau))
+        self.steps = [Script(step, self.places, words) for step in _list(data["steps"], "steps")]
+        _need(1 <= len(self.steps) <= MAX_STEPS, f"a round has 1 to {MAX_STEPS} steps")
+        self.first_steps = [Script(step, self.places, words) for step in _list(data.get("first", []), "first")]
+        _need(len(self.first_steps) <= MAX_FIRST_STEPS, f"the first rounds have at most {MAX_FIRST_STEPS} steps")
+        for step in (*self.steps, *self.first_steps):
+            _need(len(step.vectors) == self.places and not step.forms, "a step gives every place, and no form")
+        self._note_calls([*self.steps, *self.first_steps])
+        self.summed: Summed | None = None
+        if "summed" in data:
+            self.summed = summed_round(data, self.problem, self.steps)
+            self.steps = [self.summed.script]
+
+    def _note_calls(self, scripts: list[Script]) -> None:
+        """Tell the problem what these calls assume."""
+        calls = [call for script in scripts for call in script.calls]
+        has_proximal_steps = any(call.word in ("prox", "has_gradient") and call.function == OWN for call in calls)
+        self.problem.takes_subgradients = self.problem.classes[OWN].has_corners and not has_proximal_steps
+        self.problem.states_conditions = any(call.word in STATING for call in calls)
+        self.problem.draws_samples = any(call.word in SAMPLES for call in calls)
+
+    def _read_rounds(self, data: dict) -> None:
+        self.outcomes: Outcomes = [(Fraction(1), self.steps)]
+        if "coins" in data:
+            self.outcomes = _outcomes(_list(data["coins"], "coins", len(self.steps)), self.steps)
+        self.laws = [self.outcomes]
+        if "choices" in data:
+            count = _index(data["choices"], len(self.steps) + 1, "the number of choices")
+            _need(count and "coins" not in data and not len(self.steps) % count, "choices are rounds of one length")
+            _need(data["lag"] == 0, "choices go with no lag")
+            self.laws = [[(Fraction(1), steps)] for steps in _parts(self.steps, count)]
+        self.period = len(self.laws[0][0][1])
+        first_coins = _list(data.get("first coins", ["1"]), "first coins")
+        self.first_rounds, rest = divmod(len(self.first_steps), self.period * max(1, len(first_coins)))
+        _need(not rest, "every first outcome has the same number of whole rounds")
+        self.first_outcomes = _outcomes(first_coins, self.first_steps)  # without first rounds, they have no steps
+        if "run" in data:
+            run = _keys(data["run"], ("step", "count"), "the run")
+            self.period += _index(run["count"], MAX_RUN, "the length of the run") - 1
+
+    def _read_lag(self, data: dict) -> None:
+        lag, problem = data["lag"], self.problem
+        self.drains = queues.drains(data, problem) if problem.tau else False
+        self.lag = 0 if self.drains else _index(lag, MAX_STEPS + 1 if len(self.outcomes) == 1 else 2, "the lag")
+        _need(self.take == "last" or self.lag <= 1, "a mean has the lag 0 or 1")
+        is_short = self.lag <= 1 and self.first_rounds <= 1
+        _need(is_short or not problem.consensus, "matrices that change go with the lag 0 or 1, and one first round")
+
+    def _read_measure(self, data: dict) -> None:
+        self.measure = Script(data["measure"], self.places, ("full_grad", "value", *self.operate))
+        _need(len(self.measure.forms) == 1, "the measure is one form")
+        self.of_move = "of the move" in data
+        if self.of_move:
+            _need(data["of the move"] is True and not self.measure.calls, "the measure of a move makes no call")
+            _need(self.take == "mean" and self.lag == 1, "the measure of a move is a mean with the lag 1")
+        self.initial = Script(data["initial"], self.places, ("full_grad",)) if "initial" in data else None
+        if self.initial:
+            (form,) = self.initial.forms
+            _need(not form.values and all(c >= 0 for c, _ in form.squares), "D is a sum of squares")
+            _need(self.problem.convex and not self.first_steps, "such a D needs x*, and no first round")
+
+    @property
+    def usual_measure(self) -> str | None:
+        """The name of a measure whose script is the distance, the gap or the squared gradient at a mean model."""
+        calls, ((values, squares),) = self.measure.calls, self.measure.forms
+        if self.of_move or any(call.word not in ("full_grad", "value") for call in calls):
+            return None
+        results = range(1 + self.places, 1 + self.places + len(calls))
+        of_objective = [call.function for call in calls] == self.problem.objective
+        are_gradients = all(call.word == "full_grad" for call in calls)
+        for place in (k for k, is_model in enumerate(self.start, 1) if is_model):
+            if not (calls or values) and squares == [(1, ({0: -1, place: 1}, {}))]:
+                return "distance"
+            if not of_objective or any(call.argument != ({place: 1}, {}) for call in calls):
+                continue
+            if not squares and {k: c for c, k in values} == dict.fromkeys(results, 1):
+                return "function_gap"
+            if are_gradients and not values and squares == [(1, (dict.fromkeys(results, 1), {}))]:
+                return "grad_norm"
+        return None
+
+
+def _parts(steps: list[Script], count: int) -> list[list[Script]]:
+    length = len(steps) // count
+    return [steps[k * length : (k + 1) * length] for k in range(count)]
+
+
+def _outcomes(coins: list, steps: list[Script]) -> Outcomes:
+    """Each outcome has an equal part of the steps."""
+    probabilities = [fraction(p, "a probability") for p in coins]
+    are_shares = all(p >= 0 for p in probabilities) and sum(probabilities) == 1
+    _need(are_shares, "the probabilities must not be negative, and have the sum 1")
+    return list(zip(probabilities, _parts(steps, len(coins)), strict=True))
