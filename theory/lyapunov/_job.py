@@ -129,7 +129,7 @@ class Job:
         scripted = self._round(question)
         _ = scripted.outcomes, scripted.first_outcomes, scripted.measure  # they refuse words
         if question.setting.adversary and scripted.measure_needs_a_step:
-            raise Unsupported("a measure that may be infinite, with any delays or coins")
+            raise Unsupported("a measure that may be infinite has no rate with any delays or coins; take the distance")
         low, high = question.setting.mixing or (ZERO, ZERO)
         if (share := question.setting.consensus) and max(low, -high, ZERO) ** (2 * scripted.matrices) > 1 - share:
             raise UsageError("no matrices with the eigenvalues of mixing contract as much as consensus says.")

@@ -94,7 +94,7 @@ class ScheduledRate(Rate):
         return Latex.of([theorem] if proof is False else [theorem, argument])
 
     def formula(self, seconds: float | None = None) -> NoReturn:
-        raise Unsupported("a theorem in letters for a step that changes with t; a constant step size has one")
+        raise Unsupported("a step that changes with t has no theorem for all parameters; give a constant step size")
 
     def to_dict(self) -> PlainData:
         """Plain data; infinities are None."""

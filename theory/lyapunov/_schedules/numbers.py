@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.graph import NUMBER, SMOOTH, Path
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, Sym, terms_of
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 from verify_rates.theory.symbolic.vectors.records import Hyper
 
 MAX_ROUND_DEGREE = 16  # the sum over a round's steps; the checker reads powers up to 64
@@ -18,17 +18,17 @@ def require_divisor(divisor: object) -> None:
         return
     terms = terms_of(divisor.top)
     if (0,) not in terms or min(terms.values()) < 0 < max(terms.values()):
-        raise Unsupported(
-            "the rate of a step that divides by a term which may vanish for some t >= 0; "
-            "a divisor needs a constant term and coefficients of one sign, as t + 40 has"
+        raise RateKind.SCHEDULE.refusal(
+            "a divisor that may vanish for some t >= 0",
+            "it needs a constant term and coefficients of one sign, as t + 40 has",
         )
 
 
 def _require_proximal_step(step_size: object) -> None:
     if isinstance(step_size, Sym) and min(terms_of(step_size.top).values()) < 0:
-        raise Unsupported(
-            "the rate of a proximal step whose size may be negative for some t >= 0; "
-            "its coefficients must be positive, as those of 20/(t + 40) are"
+        raise RateKind.SCHEDULE.refusal(
+            "a proximal step whose size may be negative for some t >= 0",
+            "its coefficients must be positive, as those of 20/(t + 40) are",
         )
 
 
@@ -60,7 +60,6 @@ def require_numbers(steps: Iterable[tuple[Sequence[Path], Hyper, Scalar]]) -> No
         for number in (number for path in paths for number in _changing_numbers(path, h, t)):
             total = max(total, earlier + number.top.total_degree(), earlier + number.bottom.total_degree())
             if total > MAX_ROUND_DEGREE:
-                raise Unsupported(
-                    f"the rate of a step that changes with t, if the highest powers of t in the steps of a round add "
-                    f"up to more than {MAX_ROUND_DEGREE}"
+                raise RateKind.SCHEDULE.refusal(
+                    f"a round in whose steps the highest powers of t add up to more than {MAX_ROUND_DEGREE}"
                 )

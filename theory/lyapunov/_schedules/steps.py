@@ -8,11 +8,12 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from verify_rates.errors import Unsupported, UsageError
+from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.traced.graph import COMPARISONS, NUMBER, Path, interpret
 from verify_rates.support.later import later
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.vectors.records import Hyper, State
 from verify_rates.theory.worst_case.question import Question
@@ -66,13 +67,12 @@ def schedules_in(hyper: Mapping[str, object]) -> dict[str, sp.Expr]:
 def _rational(name: str, schedule: Formula) -> sp.Expr:
     expression = schedule._expression
     if _degree(expression) > MAX_DEGREE:
-        raise Unsupported(f"the rate of {name}={schedule}: its powers of t may add up to {MAX_DEGREE} at most")
+        raise RateKind.SCHEDULE.refusal(f"{name}={schedule}", f"its powers of t may add up to {MAX_DEGREE} at most")
     powers = expression.atoms(sp.Pow)
     if expression.atoms(sp.Function, sp.Max, sp.Min, sp.NumberSymbol) or not all(one.exp.is_Integer for one in powers):
-        raise Unsupported(
-            f"the rate of {name}={schedule}: a schedule must be a quotient of polynomials in t with rational "
-            "coefficients, as c/(t + a) is; worst_case takes any schedule, and rate with rounds=k tunes a constant "
-            "step size to k rounds"
+        raise RateKind.SCHEDULE.refusal(
+            f"{name}={schedule}",
+            "a schedule must be a quotient of polynomials in t with rational coefficients, as c/(t + a) is",
         )
     for power in powers:
         if power.exp < 0:
@@ -194,9 +194,9 @@ def require_one_trace(question: Question, schedules: Schedules) -> None:
     program, first = question.method.program, at_exact(question.hyper, 0)
     if op := _obstacle(question, schedules):
         does = DOES.get(op, f"hands it to {op!r}")
-        raise Unsupported(
-            f"the rate of {question.method.name} with a schedule: a step may add, multiply and divide by t or a "
-            f"schedule, and take t % H and t // H; this one {does}"
+        raise RateKind.SCHEDULE.refusal(
+            question.method.name,
+            f"a step may add, multiply and divide by t or a schedule, and take t % H and t // H; this one {does}",
         )
     step = _StepInRound(question, schedules, variables(1)[0])
     require_numbers(step.read(first, j) for j in range(question.steps))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 
@@ -10,7 +10,7 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.theory.formulas.formula import Standing
-from verify_rates.theory.lyapunov._find_theorem.fixed_integers import integer_of, within_reach
+from verify_rates.theory.lyapunov._find_theorem.fixed_integers import integer_of
 from verify_rates.theory.lyapunov._find_theorem.order import Found, search
 from verify_rates.theory.lyapunov._find_theorem.search import Data, Finding
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
@@ -21,11 +21,9 @@ from verify_rates.theory.lyapunov._state_theorem.page import proof_of_page, theo
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory.lyapunov._state_theorem.tightness import remarks
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
-from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic._scripts.script import Word
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered, require_round
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.typeset.text import Latex
-from verify_rates.theory.worst_case.question import Question
 
 MAX_SECONDS = 60.0  # of CPU time
 
@@ -165,18 +163,6 @@ def _law_line(name: str, law: LetterBound) -> str:
     return f"conjectured for every {name}: the bound {' + '.join(law.terms())} if gamma <= {law.limit()}"
 
 
-def _obstacles(question: Question) -> Iterator[str]:
-    setting = question.setting
-    if "gamma" not in question.hyper._fields:
-        yield "a method without a step size gamma"
-    if setting.others or setting.groups or setting.functions.name not in ("smooth", "smooth_strongly_convex"):
-        yield "other problems than one smooth function for each of many like workers"
-    if Word.OPERATE in ScriptedRound(question).words:
-        yield "nonlinear operators"
-    if ScriptedRound(question).states_conditions:
-        yield "inexact or implicit steps, line searches or stated conditions"
-
-
 def formula_from(found: Found) -> RateFormula:
     """Word what the search has found, and try that text on parabolas."""
     finding = found.finding
@@ -201,8 +187,8 @@ def rate_formula(proof: Proof, seconds: float | None = None) -> RateFormula:
     if not seconds > 0:
         raise UsageError(f"the time for a formula must be a positive number of seconds, not {seconds:g}.")
     round = proof.program.round
-    for obstacle in _obstacles(within_reach(round.question)):
-        raise Unsupported(f"a formula does not cover {obstacle}")
+    require_covered(RateKind.LETTERS, round.question)
+    require_round(RateKind.LETTERS, round)
     try:
         found = search(round.question, proof.program.shape.take, round.one_matrix, seconds)
     except NoProof as why:

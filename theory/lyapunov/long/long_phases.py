@@ -14,12 +14,11 @@ from typing import ClassVar, NamedTuple
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.kinds import _kind_of_step
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered, require_round, require_words
 from verify_rates.theory.lyapunov.rounds._written import _Branch
 from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import (
-    COMPRESSIONS,
     GRADIENTS,
-    SAMPLES,
     Oracle,
     Script,
     Word,
@@ -31,7 +30,6 @@ from verify_rates.theory.symbolic.vectors.records import State
 
 MAX_LONG_STEPS = 10_000  # of a round; each is traced
 MAX_OTHER_STEPS = 8  # of a round, outside its run
-LONG_WORDS = frozenset({Word.GRAD, Word.FULL_GRAD, Word.GOSSIP, *COMPRESSIONS, *SAMPLES})  # that a chain takes
 LEAD_STEPS = 2  # of the run are taken one by one, since the storage's vectors are dependent before them
 
 
@@ -90,16 +88,12 @@ class PhasedRound(ScriptedRound):
 
     def check(self, take: Take) -> None:
         """Unsupported unless a chain of storages covers the question."""
+        require_covered(RateKind.LONG, self.question, take)
+        require_round(RateKind.LONG, self)
         if not self.is_plain:
-            raise self.refusal("there must be one function, and no proximal step")
-        if take is not Take.LAST or not self.setting.mu or not self.setting.minimiser:
-            raise self.refusal(
-                f"mu must be positive, and only the last state is bounded; up to {MAX_STEPS} steps need neither"
-            )
+            raise self.refusal("mu must be below L")
         _ = self.phases, self.measure  # they refuse words
-        if self.operators:  # those of the measure too
-            raise self.refusal("there must be no signs, clipping or other operators")
-        self.require_words(LONG_WORDS, f"the rate of a round of {self.period} steps")
+        require_words(RateKind.LONG, [Word.OPERATE] * bool(self.operators))  # those of the measure too
 
     def state_at(self, x: Vec) -> State:
         """The method's state with a shared vector in every place."""
@@ -108,7 +102,8 @@ class PhasedRound(ScriptedRound):
     def refusal(self, why: str) -> Unsupported:
         """Why the round cannot be treated as a long one."""
         return Unsupported(
-            f"the rate of {self.question.method.name} with {self.period} steps a round: in so long a round, {why}"
+            f"{self.question.method.name} has no rate with {self.period} steps a round: in so long a round, {why}. "
+            f"{RateKind.LONG.instead}"
         )
 
     @property

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from verify_rates.errors import Unsupported, UsageError
+from verify_rates.errors import UsageError
 from verify_rates.solvers.kinds import every_word
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method
@@ -16,6 +16,7 @@ from verify_rates.theory.lyapunov.rounds._changing_graphs import (
     overshoot,
     spectrum_of_all,
 )
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered
 from verify_rates.theory.sdp.backends import checked_solver
 from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions._table import Analysis, parsed, taken_by
@@ -59,8 +60,8 @@ def rate_question(method: str | Method, hyper: Mapping[str, object], problem: Ma
     if topology and "gossip" in words:
         arguments["consensus"] = consensus_of(topology, question)
     setting = parsed(question.setting, arguments, question.method.name, words)
-    if "chance" in words and (setting.consensus or (setting.any_delays and not setting.any_coins)):
-        raise Unsupported("a rate with random shared coins, and with changing matrices or delays too")
+    if setting.consensus or setting.adversary:
+        require_covered(RateKind.NUMBERS, replace(question, setting=setting))
     setting = with_sample_read(setting, question.method, question.hyper)
     return replace(question, setting=setting, steps=question.steps * setting.window)
 

@@ -173,8 +173,6 @@ def why_not_covered(setting: Setting) -> str | None:
         is_beside = k != 0 and k not in objective_of(setting)
         return terms[k].functions.minimiser or (is_beside and terms[k].functions.name == "smooth")
 
-    if setting.groups:
-        return "needs workers that are alike"
     if not setting.minimiser and own.functions.name != "smooth":
         return "needs a class with minimisers, or smooth functions"
     if others and not all(map(may_be_summed, range(len(terms)))):

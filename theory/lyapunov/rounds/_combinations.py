@@ -1,0 +1,214 @@
+"""Which kind of rate refuses which feature, and why.  The refusals and the manual's table follow from :data:`FEATURES`.
+
+A feature is something that a question or its step has.  What is no refusal may still get no bound.  Whether a step has
+the form that a lemma needs, such as equal local steps, is tested where that lemma is used.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from typing import NamedTuple, Protocol
+
+from verify_rates.errors import Unsupported
+from verify_rates.solvers.kinds import every_word
+from verify_rates.solvers.measures import MEASURES
+from verify_rates.theory.lyapunov.answers import QUANTITIES
+from verify_rates.theory.symbolic._scripts.script import (
+    COMPRESSIONS,
+    GRADIENTS,
+    MIXINGS,
+    SAMPLES,
+    STATING,
+    Script,
+    Word,
+)
+from verify_rates.theory.symbolic.vectors.hints import Hint
+from verify_rates.theory.worst_case.question import Question
+
+SMOOTH = ("smooth", "smooth_strongly_convex")
+OF_ALL_KINDS = frozenset({*GRADIENTS, *COMPRESSIONS, *MIXINGS, *SAMPLES, Word.LOCAL_REST, Word.DELAY})
+
+
+class RateKind(enum.Enum):
+    """A kind of rate: its heading in the manual, its name in a sentence, and what to do if it refuses."""
+
+    NUMBERS = "numbers", "a rate with noise or a certificate", Hint.FOR_SOME_STEPS
+    LETTERS = "letters", "a theorem for all parameters", "The rate at your numbers holds without it."
+    SCHEDULE = "schedules", "the rate of a step that changes with t", Hint.CONSTANT_STEP
+    LONG = "long rounds", "the rate of a long round", "A round of at most 32 steps is solved as a whole."
+    EVERY_H = "every H", "a bound for every number H of local steps", "Ask for one H of at most 32."
+    EVERY_TAU = "every tau", "a bound for every delay tau", "Ask for one tau of at most 64."
+
+    def __init__(self, heading: str, subject: str, instead: object) -> None:
+        self.heading = heading
+        self.subject = subject
+        self.instead = str(instead)
+
+    def refusal(self, what: str, why: str = "") -> Unsupported:
+        """In whole sentences."""
+        return Unsupported(f"{self.subject} does not support {what}{why and f': {why}'}. {self.instead}")
+
+
+class Round(Protocol):
+    """What the scripts of a round show."""
+
+    @property
+    def words(self) -> Collection[Word]: ...
+
+    @property
+    def first_steps(self) -> Sequence[Script]: ...
+
+    @property
+    def has_coins(self) -> bool: ...
+
+
+class Feature(NamedTuple):
+    """It shows in the question and its take, or in the round, or by one of its words."""
+
+    name: str
+    refused: Mapping[RateKind, str]
+    in_question: Callable[[Question, str | None], object] = lambda *_: False
+    in_round: Callable[[Round], object] = lambda _: False
+    words: tuple[Word, ...] = ()
+
+
+def _has_changing_coins(question: Question, _: str | None) -> bool:
+    setting = question.setting
+    changes = setting.consensus or (setting.any_delays and not setting.any_coins)
+    return bool(changes) and "chance" in every_word(question.method, question.hyper)
+
+
+def _has_own_measure(question: Question, _: str | None) -> bool:
+    return not (question.measure in QUANTITIES or any(question.measure is MEASURES[name] for name in QUANTITIES))
+
+
+NUMBERS, LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU = RateKind
+ONE_SMOOTH_FUNCTION = "its inequalities are those of one smooth function"
+NO_UNIT = "their constants have no unit, so the proof does not scale with L"
+ALL_ROUNDS_ALIKE = "its proof takes all rounds to be alike"
+EQUAL_STEPS = "its proof takes the local steps to be equal"
+NEEDS_MU = "mu must be positive, since each local step has to contract"
+FEATURES = (
+    Feature(
+        "groups of unlike workers",
+        dict.fromkeys(RateKind, "its proof needs workers that are alike"),
+        lambda question, _: question.setting.groups,
+    ),
+    Feature(
+        "a sum of functions",
+        dict.fromkeys((LETTERS, SCHEDULE, LONG), "its search knows one function for each worker"),
+        lambda question, _: question.setting.others,
+    ),
+    Feature(
+        "functions with corners, operators and the other classes",
+        dict.fromkeys((LETTERS, LONG, EVERY_H), ONE_SMOOTH_FUNCTION),
+        lambda question, _: question.setting.functions.name not in SMOOTH,
+    ),
+    Feature(
+        "nonconvex functions",
+        {
+            SCHEDULE: "it bounds the last state, by the distance to a minimiser",
+            LONG: "mu must be positive, and only the mean over the rounds has a proof for every H",
+        },
+        lambda question, _: not question.setting.minimiser,
+    ),
+    Feature("convex functions without mu", {LONG: NEEDS_MU}, lambda question, _: not question.setting.mu),
+    Feature(
+        "a mean over the rounds",
+        dict.fromkeys((SCHEDULE, LONG), "only the last state is bounded"),
+        lambda _, take: take not in (None, "last"),
+    ),
+    Feature("a measure of your own", {SCHEDULE: "it bounds the distance, the gap or the gradient"}, _has_own_measure),
+    Feature(
+        "a method without a step size gamma",
+        {LETTERS: "its region is a limit of gamma"},
+        lambda question, _: "gamma" not in question.hyper._fields,
+    ),
+    Feature(
+        "graphs that change",
+        dict.fromkeys((SCHEDULE, LONG, EVERY_TAU), ALL_ROUNDS_ALIKE),
+        lambda question, _: question.setting.consensus,
+    ),
+    Feature(
+        "graphs that mix only over several rounds",
+        {EVERY_H: "its lemma is about one round"},
+        lambda question, _: question.setting.window > 1,
+    ),
+    Feature(
+        "any delays or any coins",
+        {SCHEDULE: ALL_ROUNDS_ALIKE, LONG: EQUAL_STEPS, EVERY_H: EQUAL_STEPS},
+        lambda question, _: question.setting.adversary,
+    ),
+    Feature(
+        "random shared coins together with changing graphs or delays",
+        dict.fromkeys(RateKind, "a coin leaves open how long a round is"),
+        _has_changing_coins,
+    ),
+    Feature(
+        "shared coins",
+        {LONG: EQUAL_STEPS, EVERY_H: EQUAL_STEPS, EVERY_TAU: "its lemma needs one message in every round"},
+        in_round=lambda round: round.has_coins,
+    ),
+    Feature(
+        "a first round that differs from the others",
+        dict.fromkeys((LONG, EVERY_H, EVERY_TAU), ALL_ROUNDS_ALIKE),
+        in_round=lambda round: round.first_steps,
+    ),
+    Feature("proximal steps", {LONG: "its inequalities know gradients alone"}, words=(Word.PROX,)),
+    Feature(
+        "two gradients of one sample (grad_pair)",
+        dict.fromkeys((LONG, EVERY_H), "every gradient of its proof has a noise of its own"),
+        words=(Word.SAME_GRAD,),
+    ),
+    Feature(
+        "signs, clipping or other operators",
+        {LETTERS: NO_UNIT, **dict.fromkeys((SCHEDULE, LONG, EVERY_H), "its search has no inequalities for them")},
+        words=(Word.OPERATE,),
+    ),
+    Feature(
+        "inexact or implicit steps, line searches or stated conditions",
+        {LETTERS: NO_UNIT, **dict.fromkeys((SCHEDULE, LONG, EVERY_H), "its search has no inequalities for them")},
+        words=STATING,
+    ),
+)
+
+
+def require_covered(kind: RateKind, question: Question, take: str | None = None) -> None:
+    """Unsupported for a feature of the question that this kind refuses."""
+    for feature in FEATURES:
+        if kind in feature.refused and feature.in_question(question, take):
+            raise kind.refusal(feature.name, feature.refused[kind])
+
+
+def require_words(kind: RateKind, words: Collection[Word]) -> None:
+    """The same for words.  A word that the table does not know is refused, so that no kind inherits a new one."""
+    unknown = set(words) - OF_ALL_KINDS
+    for feature in FEATURES:
+        if kind in feature.refused and not set(words).isdisjoint(feature.words):
+            raise kind.refusal(feature.name, feature.refused[kind])
+        unknown.difference_update(feature.words)
+    for word in sorted(unknown):
+        raise kind.refusal(f"the word {str(word)!r}")
+
+
+def require_round(kind: RateKind, round: Round) -> None:
+    """The same for all that the scripts show."""
+    for feature in FEATURES:
+        if kind in feature.refused and feature.in_round(round):
+            raise kind.refusal(feature.name, feature.refused[kind])
+    require_words(kind, {*round.words, *(call.word for step in round.first_steps for call in step.calls)})
+
+
+def limits_in_markdown() -> str:
+    """The manual's table."""
+    return "\n".join(_rows())
+
+
+def _rows() -> Iterator[str]:
+    yield f"| feature | {' | '.join(kind.heading for kind in RateKind)} | why not |"
+    yield "| --- " * (len(RateKind) + 2) + "|"
+    for feature in FEATURES:
+        cells = ["no" if kind in feature.refused else "" for kind in RateKind]
+        reasons = "; ".join(dict.fromkeys(feature.refused.values()))
+        yield f"| {feature.name} | {' | '.join(cells)} | {reasons} |"
