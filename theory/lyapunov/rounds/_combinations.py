@@ -23,7 +23,6 @@ from verify_rates.theory.symbolic._scripts.script import (
     Script,
     Word,
 )
-from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.worst_case.question import Question
 
 SMOOTH = ("smooth", "smooth_strongly_convex")
@@ -33,17 +32,17 @@ OF_ALL_KINDS = frozenset({*GRADIENTS, *COMPRESSIONS, *MIXINGS, *SAMPLES, Word.LO
 class RateKind(enum.Enum):
     """A kind of rate: its heading in the manual, its name in a sentence, and what to do if it refuses."""
 
-    NUMBERS = "numbers", "a rate with noise or a certificate", Hint.FOR_SOME_STEPS
+    NUMBERS = "numbers", "a rate with noise or a certificate", "Ask worst-case for a given number of steps."
     LETTERS = "letters", "a theorem for all parameters", "The rate at your numbers holds without it."
-    SCHEDULE = "schedules", "the rate of a step that changes with t", Hint.CONSTANT_STEP
+    SCHEDULE = "schedules", "the rate of a step that changes with t", "Give a constant step size, or ask worst-case."
     LONG = "long rounds", "the rate of a long round", "A round of at most 32 steps is solved as a whole."
     EVERY_H = "every H", "a bound for every number H of local steps", "Ask for one H of at most 32."
     EVERY_TAU = "every tau", "a bound for every delay tau", "Ask for one tau of at most 64."
 
-    def __init__(self, heading: str, subject: str, instead: object) -> None:
+    def __init__(self, heading: str, subject: str, instead: str) -> None:
         self.heading = heading
         self.subject = subject
-        self.instead = str(instead)
+        self.instead = instead
 
     def refusal(self, what: str, why: str = "") -> Unsupported:
         """In whole sentences."""

@@ -30,14 +30,6 @@ class Hint(enum.Enum):
         "A linear rate under the inequality of Polyak and Lojasiewicz takes functions='smooth' and a number for pl.",
         "A linear rate under the inequality of Polyak and Lojasiewicz takes --functions smooth and a number for --pl.",
     )
-    FOR_SOME_STEPS = (
-        "vr.worst_case takes it for a given number of steps.",
-        "worst-case takes it for a given number of steps.",
-    )
-    CONSTANT_STEP = (
-        "Give a constant step size, or ask vr.worst_case for a given number of steps.",
-        "Give a constant step size, or ask worst-case for a given number of steps.",
-    )
     LOOK_AHEAD = ("A larger value of ahead may find one.", "A larger --ahead may find one.")
     NEIGHBOURHOOD = (
         "With a number for zeta2_star, vr.rate or vr.neighbourhood bounds that neighbourhood.",
