@@ -17,6 +17,7 @@ from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
 from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.solution import one_thread
 
@@ -36,8 +37,8 @@ def _unit_question(question: Question) -> Question:
     question = replace(question, hyper=question.hyper._replace(gamma=gamma))
     if setting.downlink and setting.downlink.omega is not None:
         question = question.assuming(downlink=setting.downlink._replace(delta=None))
-    curvatures = {name: c / setting.L for name in ("L", "mu", "pl", "L_sample") if (c := getattr(setting, name))}
-    return question.assuming(**curvatures, delta=delta)
+    scaled = {name: c / setting.L**row.unit for name, row in CONSTANTS.items() if row.unit and (c := row.of(setting))}
+    return question.assuming(**scaled, delta=delta)
 
 
 def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:

@@ -15,18 +15,25 @@ import sympy as sp
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory.lyapunov._find_theorem.sketch import FIRST, LAST, SHARE, Sketch, Values
 from verify_rates.theory.lyapunov._find_theorem.step_law import Steps
-from verify_rates.theory.lyapunov._prove_theorem.statement import OF_THE_DOWNLINK, STEP_SIZE, NoProof, Parameter, Range
+from verify_rates.theory.lyapunov._prove_theorem.statement import (
+    OF_THE_DOWNLINK,
+    STEP_SIZE,
+    NoProof,
+    Parameter,
+    Range,
+    substituted,
+)
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import MIXINGS, Word
+from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 
 MAX_OWN = 3  # parameters besides the step size, mu and n
-OF_THE_SETTING = ("delta", "omega", "pl", "mixing", "sampled", "consensus", *OF_THE_DOWNLINK)
+OF_THE_SETTING = (*CONSTANTS, *OF_THE_DOWNLINK)
 SHARE_OF_STEPS = "share_of_steps"  # at least 1 - 1/H
 # A theorem uses these names, so such a hyper-parameter stays.
 RESERVED = (*FIRST, *LAST, "t", "s", "W", SHARE_OF_STEPS, *OF_THE_SETTING)
-CONSENSUS = ("P", "Q", "R")  # the first that the method does not use
 TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
 
 
@@ -46,13 +53,20 @@ class Constant(NamedTuple):
     share: Fraction
 
 
+def _parameter(name: str, letter: str) -> Parameter:
+    """A constant of the table of assumptions, under this letter."""
+    return Parameter(letter, CONSTANTS[name].range or Range.SHARE)
+
+
+def _as_it_is(parameter: Parameter, field: str, number: Fraction) -> Constant:
+    share = Fraction(str(substituted(parameter.share, {parameter.name: number})))
+    return Constant(parameter, {field: parameter.symbol}, share)
+
+
 def _of_compressor(setting: Setting, link: str = "") -> Iterator[Constant]:
-    if setting.omega is not None:
-        omega = Parameter(f"omega{link}", Range.ODDS)
-        yield Constant(omega, {omega.name: omega.symbol}, 1 / (1 + setting.omega))
-    elif setting.delta is not None:
-        delta = Parameter(f"delta{link}")
-        yield Constant(delta, {delta.name: delta.symbol}, setting.delta)
+    name = "delta" if setting.omega is None else "omega"
+    if (number := CONSTANTS[name].of(setting)) is not None:
+        yield _as_it_is(_parameter(name, name + link), name + link, number)
 
 
 def _constants(sketch: Sketch) -> Iterator[Constant]:
@@ -63,7 +77,7 @@ def _constants(sketch: Sketch) -> Iterator[Constant]:
     if setting.consensus:
         return
     if setting.mixing and not words.isdisjoint(MIXINGS) and max(map(abs, setting.mixing)) < 1:
-        s = Parameter("s", Range.COMPLEMENT)
+        s = _parameter("mixing", *CONSTANTS["mixing"].letters)
         low = -s.symbol if setting.mixing[0] < 0 or not setting.mixing[1] else sp.S.Zero
         yield Constant(s, {"mixing": (low, s.symbol)}, 1 - max(map(abs, setting.mixing)))
 
@@ -76,9 +90,9 @@ def _further_constants(sketch: Sketch) -> Iterator[Constant]:
     ):
         tau = Parameter("tau", Range.RECIPROCAL)
         yield Constant(tau, {"tau": tau.symbol}, Fraction(1, length))
-    if setting.consensus:
-        consensus = Parameter(sketch.unused(CONSENSUS) or "consensus")
-        yield Constant(consensus, {"consensus": consensus.symbol}, setting.consensus)
+    for name, row in CONSTANTS.items():
+        if row.by_itself and row.of(setting):
+            yield _as_it_is(_parameter(name, sketch.unused(row.letters) or name), name, row.of(setting))
     if setting.sampled:
         yield from _of_sample(sketch)
     if setting.downlink and Word.COMPRESS_SHARED in ScriptedRound(sketch.question).words:
@@ -106,10 +120,10 @@ def _of_sample(sketch: Sketch) -> Iterator[Constant]:
 def shared_names(sketch: Sketch) -> list[str]:
     """The hyper-parameters that have the name of a parameter of the problem."""
     setting = sketch.question.setting
-    taken = {"L", *["mu"] * bool(setting.mu), *["n"] * (setting.n != 1)}
-    taken |= {"mu", "pl"} if setting.pl else set()
+    taken = {name for name, row in CONSTANTS.items() if (row.unit == 1 or row.by_itself) and row.of(setting)}
+    taken |= {"n"} if setting.n != 1 else set()
+    taken |= set(CONSTANTS["pl"].letters if setting.pl else ())
     taken |= {SHARE, "sampled"} if setting.sampled else set()
-    taken |= {"consensus"} if setting.consensus else set()
     taken |= set(OF_THE_DOWNLINK if setting.downlink else ())
     for parameter, values, _ in _constants(sketch):
         taken |= {parameter.name, *values}

@@ -26,12 +26,12 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, Script, Word
+from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.worst_case.question import Question
 
 GAMMA, MU = map(symbol, (STEP_SIZE, "mu"))
 SHARE = "share"  # of the workers that a sample of a fixed size has
-SIZES = ("m", "S", "M")  # of a sample; the first that the method does not use
 # The names that every theorem may use, as they stand in a product: before the method's own, and after them.
 FIRST = ("c", "C", STEP_SIZE, "L")
 LAST = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2", "D", "F0", "mu", "n", "k", "eps")
@@ -75,7 +75,7 @@ class Sketch:
     @property
     def workers(self) -> Parameter:
         """n, or the size of the sample.  Then n is that over a share, so the size runs from 1 to n."""
-        size = self.unused(SIZES) or "sampled"
+        size = self.unused(CONSTANTS["sampled"].letters) or "sampled"
         return Parameter(size if self.question.setting.sampled else "n", Range.RECIPROCAL)
 
     @property

@@ -19,7 +19,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov._state_theorem.parabolas import ROUNDS, Compressor, Instance, Moments, Source
+from verify_rates.theory.lyapunov._state_theorem.parabolas import Compressor, Instance, Moments, Source
 from verify_rates.theory.lyapunov._state_theorem.read_back import Condition, Printed, value_of
 
 SMOOTHNESS = (2.0**10, 2.0**-14)  # in turn
@@ -152,6 +152,7 @@ class Attack:
         uplink = self._compressor("C", point)
         shared = {
             "steps": round(float(value_of(printed.steps, point))),
+            "first_rounds": max(1, int(printed.first)) if printed.first.isdecimal() else 1,
             "uplink": uplink,
             "downlink": self._compressor("C_down", point) if printed.says("C_down") else uplink,
             "sampled": int(point[self._size]) if self._size else None,
@@ -179,15 +180,15 @@ class Attack:
     # --- the comparison ----------------------------------------------------------------------------------------------
 
     def _ratios(self, point: Point, instance: Instance, shake: float = 0.0) -> dict[Source, np.ndarray]:
-        """Of the measure to the bound, after each of ``ROUNDS``.  It is 0 where the text says nothing."""
+        """Of the measure to the bound, after the instance's ``rounds``.  It is 0 where the text says nothing."""
         printed = self.printed
         a = float(np.mean(instance.curvatures))
         per_square = {"distance": 1.0, "function_gap": a / 2, "grad_norm": a * a}[printed.measure]
         squares = Moments(instance, printed.take, shake).squared_distances()
-        are_counted = value_of(printed.first, point) <= ROUNDS
+        are_counted = value_of(printed.first, point) <= instance.rounds
         ratios = {}
         for source, sizes, factor in self._sources(instance):
-            bound = value_of(printed.bound, {**point, **dict.fromkeys(SIZES, 0.0), **sizes, "k": ROUNDS})
+            bound = value_of(printed.bound, {**point, **dict.fromkeys(SIZES, 0.0), **sizes, "k": instance.rounds})
             with np.errstate(all="ignore"):
                 are_resolved = squares[source] > RESOLVED * np.fmax.accumulate(squares[source])
                 ratio = factor * per_square * squares[source] / np.maximum(bound, TINY)
@@ -206,7 +207,7 @@ class Attack:
         source = max(ratios, key=lambda source: ratios[source].max())
         own = ratios[source]
         first = int(np.argmax(own >= min(own.max(), ROOM * least)))
-        return Trial(float(own.max()), point, instance, source, ROUNDS[first])
+        return Trial(float(own.max()), point, instance, source, instance.rounds[first])
 
     def trials(self, points: Iterator[Point], constants: Point, least: float = 1.0) -> Iterator[Trial]:
         """On every instance at these points that is not too large."""

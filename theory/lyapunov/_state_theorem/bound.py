@@ -155,6 +155,8 @@ def bound_of(region: Region) -> LetterBound:
     (step_size,) = (parameter for parameter in said.parameters if parameter.name == STEP_SIZE)
     if region.formula(step_size.low.formula) != 0:
         raise Unsupported("a theorem is not printed for one step size alone; check-certificate states it")
+    if said.take != "last" and said.lag:
+        raise Unsupported("a theorem is not printed for a mean over the ends of rounds; check-certificate states it")
     bound = LetterBound(
         limits=[region.monomial(region.formula(high.formula)) for high in step_size.highs],
         progress=region.monomial(1 - region.formula(said.factor)) if said.take == "last" else None,

@@ -31,7 +31,7 @@ MAX_SIZE = 140  # of the state
 MAX_SIZE_WITH_COINS = 14  # the map then has the square of this size
 CANCELLED = 1e-13  # the share of its summands that a sum may have lost
 SLOPE, ERROR = -2, -1  # the last two entries of the state are constant: the size of b, and a compressor's added error
-ROUNDS = np.array([1.0, *(1 + 2.0**j for j in range(DOUBLINGS + 1))])
+LATER_ROUNDS = np.array([0.0, *(2.0**j for j in range(DOUBLINGS + 1))])  # after the first ones
 
 
 class Source(enum.Enum):
@@ -57,7 +57,7 @@ class Instance:
 
     Attributes
     ----------
-    steps : of a round.
+    steps, first_rounds : the steps of a round, and the rounds that may differ from the later ones.
     mixing : the eigenvalue of the mixing matrix on deviations.
     sampled, samples_means : the size of a step's sample, and whether the means run over it.
     heads : how all shared coins fall, if an adversary picks that.
@@ -73,6 +73,12 @@ class Instance:
     sampled: int | None = None
     samples_means: bool = False
     heads: bool | None = None
+    first_rounds: int = 1
+
+    @property
+    def rounds(self) -> np.ndarray:
+        """After which the moments are known."""
+        return self.first_rounds + LATER_ROUNDS
 
 
 class _Step(World[np.ndarray, float, float]):
@@ -261,19 +267,19 @@ class Moments:
         return reduce(_Stretch.then, map(self._step, range(number * steps, (number + 1) * steps)))
 
     def _runs(self) -> Iterator[_Stretch]:
-        """The first round may differ from the others."""
-        first, later = self._round(0), self._round(1)
+        *firsts, later = map(self._round, range(self.instance.first_rounds + 1))
+        first = reduce(_Stretch.then, firsts)
         yield first
-        for _ in ROUNDS[1:]:
+        for _ in LATER_ROUNDS[1:]:
             yield first.then(later)
             later = later.then(later)
 
     def squared_distances(self) -> dict[Source, np.ndarray]:
-        """Of the mean model after each of ``ROUNDS``, or their mean until then, for each source alone."""
+        """Of the mean model after the instance's ``rounds``, or their mean until then, for each source alone."""
         starts = np.array([self.start, *np.eye(self.size)[SLOPE:]])
         values = []
         with np.errstate(all="ignore"):
-            for k, run in zip(ROUNDS, self._runs(), strict=True):
+            for k, run in zip(self.instance.rounds, self._runs(), strict=True):
                 if self.take == "last":
                     weights, of_noise = run.backward(self.measure), np.vdot(self.measure, run.noise)
                 else:

@@ -154,5 +154,5 @@ def _law(theorem: Printed, name: str, bound: str, limit: str) -> Printed:
         hyper={other: formula for other, formula in theorem.hyper.items() if other != name},
         bound=bound,
         steps=f"{theorem.steps} H/{theorem.hyper[name]}" if name == "H" and theorem.steps != "1" else theorem.steps,
-        first="1",
+        first=theorem.first if name == "H" or theorem.take != "last" else "1",
     )

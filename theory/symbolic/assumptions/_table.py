@@ -86,6 +86,7 @@ class Declared:
     unit : the constant grows like this power of L if the functions do.  Without one, no theorem in letters assumes it.
     range : in which a theorem leaves it open, at L = 1.  Without one, it keeps its number, or its multiple of L.
     letters : a theorem takes the first that the method does not use, and else the name.
+    by_itself : nothing else in a question depends on it, so the search for a theorem frees it as it is.
     """
 
     name: str
@@ -103,11 +104,16 @@ class Declared:
     unit: int | None = None
     range: Range | None = None
     letters: tuple[str, ...] = ()
+    by_itself: bool = False
 
     @property
     def key(self) -> str:
         """Its name in a setting and in plain data."""
         return self.field or self.name
+
+    def of(self, setting: Setting) -> Any:
+        """Its value."""
+        return getattr(setting, self.key)
 
     def sentences(self, record: Record) -> Iterable[Sentence]:
         """What it says of a question."""
@@ -400,6 +406,7 @@ TABLE = (
         unit=0,
         range=Range.SHARE,
         letters=("P", "Q", "R"),
+        by_itself=True,
     ),
     Declared("start", says=say.start),
     Declared("initial", says=say.initial),
