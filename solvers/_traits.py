@@ -7,7 +7,14 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from verify_rates.solvers._operators.built_in import OPERATORS
-from verify_rates.solvers._operators.declared import BuiltIn, Operator, grows_in_a_mean, of_one_call, of_two_calls
+from verify_rates.solvers._operators.declared import (
+    BuiltIn,
+    Operator,
+    built,
+    grows_in_a_mean,
+    of_one_call,
+    of_two_calls,
+)
 from verify_rates.solvers._operators.inequalities import Number
 from verify_rates.solvers.traced.graph import NUMBER, Path
 from verify_rates.solvers.traced.tracer import WORDS
@@ -57,10 +64,10 @@ SOME_DIMENSION = 12  # in which the inequalities of an operator are read
 SHIFT = "a number added to a vector"
 
 
-def traits_of(word: str, numbers: Sequence[Number] = (), arguments: int = 1) -> Traits:
+def traits_of(word: str, numbers: Sequence[Number | None] = (), arguments: int = 1) -> Traits:
     """The declaration of a word as a world names it, or of an operator.
 
-    A user's operator needs its numbers, and the number of its vectors.
+    A user's operator needs its numbers, and the number of its vectors.  None is a field that is no number.
     """
     if word in OF_WORDS:
         return OF_WORDS[word]
@@ -68,7 +75,8 @@ def traits_of(word: str, numbers: Sequence[Number] = (), arguments: int = 1) -> 
     if issubclass(operator, BuiltIn):
         scales, sign = operator.scales, Sign.ALIGNED if operator.aligned else Sign.ANY
     else:
-        scales, sign = _has_no_size(operator(*numbers, d=SOME_DIMENSION), arguments), Sign.ANY
+        scales = None not in numbers and _has_no_size(built(operator, numbers, SOME_DIMENSION), arguments)
+        sign = Sign.ANY
     return Traits(operator.draws, scales, sign, grows_in_a_mean(operator))
 
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field, fields
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import Field, dataclass, field, fields
 from fractions import Fraction
+from functools import cached_property, lru_cache
 from types import ModuleType
-from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, SupportsFloat, TypeVar, cast
 
 from verify_rates.errors import Nonlinear, UsageError, whole
 from verify_rates.solvers._operators.inequalities import FORM, Inequality, Number, Symbol, Use
@@ -22,9 +23,23 @@ if TYPE_CHECKING:
     from numpy.random import Generator
 
 DENSE_BITS = 32  # of an entry
-OPERATORS: dict[str, type[Operator]] = {}
+TOOL_FIELDS = ("d", "xp", "rng")
 Inequalities = Iterable[Inequality]
 _Vector = TypeVar("_Vector")
+
+
+class Name(str):
+    """An operator's name in a graph.  It knows its class, since a function may make several of one name."""
+
+    operator: type[Operator]
+
+
+class _ByName(dict[str, "type[Operator]"]):
+    def __getitem__(self, name: str) -> type[Operator]:
+        return name.operator if isinstance(name, Name) else super().__getitem__(name)
+
+
+OPERATORS = _ByName()
 
 
 class Scaled(NamedTuple):
@@ -99,7 +114,7 @@ class Operator:
     @property
     def numbers(self) -> tuple[Number, ...]:
         """The values of its own fields."""
-        return tuple(getattr(self, one.name) for one in fields(self) if not one.kw_only)
+        return tuple(getattr(self, one.name) for one in own_fields(type(self)))
 
     @property
     def dimension(self) -> int:
@@ -109,14 +124,16 @@ class Operator:
         return whole(self.d, "d", 1)
 
     def __str__(self) -> str:
-        return self.name + (f"({', '.join(f'{float(c):.10g}' for c in self.numbers)})" if self.numbers else "")
+        texts = [f"{float(c):.10g}" if isinstance(c, SupportsFloat) else str(c) for c in self.numbers]
+        return self.name + (f"({', '.join(texts)})" if texts else "")
 
     def __call__(self, w: World, v: _Vector, *more: _Vector) -> _Vector:
         """The word in a step."""
+        name = name_of(self)
         if not self.pools:
-            return cast(_Vector, w.operate(v, self.name, more, self.numbers))
+            return cast(_Vector, w.operate(v, name, more, self.numbers))
         first, *others = map(w.gathered, (v, *more))
-        return cast(_Vector, w.mean(w.operate(first, self.name, tuple(others), self.numbers)))
+        return cast(_Vector, w.mean(w.operate(first, name, tuple(others), self.numbers)))
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
         """The result on arrays (workers, d).  If it pools, the result is (d,)."""
@@ -186,6 +203,45 @@ class BuiltIn(Operator):
         return ()
 
 
+@lru_cache(maxsize=256)
+def own_fields(operator: type[Operator]) -> tuple[Field[object], ...]:
+    """The fields from which every reading builds the operator again."""
+    own = tuple(one for one in fields(operator) if one.init and one.name not in TOOL_FIELDS)
+    parameters = inspect.signature(operator.__init__).parameters.values()
+    taken = {one.name for one in parameters if one.kind is not one.VAR_KEYWORD}
+    for name in sorted(taken - {"self", *TOOL_FIELDS, *(one.name for one in own)}):
+        raise _no_field(operator, name)
+    return own
+
+
+def _no_field(operator: type[Operator], name: str) -> UsageError:
+    return UsageError(f"{name} of {operator.name} would be lost; make it a field of a frozen dataclass.")
+
+
+def name_of(operator: Operator) -> Name:
+    """The name by which a reading finds the class of this very operator."""
+    kind = type(operator)
+    if not hasattr(kind, "__post_init__"):
+        for attribute in sorted(vars(operator).keys() - operator.__dataclass_fields__.keys()):
+            if not isinstance(getattr(kind, attribute, None), cached_property):
+                raise _no_field(kind, attribute)
+    name = Name(operator.name)
+    name.operator = kind
+    return name
+
+
+def built(
+    operator: type[Operator],
+    numbers: Iterable[object],
+    d: int | None,
+    xp: ModuleType | None = None,
+    rng: Generator | None = None,
+) -> Operator:
+    """The operator with these values of its own fields."""
+    own = {one.name: number for one, number in zip(own_fields(operator), numbers, strict=True)}
+    return cast("Callable[..., Operator]", operator)(**own, d=d, xp=xp, rng=rng)
+
+
 def grows_in_a_mean(operator: type[Operator]) -> bool:
     """Whether the workers' mean of its results takes more bits than one of them."""
     return operator.bits < DENSE_BITS
@@ -230,7 +286,7 @@ def _checked(operator: Operator, inequalities: Inequalities) -> list[Inequality]
 
 def on_arrays(name: str, numbers: Iterable[Number], d: int, xp: ModuleType | None = None) -> Operator:
     """An operator for the arrays of a library."""
-    return OPERATORS[name](*numbers, d=d, xp=xp or np)
+    return built(OPERATORS[name], numbers, d, xp or np)
 
 
 class ThroughOperate(World[V, C, N], Generic[V, C, N]):

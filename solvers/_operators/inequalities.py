@@ -5,6 +5,7 @@ The vectors of a call stand in numbered slots.  Proofs fill them with unknown ve
 
 from __future__ import annotations
 
+import numbers
 from collections.abc import Mapping
 from dataclasses import dataclass
 from fractions import Fraction
@@ -21,9 +22,11 @@ def _exact(number: Number) -> Fraction:
     """A float counts as the decimal that was typed.  Other exact scalars stay as they are."""
     if isinstance(number, (Symbol, Inequality)):
         raise UsageError(FORM)
-    if isinstance(number, float):
+    if isinstance(number, numbers.Integral):
+        return Fraction(int(number))
+    if isinstance(number, float) or type(number).__module__ == "numpy":
         return Fraction(repr(float(number)))
-    return Fraction(number) if isinstance(number, int) else number
+    return number
 
 
 def _sum(first: Weights, second: Weights) -> Weights:

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterator, Sequence
-from dataclasses import fields, replace
+from dataclasses import replace
 from fractions import Fraction
 from functools import lru_cache
-from typing import NamedTuple
+from typing import NamedTuple, SupportsFloat
 
 import numpy as np
 from numpy import ndarray
@@ -16,9 +15,11 @@ from verify_rates.errors import UsageError, whole
 from verify_rates.solvers._operators.declared import (
     BuiltIn,
     Operator,
+    built,
     of_noisy_call,
     of_one_call,
     of_two_calls,
+    own_fields,
     use_of,
 )
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
@@ -26,6 +27,9 @@ from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 DIMENSIONS = (1, 2, 6)
 LARGEST_DIMENSION = 200  # up to which that of the question is tried too
 WORKERS = (1, 2, 3, 7)
+MORE_WORKERS = (16, 100)  # for an operator that pools, where a bound is for any number
+MOST_WORKERS = 10_000  # up to which the number of the question is tried
+MOST_ENTRIES = 10**5  # of the arguments of all trials in one dimension, unless a single trial has more
 TOLERANCE = 1e-9  # relative to the sizes of an inequality's terms
 FEW_DRAWS = 64  # over which a trial averages
 MANY_DRAWS = 4000  # before it calls an average wrong, since few draws may miss a rare outcome
@@ -84,11 +88,12 @@ def _slots(operator: Operator, arguments: Sequence[ndarray]) -> list[ndarray]:
 class _Trial:
     """Random arguments.  Their sizes lie near the operator's numbers, or anywhere."""
 
-    def __init__(self, operator: Operator, arguments: int) -> None:
+    def __init__(self, operator: Operator, arguments: int, workers: Sequence[int]) -> None:
         self.operator = operator
         self.rng = rng = operator.rng
-        self.shape = (int(rng.choice(WORKERS)), operator.dimension)
-        near_numbers = (abs(float(c)) ** power for c in operator.numbers for power in (1, 0.5) if c)
+        self.shape = (int(rng.choice(workers)), operator.dimension)
+        sizes = [abs(c) for c in operator.numbers if isinstance(c, int | float) and c]
+        near_numbers = (size**power for size in sizes for power in (1, 0.5))
         self.size = float(rng.choice([1.0, 10 ** rng.uniform(-6, 3), *near_numbers]))
         v = self.vector()
         self.first = [v, *(self.vector() + rng.integers(2) * v for _ in range(1, arguments))]
@@ -156,10 +161,11 @@ def _allowance(values: ndarray, size: float) -> ndarray:
     return MOST_ERRORS * values.std(axis=0) / len(values) ** 0.5 + TOLERANCE * size
 
 
-def check_operator(operator: Operator, arguments: int = 1, trials: int = 100) -> None:
+def check_operator(operator: Operator, arguments: int = 1, trials: int = 100, workers: int | None = None) -> None:
     """Test what an operator declares on random arrays.  Passing is no proof.
 
     Rates and worst cases do this by themselves.  ``arguments`` is the number of its vectors.
+    An operator that pools is tried with so many ``workers``, and by default with several numbers from 1 to 100.
 
     Errors: UsageError, with the arrays, for an inequality or a flag that is seen to be wrong.
 
@@ -168,18 +174,33 @@ def check_operator(operator: Operator, arguments: int = 1, trials: int = 100) ->
     """
     if not isinstance(operator, Operator):
         raise UsageError(f"check_operator takes an operator with its numbers, such as Mine(0.5), not {operator!r}.")
-    _check(operator, whole(arguments, "arguments"), whole(trials, "trials"))
+    counts: tuple[int, ...] = WORKERS
+    if operator.pools:
+        counts = (*WORKERS, *MORE_WORKERS) if workers is None else (min(whole(workers, "workers"), MOST_WORKERS),)
+    _check(operator, whole(arguments, "arguments"), whole(trials, "trials"), counts)
+
+
+def as_in_a_run(operator: Operator) -> list[object]:
+    """The values of its fields, with doubles and integers for fractions."""
+    values: list[object] = []
+    for one, value in zip(own_fields(type(operator)), operator.numbers, strict=True):
+        kind = {"int": int, "bool": bool}.get(getattr(one.type, "__name__", str(one.type)), float)
+        values.append(kind(value) if isinstance(value, SupportsFloat) else value)
+    return values
 
 
 @lru_cache(maxsize=256)
-def _check(operator: Operator, arguments: int, trials: int) -> None:
+def _check(operator: Operator, arguments: int, trials: int, workers: tuple[int, ...]) -> None:
     rng = np.random.default_rng(0)
     count = max(1, trials // 10) if operator.draws else trials
-    own = [one for one in fields(operator) if not one.kw_only]
-    numbers = [(int if one.type in (int, "int") else float)(getattr(operator, one.name)) for one in own]
     asked = [min(operator.d, LARGEST_DIMENSION)] if operator.d else []
-    for d, _ in itertools.product(dict.fromkeys([*DIMENSIONS, *asked]), range(count)):
-        trial = _Trial(type(operator)(*numbers, d=d, xp=np, rng=rng), arguments)
-        for fault in trial.faults():
-            arrays = ", ".join(" ".join(np.array2string(v, threshold=50).split()) for v in trial.first)
-            raise UsageError(f"{operator} is not as it is declared: {fault}, in dimension {d} at {arrays}.")
+    for d in dict.fromkeys([*DIMENSIONS, *asked]):
+        on_arrays = built(type(operator), as_in_a_run(operator), d, np, rng)
+        for _ in range(max(1, min(count, MOST_ENTRIES // (d * min(workers))))):
+            _require_no_fault(operator, _Trial(on_arrays, arguments, workers))
+
+
+def _require_no_fault(operator: Operator, trial: _Trial) -> None:
+    for fault in trial.faults():
+        arrays = ", ".join(" ".join(np.array2string(v, threshold=50).split()) for v in trial.first)
+        raise UsageError(f"{operator} is not as it is declared: {fault}, in dimension {trial.shape[1]} at {arrays}.")

@@ -25,6 +25,7 @@ MULTIPLIES = "* and / take a vector and a number; for a product of two vectors w
 MISUSES_MEASURED = "a step may only add and scale gap, sqnorm and inner, and compare them with require(w, a, '<=', b)."
 LOOPS = "a step cannot loop over a vector or a queue; read the items of a queue as q[k], for k in range(h.tau)."
 INDEXES = "a step cannot index a vector; part(w, v, k, count) gives a block of its coordinates."
+NUMPY = "a step cannot give a vector to np.{}; use words such as sqrt(w, v) and mean(w, v), or write a vr.Operator."
 LINEAR_UFUNCS = {"add": "add", "subtract": "sub", "multiply": "mul", "divide": "truediv"}
 HANDING_ON = ("stack", "copy")  # functions of NumPy that pass vectors on as they are
 
@@ -109,7 +110,9 @@ class Vector:
         asker = sys._getframe(1).f_globals.get("__name__", "")
         if name.startswith("__") or asker.startswith("numpy."):
             raise AttributeError(name)
-        self.tracer.mistake(f"a vector of a step has no .{name}; use words such as mean(w, v).", NoAttribute)
+        self.tracer.mistake(
+            f"a vector of a step has no .{name}; use words such as mean(w, v), or write a vr.Operator.", NoAttribute
+        )
 
     def __array__(self, dtype: object = None, copy: object = None) -> Any:
         """NumPy takes the vector for one object.  That is right in ``np.sum([a, b], axis=0)``; the probe decides."""
@@ -125,12 +128,15 @@ class Vector:
         if function.__name__ not in HANDING_ON:
             self.tracer.note_flaw(f"it gives a vector to np.{function.__name__}, which is no word")
         boxes = [value.__array__() if type(value) is Vector else value for value in args]
-        return unboxed(function.__wrapped__(*boxes, **options))
+        try:
+            return unboxed(function.__wrapped__(*boxes, **options))
+        except Exception:  # it needs the entries or the shape
+            self.tracer.mistake(NUMPY.format(function.__name__))
 
     def __array_ufunc__(self, ufunc: Any, how: str, *operands: Any, **options: object) -> Vector:
         name = ufunc.__name__
         if how != "__call__" or options or name not in (*LINEAR_UFUNCS, "negative"):
-            self.tracer.mistake(f"a step cannot give a vector to np.{name}; use words such as sqrt(w, v).")
+            self.tracer.mistake(NUMPY.format(name))
         return -self if name == "negative" else self.linear(LINEAR_UFUNCS[name], *operands)
 
     def linear(self, op: str, left: Any, right: Any) -> Vector:

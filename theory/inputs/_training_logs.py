@@ -6,6 +6,7 @@ import re
 from collections import defaultdict
 from datetime import UTC, datetime
 from itertools import pairwise
+from statistics import median_low
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError
@@ -30,6 +31,7 @@ RISING_SHARE = 0.9  # of the rows of a clock; it may be reset when a run resumes
 GROWTH = 3  # a clock that starts with the run grows by more than this factor; a machine that heats up does not
 DATE = 1e6  # seconds; a larger reading is a date
 DATE_IN_MILLISECONDS = 1e11  # a larger time stamp would lie beyond the year 5000
+PAUSE_FACTOR, SHORTEST_PAUSE = 10, 600  # a pause makes steps so much slower than usual, and lasts so many seconds
 WAITS = "the clock of a log also runs while a step communicates, evaluates or saves, so computing may be faster."
 
 Stream = tuple[str, str]  # a worker and one of its streams
@@ -40,6 +42,18 @@ class Reading(NamedTuple):
 
     step: float
     seconds: float
+
+
+class Span(NamedTuple):
+    """From one reading to the next."""
+
+    steps: float
+    seconds: float
+
+    @property
+    def per_step(self) -> float:
+        """Seconds."""
+        return self.seconds / self.steps
 
 
 class Durations(NamedTuple):
@@ -107,10 +121,17 @@ def _of_clock(file: Text, clock: Column) -> Durations:
     by_stream = {stream: _oldest_first(readings) for stream, readings in _readings(file, table, clock).items()}
     if any(map(_often_goes_back, by_stream.values())):
         raise UsageError(f"{file.path}: {header!r} often goes back; sort the rows, or call the column duration_s.")
-    seconds = {stream: _per_step(readings) for stream, readings in by_stream.items()}
+    spans = {stream: _spans(readings) for stream, readings in by_stream.items()}
+    pauses = {stream: _pauses(own) for stream, own in spans.items()}
+    left_out = {stream: set(own) for stream, own in pauses.items()}
+    seconds = {stream: [one.per_step for one in own if one not in left_out[stream]] for stream, own in spans.items()}
     if not any(seconds.values()):
         raise UsageError(f"{file.path}: the time of a step needs two rows in which {header!r} and the steps rise.")
     doubts = [WAITS]
+    if longest := max(pauses.values(), key=len):
+        count, hours = len(longest), sum(span.seconds for span in longest) / 3600
+        were = "one pause was" if count == 1 else f"{count} pauses were"
+        doubts.append(f"{were} left out ({hours:.3g} hours), as when a job stops and is resumed.")
     if clock not in CLOCKS:
         doubts.append(f"the column {header!r} is read as a clock; if it holds durations, call it duration.")
     if "step" not in table.headers:
@@ -158,10 +179,13 @@ def _often_goes_back(readings: list[Reading]) -> bool:
     return falls > (1 - RISING_SHARE) * len(readings)
 
 
-def _per_step(readings: list[Reading]) -> list[float]:
+def _spans(readings: list[Reading]) -> list[Span]:
     """Rows between which the clock or the count goes back, as after a restart, give none."""
-    return [
-        (later.seconds - earlier.seconds) / (later.step - earlier.step)
-        for earlier, later in pairwise(readings)
-        if later.step > earlier.step and later.seconds >= earlier.seconds
-    ]
+    spans = [Span(later.step - earlier.step, later.seconds - earlier.seconds) for earlier, later in pairwise(readings)]
+    return [span for span in spans if span.steps > 0 and span.seconds >= 0]
+
+
+def _pauses(spans: list[Span]) -> list[Span]:
+    usual = median_low([span.per_step for span in spans] or [0.0])
+    slow = [span for span in spans if span.per_step > PAUSE_FACTOR * usual]
+    return [span for span in slow if span.seconds - span.steps * usual > SHORTEST_PAUSE]

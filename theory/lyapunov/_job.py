@@ -21,7 +21,7 @@ from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rate_without_noise import covers, rate_without_noise
 from verify_rates.theory.lyapunov.rounds._fixed_point import RESIDUAL, CentredRound
 from verify_rates.theory.lyapunov.rounds._summed import summed_question
-from verify_rates.theory.lyapunov.rounds.round_question import rate_question
+from verify_rates.theory.lyapunov.rounds.round_question import rate_question, with_smooth_samples
 from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, LongRound, ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import Word
 from verify_rates.theory.symbolic.assumptions.inputs import exact_hypers
@@ -73,7 +73,7 @@ def _usual_measure(question: Question) -> str:
         return "function_gap"
     if not setting.minimiser:
         is_linear = NONLINEAR_WORDS.isdisjoint(every_word(question.method, question.hyper))
-        return "grad_norm" if is_linear else ScriptedRound(question).suited_measure or "grad_norm"
+        return "grad_norm" if is_linear else ScriptedRound(with_smooth_samples(question)).suited_measure or "grad_norm"
     if _is_strongly_convex(setting):
         return "distance"
     classes = [setting.functions, *(term.functions for term in setting.others)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import numbers
 from dataclasses import dataclass, replace
 from fractions import Fraction
+from typing import Self
 
 from verify_rates.theory.lyapunov._adam.corrections import refuse
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, exact
@@ -12,15 +13,41 @@ from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, exact
 RUNNING_MEAN = "the squares must be a running mean, v = theta * v + (1 - theta) * times(w, g, g), with 0 < theta < 1"
 
 
-def _positive(value: object) -> Fraction:
-    if not isinstance(value, numbers.Real) or value < 0:
-        refuse(RUNNING_MEAN)
-    return exact(value)
+def _number(value: object) -> Fraction:
+    return exact(value) if isinstance(value, numbers.Real) else refuse(RUNNING_MEAN)
+
+
+class _Signed:
+    """Differences and quotients, from sums and multiples."""
+
+    def __add__(self, other: object) -> Self:
+        raise NotImplementedError
+
+    def __mul__(self, factor: object) -> Self:
+        raise NotImplementedError
+
+    def __radd__(self, other: object) -> Self:
+        return self + other
+
+    def __rmul__(self, factor: object) -> Self:
+        return self * factor
+
+    def __neg__(self) -> Self:
+        return self * -ONE
+
+    def __sub__(self, other: object) -> Self:
+        return -(-self + other)
+
+    def __rsub__(self, other: object) -> Self:
+        return -self + other
+
+    def __truediv__(self, divisor: object) -> Self:
+        return self * (1 / _number(divisor))
 
 
 @dataclass(frozen=True)
-class Squares:
-    """``kept * field + weight * g^2 + constant``, entry by entry."""
+class Squares(_Signed):
+    """``kept * field + weight * g^2 + constant``, entry by entry.  On the way, its numbers may be negative."""
 
     field: str = ""
     kept: Fraction = ZERO
@@ -30,8 +57,8 @@ class Squares:
 
     def __add__(self, other: object) -> Squares:
         if not isinstance(other, Squares):
-            return replace(self, constant=self.constant + _positive(other))
-        if (self.field and other.field) or (self.g and other.g):
+            return replace(self, constant=self.constant + _number(other))
+        if len({self.field, other.field} - {""}) > 1 or (self.g and other.g):
             refuse(RUNNING_MEAN)
         return Squares(
             self.field or other.field,
@@ -42,22 +69,14 @@ class Squares:
         )
 
     def __mul__(self, factor: object) -> Squares:
-        c = _positive(factor)
+        c = _number(factor)
         return replace(self, kept=c * self.kept, weight=c * self.weight, constant=c * self.constant)
-
-    def __truediv__(self, divisor: object) -> Squares:
-        return self * (1 / _positive(divisor))
-
-    def __sub__(self, other: object) -> Squares:
-        refuse(RUNNING_MEAN)
-
-    __radd__ = __add__
-    __rmul__ = __mul__
-    __rsub__ = __sub__
 
     @property
     def theta(self) -> Fraction | None:
         """The memory of a running mean that has taken a new square.  None if it is the field itself."""
+        if self.constant < 0:
+            refuse(RUNNING_MEAN)
         if self.field and self.g is None and self.kept == 1:
             return None
         if not (self.field and self.g and 0 < self.kept < 1 and self.kept + self.weight == 1):
@@ -66,7 +85,7 @@ class Squares:
 
 
 @dataclass(frozen=True)
-class Root:
+class Root(_Signed):
     """``scale * (sqrt(squares) + eps)``."""
 
     squares: Squares
@@ -74,19 +93,11 @@ class Root:
     scale: Fraction = ONE
 
     def __add__(self, eps: object) -> Root:
-        return replace(self, eps=self.eps + _positive(eps) / self.scale)
+        if not isinstance(eps, numbers.Real) or exact(eps) / self.scale < 0:
+            refuse("a root may only be scaled, get an eps of its own sign, and divide a vector")
+        return replace(self, eps=self.eps + exact(eps) / self.scale)
 
     def __mul__(self, factor: object) -> Root:
-        if not _positive(factor):
+        if not _number(factor):
             refuse("its root is multiplied by 0")
-        return replace(self, scale=self.scale * _positive(factor))
-
-    def __truediv__(self, divisor: object) -> Root:
-        return self * (1 / _positive(divisor))
-
-    def __sub__(self, other: object) -> Root:
-        refuse("a root may only be scaled, get an eps, and divide a vector")
-
-    __radd__ = __add__
-    __rmul__ = __mul__
-    __rsub__ = __sub__
+        return replace(self, scale=self.scale * _number(factor))

@@ -11,6 +11,7 @@ import sympy as sp
 from verify_rates.errors import UsageError
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
+from verify_rates.theory.lyapunov._schedules.growth import late_growth
 from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, scheduled_round
 from verify_rates.theory.lyapunov._schedules.search import ScheduleProof, ScheduleSearch
 from verify_rates.theory.lyapunov._schedules.steps import Schedules
@@ -43,6 +44,9 @@ def _answer(scripted: ScheduledRound, hyper: Mapping[str, object], rounds: float
     try:
         proof = ScheduleSearch(scripted, rounds).proof()
     except NoProof as why:
+        if growth := late_growth(scripted):
+            status = Status.DIVERGES if growth.is_seen else Status.NO_BOUND
+            return ScheduledRate(status, str(growth), statement, dict(hyper))
         return ScheduledRate(Status.NO_BOUND, str(why), statement, dict(hyper))
     ((power, multiple),) = proof.levels()[Letter.D].items()
     parts = _parts(proof)

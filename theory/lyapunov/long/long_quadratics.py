@@ -123,7 +123,7 @@ class LongQuadratics(Quadratics):
 
     @cached_property
     def _members(self) -> list[QuadraticRound]:
-        return [PairedRound(self.round, c, scaling) for c in self._curvatures() for scaling in self._scalings()]
+        return [PairedRound(self.round, c, scaling) for c in self.curvatures() for scaling in self._scalings()]
 
     @cached_property
     def _pairs(self) -> list[QuadraticRound]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Collection
+from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
@@ -15,6 +16,16 @@ MOST_COPIES = 3
 SHIFT = Vec({0: ONE}, shared=False)
 ORIGIN_MATTERS = "the rate of a step or a measure that depends on where the origin is: x* may be anywhere"
 DECAY = "weight decay beside steps of bounded length keeps x in a ball, where any gradient may remain"
+PLAIN_DECAY = (
+    "the step scales the model, as a weight decay does, so x* is no fixed point. A decay wd beside the gradient is "
+    "the plain method on f + wd/2 ||x||^2: leave it out, and add wd to L and to mu"
+)
+SENDS_MODEL = (
+    "the step compresses or samples a multiple of the model, as with a weight decay, so its error grows with ||x*||; "
+    "send a difference of models, and count a decay in L and mu"
+)
+FROM_MINIMISER = "let the measure take distances from optimum(w)"
+MANY_COPIES = "if a field is a copy of the model, name it in start= of @vr.method"
 
 
 class OriginMatters(Unsupported):
@@ -29,26 +40,37 @@ def about_the_origin(scripted: ScriptedRound) -> str:
         for copies in itertools.combinations(others, count):
             if _moves_along(scripted, {*method.start, *copies}):
                 start = tuple(name for name in method.kinds if name in {*method.start, *copies})
-                remedy = f"; {' and '.join(copies)} should start at x_0 and not at 0: write start={start} in @vr.method"
-                return ORIGIN_MATTERS + remedy * bool(copies)
+                remedy = f"{' and '.join(copies)} should start at x_0 and not at 0: write start={start} in @vr.method"
+                return f"{ORIGIN_MATTERS}; {remedy if copies else FROM_MINIMISER}"
     if scripted.operators:
         return f"{ORIGIN_MATTERS}; {DECAY}"
-    return f"{ORIGIN_MATTERS}; if a field is a copy of the model, name it in start= of @vr.method"
+    cause = SENDS_MODEL if any(v.mean for v in _misses(scripted, method.start).of_messages) else PLAIN_DECAY
+    return f"{ORIGIN_MATTERS}; {cause}" + f"; {MANY_COPIES}" * (len(others) > MOST_COPIES)
+
+
+class _Misses(NamedTuple):
+    """What a shift of some fields and of the functions changes besides."""
+
+    of_messages: list[Vec]
+    of_points: list[Vec]
 
 
 def _moves_along(scripted: ScriptedRound, fields: Collection[str]) -> bool:
-    """Whether a shift of these fields and of the functions changes nothing else."""
-    misses = []
+    return not any(v.mean for misses in _misses(scripted, fields) for v in misses)
+
+
+def _misses(scripted: ScriptedRound, fields: Collection[str]) -> _Misses:
+    misses = _Misses([], [])
 
     def answer(call: Call, v: Vec) -> Vec:
         if call.word in GRADIENTS:
-            misses.append(v - SHIFT)
+            misses.of_points.append(v - SHIFT)
             return NOTHING
         if call.word in (*COMPRESSIONS, *SAMPLES) or call.operator:
-            misses.append(v)
+            misses.of_messages.append(v)
         return v
 
     before = [SHIFT if name in fields else NOTHING for name in scripted.names]
     for after in scripted.ends(SHIFT, before, answer):
-        misses += [after[k] - before[k] for k in scripted.heard]
-    return not any(v.mean for v in misses)
+        misses.of_points.extend(after[k] - before[k] for k in scripted.heard)
+    return misses

@@ -18,13 +18,15 @@ from verify_rates.solvers._operators.declared import (
     BuiltIn,
     Operator,
     Scaled,
+    built,
     of_noisy_call,
     of_one_call,
     of_two_calls,
     use_of,
 )
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
-from verify_rates.solvers._operators.trials import check_operator
+from verify_rates.solvers._operators.trials import as_in_a_run, check_operator
+from verify_rates.solvers.own import blamed
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.vectors.algebra import KINDS_MEET, ZERO, Vec, exact
 
@@ -78,7 +80,8 @@ class _Applied(NamedTuple):
 
 def for_proofs(name: str, numbers: Iterable[object], vectors: Sequence[Vec], setting: Setting) -> Scaled:
     """The operator of a call in its standard size.  A user's own is tested first."""
-    operator = OPERATORS[name](*map(exact, numbers), d=setting.d)
+    values = [value if isinstance(value, str) else exact(value) for value in numbers]
+    operator = built(OPERATORS[name], values, setting.d)
     if len({v.shared for v in vectors}) > 1:
         raise UsageError(KINDS_MEET)
     if any(isinstance(c, Fraction) and abs(c) > LARGEST_NUMBER for c in operator.numbers):
@@ -87,8 +90,19 @@ def for_proofs(name: str, numbers: Iterable[object], vectors: Sequence[Vec], set
         raise UsageError(f"the draws of {operator} leave a term that depends on the number n of workers; give it.")
     if isinstance(operator, BuiltIn):
         return operator.for_proofs()
-    check_operator(operator, len(vectors))
+    with blamed():
+        check_operator(operator, len(vectors), workers=setting.n)
+        try:
+            _declare(operator, len(vectors))
+        except TypeError:  # NumPy's functions take no fractions
+            operator = built(type(operator), as_in_a_run(operator), setting.d)
     return Scaled(operator)
+
+
+def _declare(operator: Operator, arguments: int) -> None:
+    operator.near(Symbol.at(0))
+    of_one_call(operator, arguments)
+    of_two_calls(operator, arguments)
 
 
 def is_function(operator: Operator) -> bool:
@@ -119,6 +133,7 @@ class OperatorCalls:
 
     anchoring: bool = False
     _applied: dict[Hashable, _Applied] = field(default_factory=dict)
+    _classes: dict[str, type[Operator]] = field(default_factory=dict)
     _anchors: set[tuple[int, int]] = field(default_factory=set)
     _of_single_calls: list[Filled] = field(default_factory=list)
 
@@ -139,6 +154,8 @@ class OperatorCalls:
         """A new vector, unless the same function has met these arguments before."""
         key = (operator, *(v.key for v in vectors)) if is_function(operator) else call
         if key not in self._applied:
+            if self._classes.setdefault(operator.name, type(operator)) is not type(operator):
+                raise UsageError(f"two operators of this step are called {operator.name}; give each its own name.")
             self._apply(unknown, key, _Applied((call, int(role)), operator, len(vectors), [*vectors]), shared)
         if self.anchoring:
             self._anchors.add(self._applied[key].label)

@@ -16,6 +16,7 @@ from verify_rates.checks.base.letters import NotApplicable, bound_at, define, hy
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import RTOL_RUN, RTOL_SDP
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._operators.declared import name_of
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._traits import traits_of
 from verify_rates.solvers.kinds import repeats
@@ -307,7 +308,7 @@ def _unscaled_word(claim: Claim, values: Point, problem: Point) -> str:
     words = list(words_with(lambda word: not word.scales, claim, values))
     if any(callable(measure) or size_of(measure) for measure in (claim.measure, claim.initial)):
         operators = _symbols(claim, values, problem).world.operator_calls.operators
-        words += [one.name for one, count in operators if not traits_of(one.name, one.numbers, count).scales]
+        words += [one.name for one, count in operators if not traits_of(name_of(one), one.numbers, count).scales]
     return next(iter(words), "")
 
 
