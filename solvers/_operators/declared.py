@@ -26,6 +26,7 @@ DENSE_BITS = 32  # of an entry
 TOOL_FIELDS = ("d", "xp", "rng")
 Inequalities = Iterable[Inequality]
 _Vector = TypeVar("_Vector")
+_Part = TypeVar("_Part")
 
 
 class Name(str):
@@ -242,6 +243,30 @@ def built(
     return cast("Callable[..., Operator]", operator)(**own, d=d, xp=xp, rng=rng)
 
 
+def as_in_a_run(operator: Operator) -> list[object]:
+    """The values of its fields, with doubles and integers for fractions."""
+    values: list[object] = []
+    for one, value in zip(own_fields(type(operator)), operator.numbers, strict=True):
+        kind = {"int": int, "bool": bool}.get(getattr(one.type, "__name__", str(one.type)), float)
+        values.append(kind(value) if isinstance(value, SupportsFloat) else value)
+    return values
+
+
+def _declared(operator: Operator, read: Callable[[Operator], _Part]) -> _Part:
+    """A part of its declaration.  NumPy's functions take no fractions, so a user's operator may get doubles."""
+    try:
+        return read(operator)
+    except TypeError:
+        if isinstance(operator, BuiltIn):
+            raise
+    return read(built(type(operator), as_in_a_run(operator), operator.d))
+
+
+def near_of(operator: Operator) -> Symbol:
+    """The part of its result that grows with the first slot."""
+    return _declared(operator, lambda one: one.near(Symbol.at(0)))
+
+
 def grows_in_a_mean(operator: type[Operator]) -> bool:
     """Whether the workers' mean of its results takes more bits than one of them."""
     return operator.bits < DENSE_BITS
@@ -254,13 +279,14 @@ def use_of(operator: Operator, arguments: int, first_slot: int = 0) -> Use:
 
 def of_one_call(operator: Operator, arguments: int) -> list[Inequality]:
     """The inequalities over the slots of a call."""
-    return _checked(operator, operator.each(use_of(operator, arguments)))
+    return _declared(operator, lambda one: _checked(one, one.each(use_of(one, arguments))))
 
 
 def of_two_calls(operator: Operator, arguments: int) -> list[Inequality]:
     """The inequalities over the slots of one call, and then those of another."""
     first = use_of(operator, arguments)
-    inequalities = _checked(operator, operator.pair(first, use_of(operator, arguments, first.slots)))
+    second = use_of(operator, arguments, first.slots)
+    inequalities = _declared(operator, lambda one: _checked(one, one.pair(first, second)))
     if inequalities and operator.draws:
         raise UsageError(f"{operator.name} draws, so it has no inequalities of two calls; leave out pair.")
     return inequalities

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from fractions import Fraction
 from functools import lru_cache
-from typing import NamedTuple, SupportsFloat
+from typing import NamedTuple
 
 import numpy as np
 from numpy import ndarray
@@ -15,11 +15,11 @@ from verify_rates.errors import UsageError, whole
 from verify_rates.solvers._operators.declared import (
     BuiltIn,
     Operator,
+    as_in_a_run,
     built,
     of_noisy_call,
     of_one_call,
     of_two_calls,
-    own_fields,
     use_of,
 )
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
@@ -178,15 +178,6 @@ def check_operator(operator: Operator, arguments: int = 1, trials: int = 100, wo
     if operator.pools:
         counts = (*WORKERS, *MORE_WORKERS) if workers is None else (min(whole(workers, "workers"), MOST_WORKERS),)
     _check(operator, whole(arguments, "arguments"), whole(trials, "trials"), counts)
-
-
-def as_in_a_run(operator: Operator) -> list[object]:
-    """The values of its fields, with doubles and integers for fractions."""
-    values: list[object] = []
-    for one, value in zip(own_fields(type(operator)), operator.numbers, strict=True):
-        kind = {"int": int, "bool": bool}.get(getattr(one.type, "__name__", str(one.type)), float)
-        values.append(kind(value) if isinstance(value, SupportsFloat) else value)
-    return values
 
 
 @lru_cache(maxsize=256)

@@ -120,7 +120,10 @@ class OnSums(World):
     def gap(self, x: ndarray) -> float:
         value = super().gap(x)
         if not math.isfinite(self.problem.constants.f_star[0]):
-            self.refuse("gap", f"no minimiser of {self.problem.name} was found")
+            self.refuse(
+                "gap",
+                f"no minimiser of {self.problem.name} was found; measure the gradient or a distance between iterates",
+            )
         return value
 
     def gap_of(self, x: ndarray, of: str) -> float:

@@ -62,7 +62,10 @@ def confirmed_systems(code: Code, steps: int, n: int | None) -> tuple[Systems, l
 @np.errstate(all="ignore")
 def _first_miss(systems: Systems, run: Run) -> str:
     if run.points.keys() != systems.means.keys():
-        raise Unsupported("the reading of this code: the steps at which it yields or compresses change from run to run")
+        raise Unsupported(
+            "the reading of this code: the steps at which it yields or compresses change from run to run; "
+            "seed its coins, or fix these steps"
+        )
     average = run.answers.mean(axis=1, keepdims=True)
     means = np.tensordot(list(systems.means.values()), average, 1)
     deviations = np.tensordot(list(systems.deviations.values()), run.answers - average, 1)

@@ -43,6 +43,7 @@ def _missing(what: str) -> Any:
         """Unsupported: a topology that changes has no single graph or matrix."""
         raise Unsupported(
             f"{what} of topology {self.name!r}: it changes from step to step and has no single graph or mixing matrix"
+            "; simulate takes it"
         )
 
     return property(refuse)

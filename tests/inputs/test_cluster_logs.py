@@ -26,6 +26,7 @@ LOGS = {  # a step takes 0.5 s
     "elapsed in ms": ("iter;elapsed (ms)", lambda k: f"{10 * k};{5000 * k}"),
     "resumed": ("step,time_s", lambda k: f"{k},{0.5 * (k % 25 + 1)}"),
     "tensorboard": ("Wall time,Step,Value", lambda k: f"{1.75e9 + 5 * k},{10 * k},0.3"),
+    "paused": ("Wall time,Step,Value", lambda k: f"{1.75e9 + 5 * k + 8 * 3600 * (k >= 20)},{10 * k},0.3"),
     "wandb": ("_step,loss,_runtime,_timestamp", lambda k: f"{k},0.3,{7 + 0.5 * k},{1.75e9 + 0.5 * k}"),
     "wandb with a trainer": ("_step,_runtime,train/global_step", lambda k: f"{k},{5 * k},{10 * k if k % 3 else ''}"),
     "wandb's panel": (
@@ -255,3 +256,11 @@ def test_samples_between_spaces_and_with_missing_values(saved, lines, label, cap
 def test_a_column_that_is_mostly_missing_is_named(saved):
     with pytest.raises(vr.UsageError, match="b is missing in 2 of 3"):
         get_data(saved(["a,b,label", "1,?,1", "2,?,0", "3,4,1"]))
+
+
+@pytest.mark.parametrize(("extra", "is_pause"), [(8 * 3600, True), (120, False)])
+def test_a_pause_of_a_job_is_left_out_and_named_but_an_evaluation_counts(saved, extra, is_pause):
+    rows = [f"{1.75e9 + 4 * k + extra * (k >= 20)},{10 * k},0.3" for k in range(41)]
+    profile = vr.read_profile(saved(["Wall time,Step,Value", *rows], "loss.csv"))
+    assert profile.mean == pytest.approx(0.4 if is_pause else 0.7)
+    assert ("one pause was left out (8 hours)" in str(profile)) == is_pause

@@ -168,8 +168,10 @@ class Front(click.Group):
             code = super().main(args, "verify-rates", standalone_mode=False, **extra)
         except click.ClickException as e:
             code = self._usage(e.format_message())
-        except (UsageError, Unsupported) as e:
+        except UsageError as e:
             code = self._usage(str(e))
+        except Unsupported as e:
+            code = self._usage(f"not supported: {e}")
         except MemoryError:
             code = self._usage(f"the job passes the limit of memory, {memory() / 1e9:.3g} GB; ask for a smaller one.")
         except (KeyboardInterrupt, click.Abort):

@@ -18,6 +18,7 @@ from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.graph import Untraceable
 from verify_rates.solvers.traced.latex import Rule, update_rule
+from verify_rates.solvers.words import RUNS_IT
 from verify_rates.theory.letters.table import LETTERS
 from verify_rates.theory.quadratic.transfer import quadratic
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
@@ -109,7 +110,7 @@ def _readings(m: Method) -> str:
 
 
 def _reason(sentence: str) -> str:
-    found = re.fullmatch(r"the .+ of '(\w+)': (.+)", sentence)
+    found = re.fullmatch(r"the .+ of '(\w+)': (.+)", sentence.removesuffix(f"; {RUNS_IT}"))
     return f"because of `{found[1]}`: {prose(found[2])}" if found else prose(sentence)
 
 

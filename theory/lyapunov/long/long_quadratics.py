@@ -148,6 +148,8 @@ class LongQuadratics(Quadratics):
         """The pairs show it."""
         return None
 
+    slowest_agreement = disagreement
+
     @cached_property
     def state_factor(self) -> float:
         """The largest factor of a squared state.  No function that bounds the whole state falls faster.

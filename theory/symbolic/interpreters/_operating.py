@@ -47,7 +47,7 @@ class Operating(Oracles, ThroughOperate):
     def result_of(self, operator: Operator, unit: float, wanted: Unknown) -> Vec:
         """A new unknown for an operator."""
         if wanted.is_draw:
-            self.refuse(operator.name, "what it draws is read only in expectation")
+            self.refuse(operator.name, "what it draws is read only in expectation; rate and simulate take it")
         return self.basis(unit, shared=False, dev=not wanted.common)
 
     def state_operators(self) -> None:

@@ -19,13 +19,14 @@ from verify_rates.solvers._operators.declared import (
     Operator,
     Scaled,
     built,
+    near_of,
     of_noisy_call,
     of_one_call,
     of_two_calls,
     use_of,
 )
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
-from verify_rates.solvers._operators.trials import as_in_a_run, check_operator
+from verify_rates.solvers._operators.trials import check_operator
 from verify_rates.solvers.own import blamed
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.vectors.algebra import KINDS_MEET, ZERO, Vec, exact
@@ -78,31 +79,24 @@ class _Applied(NamedTuple):
         return self.slots[self.arguments]
 
 
-def for_proofs(name: str, numbers: Iterable[object], vectors: Sequence[Vec], setting: Setting) -> Scaled:
+def for_proofs(name: str, numbers: Sequence[object], vectors: Sequence[Vec], setting: Setting) -> Scaled:
     """The operator of a call in its standard size.  A user's own is tested first."""
-    values = [value if isinstance(value, str) else exact(value) for value in numbers]
-    operator = built(OPERATORS[name], values, setting.d)
+    if any(isinstance(value, str) for value in numbers):
+        raise Unsupported(f"a bound with {name}, which has a text as a field; write a class for each choice")
+    operator = built(OPERATORS[name], map(exact, numbers), setting.d)
     if len({v.shared for v in vectors}) > 1:
         raise UsageError(KINDS_MEET)
     if any(isinstance(c, Fraction) and abs(c) > LARGEST_NUMBER for c in operator.numbers):
-        raise Unsupported(f"a bound with {operator}: its numbers may be at most {LARGEST_NUMBER:.0e}")
+        raise Unsupported(
+            f"a bound with {operator}: its numbers may be at most {LARGEST_NUMBER:.0e}; take smaller ones"
+        )
     if operator.draws and setting.n is None:
         raise UsageError(f"the draws of {operator} leave a term that depends on the number n of workers; give it.")
     if isinstance(operator, BuiltIn):
         return operator.for_proofs()
     with blamed():
         check_operator(operator, len(vectors), workers=setting.n)
-        try:
-            _declare(operator, len(vectors))
-        except TypeError:  # NumPy's functions take no fractions
-            operator = built(type(operator), as_in_a_run(operator), setting.d)
     return Scaled(operator)
-
-
-def _declare(operator: Operator, arguments: int) -> None:
-    operator.near(Symbol.at(0))
-    of_one_call(operator, arguments)
-    of_two_calls(operator, arguments)
 
 
 def is_function(operator: Operator) -> bool:
@@ -118,7 +112,7 @@ def _filled(symbol: Symbol, slots: Sequence[Vec]) -> Vec:
 
 def near(operator: Operator, v: Vec) -> Vec:
     """The part of a result that grows with the argument."""
-    return _filled(operator.near(Symbol.at(0)), [v])
+    return _filled(near_of(operator), [v])
 
 
 def _stated(name: Name, inequalities: Iterable[Inequality], slots: Sequence[Vec]) -> Iterator[Filled]:

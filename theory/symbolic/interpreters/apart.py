@@ -141,14 +141,19 @@ class ApartWorld(PepWorld):
 
     def prox(self, v, gamma):
         if not isinstance(v, Apart):
-            return self.refuse("prox", "of workers kept apart it is read at every worker's own point")
+            return self.refuse(
+                "prox",
+                "of workers kept apart it is read at every worker's own point; write prox(w, spread(w, v), gamma)",
+            )
         starts = zip(v.each, self.parts, strict=True)
         x = Apart([self._implicit(start, 1, {name: exact(gamma)}) for start, name in starts])
         self._evaluated(x)
         return x
 
     def grad_of(self, x, of):
-        return self.refuse("grad_of", "workers are kept apart with one function each, and no further ones")
+        return self.refuse(
+            "grad_of", "workers are kept apart with one function each, and no further ones; simulate takes it"
+        )
 
     def require_in(self, x, of):
         return self.grad_of(x, of)

@@ -42,7 +42,8 @@ def with_groups(setting: Setting, groups: Sequence[Mapping[str, object]] | None)
     if not one_plain_class or setting.random or setting.mixing is not None or setting.apart:
         raise Unsupported(
             "the worst case of groups of workers: "
-            "they have one class of functions each, exact means, and nothing random of their own"
+            "they have one class of functions each, exact means, and nothing random of their own; "
+            "give all workers one class"
         )
     if not functions.minimiser or not functions.takes_L:
         raise Unsupported(
@@ -135,7 +136,7 @@ class GroupWorld(ApartWorld):
     # --- words -------------------------------------------------------------------------------------------------------
 
     def prox(self, v, gamma):
-        return self.refuse("prox", "groups of workers cannot take proximal steps")
+        return self.refuse("prox", "groups of workers cannot take proximal steps; give all workers one class")
 
     def mean(self, v):
         if not isinstance(v, Apart):
@@ -144,7 +145,10 @@ class GroupWorld(ApartWorld):
 
     def compress(self, v):
         if not isinstance(v, Apart):
-            return self.refuse("compress", "of a shared value: groups of workers have their own compressors")
+            return self.refuse(
+                "compress",
+                "of a shared value: groups of workers have their own compressors; give all workers one class",
+            )
         return super().compress(v)
 
     def _sent_by(self, j: int, v: Vec) -> Vec:
@@ -161,7 +165,7 @@ class GroupWorld(ApartWorld):
         return v + error
 
     def gossip(self, v):
-        return self.refuse("gossip", "of groups of workers: they meet in exact means alone")
+        return self.refuse("gossip", "of groups of workers: they meet in exact means alone; give all workers one class")
 
     def gap(self, x: Vec) -> Form:
         self.asked_for_minimiser = True

@@ -210,7 +210,9 @@ class MeanSquareWorld(PepWorld):
         if takes_all or not self.drawing or not v.dev:
             return Vec(v.mean)
         if self._sampled:
-            self.refuse("mean", "two means over the same sample are covered for one step only")
+            self.refuse(
+                "mean", "two means over the same sample are covered for one step only; ask for steps=1, or for a rate"
+            )
         self._sampled = True
         self.shaped = "samples of workers"
         deviation = Vec(dev=v.dev)
@@ -223,7 +225,7 @@ class MeanSquareWorld(PepWorld):
 
     def chance(self, p: object) -> bool:
         if not self.drawing and exact(p) not in (0, 1):
-            self.refuse("chance", "a measure tosses no coins")
+            self.refuse("chance", "a measure tosses no coins; write its expectation")
         return super().chance(p)
 
     def grad_pair(self, x: Vec, y: Vec) -> tuple[Vec, Vec]:
@@ -233,7 +235,9 @@ class MeanSquareWorld(PepWorld):
         return self.refuse("line_search", SEARCH_IS_RANDOM)
 
     def needs_whole(self, word: str) -> None:
-        self.refuse(word, "it does not work together with noise, unbiased compressors, samples or many coins")
+        self.refuse(
+            word, "it does not work together with noise, unbiased compressors, samples or many coins; simulate takes it"
+        )
 
     def finish(self, objective: Form) -> None:
         super().finish(objective)

@@ -143,13 +143,19 @@ class RandomWorld(PepWorld):
 
     def spread(self, v: Vec) -> Vec:
         if v.dev:
-            self.refuse("spread", "of a mean over workers drawn at random, which the other workers need not have seen")
+            self.refuse(
+                "spread",
+                "of a mean over workers drawn at random, which the other workers need not have seen; "
+                "rate and simulate take it",
+            )
         return super().spread(v)
 
     def gossip(self, v: Vec) -> Vec:
         low, high = self.setting.mixing or (0, 0)
         if low != high and self._is_random(v):
-            self.refuse("gossip", "of random vectors, unless the mixing matrix has one eigenvalue")
+            self.refuse(
+                "gossip", "of random vectors, unless the mixing matrix has one eigenvalue; rate and simulate take it"
+            )
         return super().gossip(v)
 
     def prox(self, v: Vec, gamma: object) -> Vec:
@@ -168,7 +174,9 @@ class RandomWorld(PepWorld):
         return super()._value(x, part)
 
     def needs_whole(self, word: str) -> None:
-        self.refuse(word, "it does not work together with noise, unbiased compressors or sampled workers")
+        self.refuse(
+            word, "it does not work together with noise, unbiased compressors or sampled workers; simulate takes it"
+        )
 
     def line_search(self, x: Vec, directions: object) -> Vec:
         return self.refuse("line_search", SEARCH_IS_RANDOM)

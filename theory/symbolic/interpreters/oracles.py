@@ -283,7 +283,7 @@ class Oracles(Unknowns):
 
     def line_search(self, x: Vec, directions: Iterable[Vec | tuple[Vec, ...]]) -> Vec:
         if self.setting.n != 1 or self.setting.others or not self.setting.functions.values:
-            self.refuse("line_search", "it needs one worker and one function")
+            self.refuse("line_search", "it needs one worker and one function; give n=1")
         self.plain = False
         k = len(self.searches)
         spanning = [unshared(v) for direction in directions for v in items_of(direction)]

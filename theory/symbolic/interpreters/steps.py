@@ -112,7 +112,9 @@ def _check_long_branch(world: CoinWorld, earlier_branches: int, many: bool) -> N
     if world.tosses and not many:
         raise Unsupported(f"{over_steps}: ask for one step of a Lyapunov function (steps=1)")
     if max(earlier_branches, len(world.tosses)) >= MAX_BRANCHES:
-        raise Unsupported(f"{over_steps}: at most {MAX_BRANCHES} branches are spelled out")
+        raise Unsupported(
+            f"{over_steps}: at most {MAX_BRANCHES} branches are spelled out; take fewer steps, or ask for a rate"
+        )
     setting = getattr(world, "setting", None)
     if setting and setting.sampled not in (None, setting.n) and not setting.mean_square:
         raise Unsupported("the worst case of sampled workers over several steps: ask for one step (steps=1)")

@@ -227,7 +227,9 @@ class PepWorld(Operating):
 
     def optimum(self) -> Vec:
         if not self.setting.minimiser:
-            return self.refuse("optimum", "a nonconvex function need not have a minimiser")
+            return self.refuse(
+                "optimum", "a nonconvex function need not have a minimiser; measure grad_norm or function_gap"
+            )
         self.asked_for_minimiser = True
         return self.minimiser
 
@@ -293,7 +295,9 @@ class PepWorld(Operating):
     def finish(self, objective: Form) -> None:
         """Add the conditions that concern all points."""
         if self._freed and self.tosses:
-            self.refuse("free", "a free vector could foresee the coins of 'chance'")
+            self.refuse(
+                "free", "a free vector could foresee the coins of 'chance'; write each outcome as a method of its own"
+            )
         loose = [part for part in self.parts.values() if part.functions.necessary]
         only_reason = bool(loose) and self.relaxed == NECESSARY.format(loose[-1].functions.name)
         if only_reason and all(map(self._has_few_points, loose)):

@@ -1,0 +1,78 @@
+"""Where there is no rate, the answer names the cause: a schedule that diverges, a drift, a weight decay."""
+
+import re
+from typing import NamedTuple
+
+import pytest
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates.cli import main
+from verify_rates.solvers.method import Method
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "hyper", "said"),
+    [
+        ("nesterov", {"gamma": "1.9/L", "beta": "t/(t+3)"}, "diverges.*tends to 4.87"),
+        ("gd", {"gamma": "(2*t+1)/20"}, "diverges.*has no limit"),
+        ("gd", {"gamma": "(t+1)/10"}, "no bound.*has no limit"),  # step 9 lands on the minimiser
+        ("gd", {"gamma": "3*(t+1)/(t+10**6)"}, "no bound.*late rounds are unstable.*tends to"),
+    ],
+)
+def test_a_schedule_that_diverges_is_named(method, hyper, said):
+    assert re.match(said, " ".join(str(vr.rate(method, hyper, workers=1)).split()))
+
+
+class State(NamedTuple):
+    x: vr.PerWorker
+    q: vr.PerWorkerQueue
+
+
+class Hyper(NamedTuple):
+    gamma: float
+    tau: int = 2
+
+
+def late_average(s, w, h, t):
+    q, late = vr.delay(w, s.q, vr.spread(w, vr.mean(w, s.x)) - s.x)
+    return State(x=s.x - h.gamma * vr.grad(w, s.x) + late, q=q)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "gamma", "graph", "remedy"),
+    [
+        (Method("late_average", late_average, State, Hyper), 0.05, {}, "a smaller step size is no cure"),
+        ("d_psgd", 1, {"mixing": (-0.5, 0.5)}, "A smaller step size may mend that"),
+    ],
+)
+def test_a_drift_is_named_with_its_remedy(method, gamma, graph, remedy):
+    why = vr.rate(method, {"gamma": gamma}, mu=0.1, zeta2_star=1, workers=4, **graph).why
+    assert "the workers drift apart" in why
+    assert remedy in why
+
+
+class Model(NamedTuple):
+    x: vr.Shared
+
+
+@pytest.mark.parametrize(
+    ("direction", "cause"),
+    [
+        (lambda w, x: vr.mean(w, vr.grad(w, x)) + 0.01 * x, "as a weight decay does.*add wd to L and to mu"),
+        (lambda w, x: vr.compress(w, vr.mean(w, vr.grad(w, x)) + 0.01 * x), "compresses .* the model"),
+    ],
+)
+def test_a_weight_decay_is_named(direction, cause):
+    method = Method("decaying", lambda s, w, h, t: Model(s.x - h.gamma * direction(w, s.x)), Model, Hyper)
+    with pytest.raises(vr.Unsupported, match=cause):
+        vr.rate(method, {"gamma": 0.5}, mu=0.1, workers=1, **({"delta": 0.5} if "compresses" in cause else {}))
+
+
+def test_a_refusal_says_that_it_is_one_and_what_to_do():
+    done = CliRunner().invoke(main, ["worst-case", "dgc", "gamma=0.1", "beta=0.9", "--steps", "1", "--delta", "0.5"])
+    assert done.exit_code == 2
+    assert done.output.startswith("verify-rates: not supported: ")
+    assert "simulate" in done.output
