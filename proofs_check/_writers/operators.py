@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from verify_rates.solvers._operators.declared import BuiltIn, Operator, of_one_call, of_two_calls
+from verify_rates.solvers._operators.declared import BuiltIn, Operator, near_of, of_one_call, of_two_calls
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 from verify_rates.theory.symbolic.assumptions._of_operators import rows_of_norm
 from verify_rates.theory.symbolic.assumptions.setting import Setting
@@ -28,7 +28,7 @@ def problem_of(operators: Sequence[tuple[Operator, int]], setting: Setting) -> d
 
 
 def _declared(operator: Operator, arguments: int) -> dict[str, object]:
-    near = operator.near(Symbol.at(0))
+    near = near_of(operator)
     return {
         "operator": spec_of(operator),
         "arguments": arguments,

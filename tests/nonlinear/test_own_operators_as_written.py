@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check import certificates
+from verify_rates.proofs_check import rate_checker
 from verify_rates.solvers.method import Method
 
 
@@ -141,7 +141,7 @@ def test_a_declaration_may_give_its_numbers_to_numpy():
     method = after_the_mean(ByARoot(0.25))
     found = vr.rate(method, {"gamma": 0.1}, mu=0.5, workers=1)
     assert 0.975**2 <= found.factor < 1
-    assert "Root" in certificates.check(vr.certify_rate(method, {"gamma": 0.1}, mu=0.5, workers=1))
+    assert "Root" in rate_checker.check_rate(vr.certify_rate(method, {"gamma": 0.1}, mu=0.5, workers=1))
 
 
 @pytest.mark.parametrize("function", [lambda g: np.median(g, axis=0), np.tanh, np.sort, lambda g: g.mean(axis=0)])

@@ -7,7 +7,7 @@ from fractions import Fraction
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._operators.built_in import OfMatrix
-from verify_rates.solvers._operators.declared import BuiltIn, Operator, of_one_call, of_two_calls, use_of
+from verify_rates.solvers._operators.declared import BuiltIn, Operator, near_of, of_one_call, of_two_calls, use_of
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 from verify_rates.theory.symbolic.assumptions._numbers import as_text
 
@@ -57,7 +57,7 @@ def _declared(operator: Operator, arguments: int) -> Iterator[str]:
 
 def _kind(operator: Operator, names: Sequence[str]) -> str:
     if operator.draws:
-        kind = f"given the past, it has the mean {_vector(operator.near(Symbol.at(0)), names)}"
+        kind = f"given the past, it has the mean {_vector(near_of(operator), names)}"
     elif operator.repeats:
         kind = "it is a function of the arguments" + " of all workers" * operator.pools
     else:
