@@ -9,10 +9,12 @@ PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constr
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3 python; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 PROCESSES ?= 2
+# Each process takes a stretch of neighbouring tests, which share their costly fixtures.
+PYTEST := $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal
 # Puts src/ on the path, where editors see it.  A checkout without symlinks needs the package mapping of pyproject.toml instead.
 EDITABLE := $(if $(wildcard src/verify_rates/solvers/__init__.py),--config-settings editable_mode=compat) --editable
 
-.PHONY: install demo lean verify test test-slow test-all lint types imports stub notebooks notebooks-check figures figures-check docs docs-check gallery gallery-check complexities site clean
+.PHONY: install demo lean verify test test-slow test-all test-seconds lint types imports stub notebooks notebooks-check figures figures-check docs docs-check gallery gallery-check complexities site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
@@ -28,13 +30,17 @@ verify: $(VENV)/.installed
 		*) echo "The check did not finish; the message above says why."; exit $$code;; esac
 
 test: $(VENV)/.installed-dev
-	$(BIN)/python -m pytest -n $(PROCESSES) -m "not slow"
+	$(PYTEST) -m "not slow"
 
 test-slow: $(VENV)/.installed-dev
-	$(BIN)/python -m pytest -n $(PROCESSES) -m "slow and not exhaustive"
+	$(PYTEST) -m "slow and not exhaustive"
 
 test-all: $(VENV)/.installed-dev
-	$(BIN)/python -m pytest -n $(PROCESSES)
+	$(PYTEST)
+
+# The stored times decide which tests are slow.
+test-seconds: $(VENV)/.installed-dev
+	$(PYTEST) -m "not exhaustive" --store-seconds
 
 lint: $(VENV)/.installed-dev types imports
 	$(BIN)/ruff check .

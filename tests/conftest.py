@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 
+import case_seconds
 import pytest
 
 for _name in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"):
@@ -15,10 +16,20 @@ os.environ["VERIFY_RATES_PROGRESS"] = "0"  # what a command prints must not depe
 pytest_plugins = ["pytester"]
 
 
+def pytest_addoption(parser):
+    parser.addoption("--store-seconds", action="store_true", help="store the CPU seconds of the dearer cases")
+
+
+def pytest_configure(config):
+    if config.getoption("--store-seconds"):
+        config.pluginmanager.register(case_seconds.Recorder())
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
+    dear = case_seconds.stored()
     for item in items:
-        if item.get_closest_marker("exhaustive"):
+        if item.nodeid in dear or item.get_closest_marker("exhaustive"):
             item.add_marker("slow")
 
 

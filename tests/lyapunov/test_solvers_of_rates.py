@@ -1,6 +1,5 @@
 """Every search for a rate takes a solver through cvxpy, and finds the same."""
 
-import cvxpy
 import pytest
 
 import verify_rates as vr
@@ -19,6 +18,8 @@ NEIGHBOURHOOD = {"mu": 0.1, "zeta2_star": 1}
     ],
 )
 def test_cvxpy_searches_and_agrees(analysis, method, hyper, problem, number, monkeypatch):
+    import cvxpy  # its import takes two seconds, which collecting should not
+
     objectives, solve = [], cvxpy.Problem.solve
     monkeypatch.setattr(
         cvxpy.Problem, "solve", lambda self, **options: objectives.append(self.objective.NAME) or solve(self, **options)

@@ -16,7 +16,8 @@ from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim, Setting, claims, product
 
-IDS = sorted(claims())
+CATALOGUE = claims()
+IDS = sorted(CATALOGUE)
 PROVED = (Verdict.CERTIFIED, Verdict.HOLDS)
 PASSED = (Verdict.CERTIFIED, Verdict.HOLDS, Verdict.CONSISTENT)
 
@@ -25,7 +26,7 @@ class Results(dict):
     """Claims are checked when a test asks for them, so that ``pytest -k NAME`` is quick."""
 
     def __missing__(self, claim_id):
-        return self.setdefault(claim_id, check([claims()[claim_id]], jobs=1).results[0])
+        return self.setdefault(claim_id, check([CATALOGUE[claim_id]], jobs=1).results[0])
 
     def complete(self):
         if len(self) < len(IDS):
@@ -56,7 +57,7 @@ def test_the_two_readings_of_the_quoted_factors_are_refuted(results):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("claim_id", [i for i in IDS if claims()[i].tight])
+@pytest.mark.parametrize("claim_id", [i for i in IDS if CATALOGUE[i].tight])
 def test_tight_claims_are_exact_and_break_a_ten_thousandth_below(results, claim_id):
     result = results[claim_id]
     exact = [c for c in result.checks if c.kind == "worst case"]
@@ -70,7 +71,7 @@ def test_tight_claims_are_exact_and_break_a_ten_thousandth_below(results, claim_
     assert again.reproduced, again.sentence
 
 
-WITH_CONSTANTS = {i: c for i, c in claims().items() if c.kind == "bound" and c.bound and not c.unknown_constants}
+WITH_CONSTANTS = {i: c for i, c in CATALOGUE.items() if c.kind == "bound" and c.bound and not c.unknown_constants}
 LOOSE = [i for i, c in WITH_CONSTANTS.items() if not c.tight and c.expect == "holds"]
 
 
@@ -91,7 +92,7 @@ def test_loose_bounds_are_refuted_below_what_was_measured(results, claim_id):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("claim_id", [i for i in IDS if claims()[i].kind in ("iff", "table") or i == "matcha.5"])
+@pytest.mark.parametrize("claim_id", [i for i in IDS if CATALOGUE[i].kind in ("iff", "table") or i == "matcha.5"])
 def test_other_statements_break_below_what_was_found(results, claim_id):
     compared = [c for c in results[claim_id].checks if c.bound]
     assert compared or all(
@@ -187,7 +188,7 @@ def test_a_refused_certificate_does_not_certify(monkeypatch):
         raise Refused("no")
 
     monkeypatch.setattr(exact, "certify", refuse)
-    claim = claims()["rates.1"]
+    claim = CATALOGUE["rates.1"]
     assert judge(claim, evidence(replace(claim, runs=(), families=()), SUITES["quick"])) is Verdict.HOLDS
 
 
@@ -302,7 +303,7 @@ def test_stored_evidence_is_used_again_and_judged_anew(monkeypatch):
 
 
 def test_the_key_of_a_claim_does_not_depend_on_what_has_been_imported(monkeypatch):
-    claim, module = claims()["matcha.1"], claims()["matcha.1"].check.partition(":")[0]
+    claim, module = CATALOGUE["matcha.1"], CATALOGUE["matcha.1"].check.partition(":")[0]
     __import__(module)
     loaded = key(claim, suite="quick", seed=0)
     monkeypatch.delitem(sys.modules, module)
@@ -334,7 +335,7 @@ def test_rates_agree_with_the_table_of_known_rates(results):
     from verify_rates.theory.letters.symbols import parse
 
     rows = list(csv.DictReader(table.read_text().splitlines()))
-    for claim_id in [i for i in IDS if re.fullmatch(r"rates\.\d+", i) and claims()[i].tight]:
+    for claim_id in [i for i in IDS if re.fullmatch(r"rates\.\d+", i) and CATALOGUE[i].tight]:
         row = rows[int(claim_id.split(".")[1]) - 1]
         given = {k: number(v) for k, v in re.findall(r"(\w+)=([^;]+)", row["params"])} | {"N": int(row["N"])}
         given = {k: v for k, v in given.items() if k != "n"}
