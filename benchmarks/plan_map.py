@@ -27,9 +27,9 @@ WITH_MOMENTUM = {(0, 1.0, 0.5): (4, 16, 64, 256), (1, 0.7, 0.9): (4, 16)}
 
 
 def is_compared(row: Row) -> bool:
-    """The kinds whose guarantees a plan compares over H, and DiLoCo with momentum."""
+    """The kinds without compression whose guarantees a plan compares over H, and DiLoCo with momentum."""
     if row.is_walked:
-        return True
+        return not row.compression.bits
     if row.name != "diloco" or row.compression is not Compression.NONE:
         return False
     return row.H in WITH_MOMENTUM.get((row.hyper["tau"], row.hyper["alpha"], row.hyper["beta"]), ())
@@ -48,7 +48,7 @@ def guaranteed_steps() -> Iterator[tuple[Row, int]]:
 def name(row: Row) -> str:
     """Short enough for a cell."""
     outer = f" {row.hyper['alpha']:g}/{row.hyper['beta']:g}" if row.name == "diloco" else ""
-    parts = [row.name + outer, *["natural"] * (row.compression is Compression.NATURAL)]
+    parts = [row.name + outer]
     parts += ["delay"] * bool(row.hyper.get("tau")) + [f"H {row.H}"] * (row.H > 1)
     return ", ".join(parts)
 

@@ -192,6 +192,33 @@ def natural(v: np.ndarray, gen: np.random.Generator) -> np.ndarray:
     return out
 
 
+_BLOCK = 32  # numbers that share a scale
+_SCALE_BITS, _SCALE_STEPS = 16, 256  # it is a bfloat16, which has 8 significant bits
+
+
+def _rounding_variance(d: int, width: int) -> float:
+    """An entry's variance is at most a quarter of the squared spacing, and the largest entry at most the norm."""
+    if not 2 <= width <= 32:
+        raise UsageError(f"rounded takes 2 to 32 bits, not {width}.")
+    spacing = (1 + 2 / _SCALE_STEPS) / (2 ** (width - 1) - 1)
+    return min(d, _BLOCK) * spacing**2 / 4
+
+
+@compressor(omega=_rounding_variance, bits=lambda d, width: float(width * d + _SCALE_BITS * math.ceil(d / _BLOCK)))
+def rounded(v: np.ndarray, gen: np.random.Generator, width: int = 8) -> np.ndarray:
+    """Unbiased rounding to whole numbers of ``width`` bits.  Each block of 32 entries has a scale of 16 bits."""
+    out = v.copy()
+    levels = 2.0 ** (width - 1) - 1
+    for start in range(0, v.size, _BLOCK):
+        largest = np.abs(v[start : start + _BLOCK]).max()
+        if 0 < largest < math.inf:
+            mantissa, exponent = math.frexp(largest)
+            scale = math.ldexp(math.ceil(mantissa * _SCALE_STEPS) / _SCALE_STEPS, exponent)
+            for j in range(start, min(start + _BLOCK, v.size)):
+                out[j] = math.floor(v[j] / scale * levels + gen.random()) / levels * scale
+    return out
+
+
 # --- by name ---------------------------------------------------------------------------------------------------------
 
 

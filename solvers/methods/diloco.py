@@ -34,7 +34,7 @@ class Hyper(NamedTuple):
     alpha: float = 0.7  # outer rate
     beta: float = 0.9  # outer momentum
     tau: int = 0  # rounds by which an average is late
-    compressed: int = 0  # 1: the progress is compressed; 2: with error feedback
+    compressed: int = 0  # 1: the progress is compressed; 2: with error feedback; 3: its mean is compressed too
     adam: int = 1  # 1: AdamW inside; 0: SGD, which has worst cases
     beta_1: float = 0.9  # AdamW's memory of the mean
     beta_2: float = 0.95  # AdamW's memory of the squares
@@ -58,13 +58,16 @@ def diloco(s, w, h, t):
     y, u, e, q = s.y, s.u, s.e, s.q
     if (t + 1) % h.H == 0:
         sent = spread(w, y) - x
-        if h.compressed == 1:
+        if h.compressed == 1 or h.compressed == 3:
             sent = compress(w, sent)
         if h.compressed == 2:
             owed = e + sent
             sent = compress(w, owed)
             e = owed - sent
-        q, progress = delay(w, q, mean(w, sent))
+        average = mean(w, sent)
+        if h.compressed == 3:
+            average = compress(w, average)
+        q, progress = delay(w, q, average)
         u = h.beta * u + progress
         y = y - h.alpha * (h.beta * u + progress)
         x = spread(w, y)

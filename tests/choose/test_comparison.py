@@ -15,10 +15,11 @@ import verify_rates as vr
 from verify_rates.arguments.userfile import forget
 from verify_rates.cli import main
 from verify_rates.plots.decision import decision_figure
+from verify_rates.solvers.compressors import get_compressor
 from verify_rates.theory.choose import decision, rows
 from verify_rates.theory.choose._utilisation import utilisation
 from verify_rates.theory.choose.decision import Task
-from verify_rates.theory.choose.options import COLUMNS, Option
+from verify_rates.theory.choose.options import COLUMNS, Decision, Option
 from verify_rates.theory.choose.pace import Network
 from verify_rates.theory.choose.rows import Compression, baseline, built_in, joining
 
@@ -79,20 +80,55 @@ def test_every_row_has_a_guarantee_or_a_reason(noisy):
     assert all(option.guarantee or option.why in str(noisy) for option in noisy.recommended)
 
 
-def test_the_headline_gives_a_ratio_and_no_time(noisy):
+def test_the_text_opens_with_the_one_answer(noisy):
+    answer = noisy.answer
+    first, rule, ratios, *_ = str(noisy).splitlines()
+    assert first.startswith(f"Use {answer.method} with H = {answer.H}, ")
+    assert all(word in first for word in ("bits", "overlap", f"outer rate {answer.alpha:g}"))
+    assert "within 25 % of the best guarantee" in rule
     gd = next(option for option in noisy.options if option.method == "gd")
-    ratio = gd.guarantee / noisy.safest.guarantee
-    (first,) = (line for line in str(noisy).splitlines() if line.startswith("Best guarantee"))
-    assert first == f"Best guarantee: {noisy.safest.label}; {ratio:.3g} times as fast as gd."
-    assert len(first) <= 100
-
-
-def test_the_text_leads_with_the_share_of_computing_and_then_the_settings(noisy):
-    text = str(noisy)
-    assert text.startswith("Share of the time spent computing")
-    assert text.index("Settings to try") < text.index("Best guarantee") and "Fastest run" not in text
+    assert f"gd is {gd.guarantee / answer.guarantee:.3g} times" in ratios
     assert noisy._repr_html_().count("<table>") == 3
-    assert json.loads(noisy.to_json())["to_try"][0]["option"]["H"] == noisy.to_try[0].option.H
+    assert noisy._repr_html_().count(f"<td>{answer.method} *</td>") == 2
+    assert json.loads(noisy.to_json())["answer"]["H"] == answer.H
+    assert noisy.to_try[0].option == answer
+
+
+def test_the_answer_computes_most_of_the_settings_near_the_best_guarantee():
+    def option(H, step, guarantee):
+        return Option("local_sgd", H, 1.0, 0.0, "none", 0, step, run=None, guarantee=guarantee, alike=None)
+
+    options = [option(1, 3, 100), option(2, 2, 124), option(4, 2, 110), option(8, 1, 126), option(16, 1, None)]
+    assert Decision(tuple(options), {}).answer.H == 4
+
+
+@pytest.mark.parametrize("bits", ["8 bits", "4 bits"])
+def test_rounded_numbers_have_guarantees_at_the_pace_of_the_first_table(noisy, bits):
+    shares = {(one.message, one.overlaps): one.shares[0] for one in noisy.utilisation.exchanges}
+    proved = [option for option in noisy.options if option.compression == bits and option.guarantee]
+    assert {option.tau for option in proved} == {0, 1}
+    assert all(1 / option.seconds_per_step == pytest.approx(shares[bits, option.tau == 1]) for option in proved)
+
+
+@pytest.mark.parametrize("width", [2, 4, 8])
+def test_rounding_has_no_bias_and_at_most_its_variance(width):
+    rounded = get_compressor(f"rounded:{width}")
+    half_a_level = 0.5 / (2 ** (width - 1) - 1)
+    hardest = np.tile(np.r_[1.0, np.full(31, half_a_level)], 2)
+    sent = rounded(np.tile(hardest, (400, 1)), [np.random.default_rng(0)] * 400)
+    assert len(np.unique(sent)) == 3
+    assert sent[:, 1:32].mean() == pytest.approx(half_a_level, rel=0.05)
+    variance = np.sum((sent - hardest) ** 2, axis=1).mean() / np.sum(hardest**2)
+    assert rounded.constants(64)["omega"] / 10 < variance <= rounded.constants(64)["omega"]
+
+
+def test_plan_is_the_name_in_python_too(monkeypatch):
+    monkeypatch.setattr(decision, "built_in", lambda *_: [baseline()])
+    assert vr.plan(**SLOW_LINK, mu=0.5, workers=3).inputs["n"] == 3
+    with pytest.raises(vr.UsageError, match="a plan without a method"):
+        vr.plan(**SLOW_LINK, claim="deco.5")
+    with pytest.raises(vr.UsageError, match="needs target"):
+        vr.plan("dd_ef_sgd", **SLOW_LINK)
 
 
 def test_the_nearness_of_a_setting_is_that_of_its_guarantees(noisy):
@@ -112,14 +148,16 @@ def test_a_guarantee_in_another_case_is_that_of_a_plan_for_it():
 
 
 def test_the_share_of_computing_on_a_ring():
-    """An average of 4 workers takes 6 latencies and 1.5 times the bytes: 24.3 s with 16 bits, 6.3 s with 4.
+    """An average of 4 workers takes 6 latencies and 1.5 times the bytes: 24.3 s with 16 bits.
+
+    Rounded numbers have half a bit of scale each, and their direct sum takes 2 latencies.
 
     With overlap, the next average may begin while the last piece of this one is in flight.
     """
     network = Network(compute=1, latency="50ms", bandwidth="1Gbit/s", size="1B:bf16", n=4)
     rows = {(row.message, row.overlaps): row for row in utilisation(network, [1, 16, 64]).exchanges}
     assert len(rows) == 8
-    for message, seconds in (("16 bits", 24.3), ("8 bits", 12.3), ("4 bits", 6.3)):
+    for message, seconds in (("16 bits", 24.3), ("8 bits", 12.85), ("4 bits", 6.85)):
         waiting, overlapping = rows[message, False], rows[message, True]
         assert waiting.shares == pytest.approx([H / (H + seconds) for H in (1, 16, 64)])
         assert overlapping.shares == pytest.approx([min(1, H / (seconds - 0.05)) for H in (1, 16, 64)])
@@ -135,10 +173,11 @@ def test_a_row_names_its_inner_optimiser(noisy, step, hyper, inner):
     assert replace(noisy.safest, step=step, hyper=hyper).cells()[COLUMNS.index("inner")] == inner
 
 
-def test_the_plot_marks_the_winners(noisy):
+def test_the_plot_marks_the_answer_in_every_panel(noisy):
     figure = noisy.plot()
-    stars = [tuple(line.get_xydata()[0]) for axes in figure.axes for line in axes.lines if line.get_gid() == "winner"]
-    assert stars == [(noisy.safest.H, noisy.safest.guarantee), (noisy.fastest.H, noisy.fastest.run)]
+    stars = [tuple(line.get_xydata()[0]) for axes in figure.axes for line in axes.lines if line.get_gid() == "answer"]
+    answer = noisy.answer
+    assert stars == [(answer.H, height) for height in (100 / answer.seconds_per_step, answer.guarantee, answer.run)]
     assert len(figure.legends[0].get_texts()) <= 6
 
 
@@ -167,7 +206,7 @@ def test_noise_without_a_bound_has_runs_and_a_reason(few_kinds):
     problem = "quadratic(n=2, d=4, mu=0.5, noise=student, tail=1.5, scale=0.001)"
     answer = vr.decide(**SLOW_LINK, problem=problem, over={"H": [2]})
     assert answer.safest is None
-    assert f"Try the fastest run: {answer.fastest}." in str(answer)
+    assert answer.answer == answer.fastest and "This one has the fastest run" in str(answer)
     assert "no bound on its noise" in str(answer)
 
 
@@ -314,8 +353,8 @@ def test_bad_input_is_one_sentence(wrong):
 
 
 def test_a_long_name_of_the_winner_stays_inside_the_picture():
-    winner = Option("diloco", 256, 1.0, 0.8, "top 10%", 1, 1.0, run=600.0, guarantee=900.0, alike=None)
+    winner = Option("my_" * 40, 256, 1.0, 0.8, "top 10%", 1, 1.0, run=600.0, guarantee=900.0, alike=None)
     shares = SimpleNamespace(lengths=[1], exchanges=[SimpleNamespace(message="8 bits", shares=[0.5], overlaps=True)])
-    figure = decision_figure(SimpleNamespace(options=[winner], to_try=[], utilisation=shares, inputs={}))
+    figure = decision_figure(Decision((winner,), {"compute": 1.0}, utilisation=shares))
     figure.draw_without_rendering()
-    assert figure.axes[-1].title.get_window_extent().x1 <= figure.bbox.x1
+    assert figure.texts[0].get_window_extent().x1 <= figure.bbox.x1

@@ -102,16 +102,6 @@ def test_files_are_written_although_nobody_reads_the_answer(command, tmp_path):
     assert all((tmp_path / word).stat().st_size for word in words if word.endswith((".json", ".tex", ".xml", ".png")))
 
 
-@pytest.mark.slow
-def test_the_first_table_of_a_plan_does_not_wait_for_the_picture(tmp_path):
-    command = [sys.executable, "-m", "verify_rates.cli", *SMALL_PLAN.split(), "--plot", "plan.png"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, cwd=tmp_path) as plan:
-        first_line = plan.stdout.readline()
-        is_drawn = (tmp_path / "plan.png").exists()
-        plan.kill()
-    assert first_line.startswith(b"Share of the time") and not is_drawn
-
-
 @pytest.mark.parametrize("pack", [gzip.compress, bz2.compress, lzma.compress])
 def test_compressed_data_are_read_and_damage_is_named(tmp_path, pack):
     file = tmp_path / "data"

@@ -50,7 +50,7 @@ FINDINGS = {
 HANDED_OVER = {
     "design_a_method": ("theorem.tex", r"\begin{theorem}"),
     "check_a_theorem": ("report.html", "draft.2.mended"),
-    "plan_training": ("plan.txt", "Best guarantee"),
+    "plan_training": ("plan.txt", "of the best guarantee"),
     "test_an_optimiser": ("test_optimiser.py", "vr.conforms"),
 }
 PICTURES = {"design_a_method": 1, "check_a_theorem": 0, "plan_training": 2, "test_an_optimiser": 1}

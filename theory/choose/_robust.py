@@ -43,12 +43,12 @@ def nearness(seconds: Mapping[Key, Sequence[float]]) -> dict[Key, tuple[float, .
 
 
 def to_try(ratios: Mapping[Key, Sequence[float]]) -> list[Key]:
-    """First the setting whose worst case is least.  Each further one mends the worst case that is left.
+    """The first setting, and then those that mend the worst case that is left.
 
-    >>> to_try({"short": [1, 2, 9], "middle": [3, 1, 2], "long": [8, 2, 1], "alike": [3, 1.05, 2]})
+    >>> to_try({"middle": [3, 1, 2], "short": [1, 2, 9], "long": [8, 2, 1], "alike": [3, 1.05, 2]})
     ['middle', 'short', 'long']
     """
-    chosen: list[Key] = []
+    chosen = list(ratios)[:1]
 
     def with_it(key: Key) -> list[float]:
         return [min(case) for case in zip(*(ratios[one] for one in (*chosen, key)), strict=True)]
@@ -57,6 +57,6 @@ def to_try(ratios: Mapping[Key, Sequence[float]]) -> list[Key]:
         so_far = with_it(chosen[0])
         return any(WORTH_A_TRY * new < old for new, old in zip(with_it(key), so_far, strict=True))
 
-    while len(chosen) < MAX_SETTINGS and (left := [key for key in ratios if not chosen or helps(key)]):
+    while len(chosen) < MAX_SETTINGS and (left := [key for key in ratios if helps(key)]):
         chosen.append(min(left, key=lambda key: sorted(with_it(key), reverse=True)))
     return chosen

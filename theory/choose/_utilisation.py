@@ -9,10 +9,10 @@ from functools import cache
 
 from verify_rates.theory.choose._layout import Table
 from verify_rates.theory.choose.pace import Network
-from verify_rates.theory.choose.rows import AVERAGING, Compression, _diloco
+from verify_rates.theory.choose.rows import AVERAGING, ROUNDED, Compression, _diloco
 from verify_rates.theory.letters import units
 
-BITS = (16, 8, 4)  # of a number that is sent
+HALF = 16  # bits; a model with longer numbers is also timed with these
 MOSTLY = 0.9
 ALL_THE_TIME = 1 - 1e-9  # up to rounding
 MAX_LENGTH = 10**9  # of a round; a search for the least one ends there
@@ -69,13 +69,12 @@ def percent(share: float) -> str:
 
 def utilisation(network: Network, lengths: Sequence[int]) -> Utilisation:
     """For the model's own numbers, for shorter ones and for top-k, each without and with overlap."""
-    own_bits = round(8 * units.number_bytes(network.size))
-    size = units.model_bytes(network.size)
-    messages = {
-        f"{bits} bits": (replace(network, size=size * bits / own_bits), Compression.NONE)
-        for bits in sorted({own_bits, *BITS}, reverse=True)
-    }
-    messages[str(Compression.TOP_K)] = network, Compression.TOP_K
+    shorter = [one for one in ROUNDED if (one.bits or 0) < network.bits]
+    messages = {f"{network.bits} bits": (network, Compression.NONE)}
+    if network.bits > HALF:
+        halved = replace(network, size=units.model_bytes(network.size) * HALF / network.bits)
+        messages[f"{HALF} bits"] = halved, Compression.NONE
+    messages |= {str(one): (network, one) for one in (*shorter, Compression.TOP_K)}
     exchanges = (
         _exchange(message, *carried, overlaps, lengths)
         for overlaps in (False, True)

@@ -85,8 +85,9 @@ def decide(
     """Compare gradient descent, local SGD, SCAFFOLD, DiLoCo and Streaming DiLoCo on a network.
 
     The time of a round is the steady state of :func:`verify_rates.timeline`.  The number of rounds comes from
-    :func:`verify_rates.rate` at a tuned step size, and from one seeded run on a small problem.  The most promising
-    options are proved again for an easier and a harder problem, and those that stay near the best are to be tried.
+    :func:`verify_rates.rate` at a tuned step size, and from one seeded run on a small problem.  The ``answer`` is,
+    of the options within 25 % of the best guarantee, the one that computes most.  It and its rivals are proved again
+    for an easier and a harder problem.  :func:`verify_rates.plan` without a method is the same.
 
     Parameters
     ----------
@@ -111,7 +112,7 @@ def decide(
         n = len(places.names) if places else None
     task = Task(_convex(problem, n), target)
     network, notes = _network(compute, latency, bandwidth, size, task.problem.n, collective or "ring", places)
-    rows = list(built_in(grid["H"], grid["tau"]))
+    rows = [row for row in built_in(grid["H"], grid["tau"]) if (row.compression.bits or 0) < network.bits]
     for method in [methods] if isinstance(methods, (str, Method)) else methods:
         rows += joining(method, grid["H"])
     shares = utilisation(network, grid["H"])
@@ -124,6 +125,7 @@ def decide(
     notes += _caveats(rows, task)
     name = problem if isinstance(problem, str) else problem.name
     decision = Decision(tuple(options), _inputs(task, name, network, places, grid), tuple(notes), shares)
+    decision = replace(decision, options=tuple(comparison.with_run_of(decision.answer)))
     return comparison.with_settings(decision)
 
 
@@ -224,6 +226,7 @@ def _inputs(task: Task, name: str, network: Network, places: Links | None, grid:
         "latency": network.slowest_link.latency,
         "bandwidth": network.slowest_link.bandwidth,
         "size": units.model_bytes(network.size, "size"),
+        "bits": network.bits,
         "n": network.n,
         "collective": network.collective,
         "H": grid["H"],
@@ -446,13 +449,24 @@ class _Comparison:
             self._prove(group)
         self._run_at_proved_step_sizes(entries)
         self._entries = entries
-        return [self._option(entry) for entry in sorted(entries, key=lambda entry: (entry.run, entry.guarantee))]
+        return self._options()
+
+    def _options(self) -> list[Option]:
+        return [self._option(entry) for entry in sorted(self._entries, key=lambda entry: (entry.run, entry.guarantee))]
+
+    def with_run_of(self, answer: Option) -> list[Option]:
+        """The options again.  The answer gets its run, even if that was stopped as too slow."""
+        entry = next(entry for entry in self._entries if self._option(entry) == answer)
+        if entry.proved.gamma and entry.proved.rounds and not entry.run_rounds:
+            entry.run_gamma = entry.proved.gamma
+            entry.run_rounds = self.task.run(entry.row, entry.run_gamma, max(LEAST_ROUNDS, MOST_ROUNDS // entry.row.H))
+        return self._options()
 
     def with_settings(self, decision: Decision) -> Decision:
-        """Add the settings to try."""
+        """Add the answer and its rivals in the other cases."""
         given = self.task.constants
         easier, harder = (self.task._with(constants) for constants in other_cases(given))
-        entries = self._contenders(easier, harder)
+        entries = self._contenders(decision.answer, easier, harder)
         self._tell(self._total - 2, "proving for an easier problem")
         if_easier = _guarantees(easier, entries)
         self._tell(self._total - 1, "proving for a harder problem")
@@ -467,8 +481,8 @@ class _Comparison:
         cases = tuple(_Case(mu=c.mu, sigma2=c.sigma2) for c in (easier.constants, given, harder.constants))
         return replace(decision, to_try=settings, cases=cases, compared=len(entries))
 
-    def _contenders(self, easier: Task, harder: Task) -> list[_Entry]:
-        """The best guarantee, and the proved rows that promise most in the other cases.
+    def _contenders(self, answer: Option, easier: Task, harder: Task) -> list[_Entry]:
+        """The answer, the best guarantee, and the proved rows that promise most in the other cases.
 
         An easier problem wants shorter rounds, which quadratics do not show: their workers do not drift apart.
         """
@@ -485,7 +499,8 @@ class _Comparison:
         longer = [entry for entry in near if entry.row.H > best.row.H]
         others = [entry for entry in near if entry.row.name != best.row.name]
         by_hope = (min(near, key=partial(hoped_for, task)) for task in (easier, harder))
-        ranked = [best, *others[:1], *shorter[:1], *longer[:1], *by_hope]
+        chosen = next(entry for entry in proved if self._option(entry) == answer)
+        ranked = [chosen, best, *others[:1], *shorter[:1], *longer[:1], *by_hope]
         return list({entry.row: entry for entry in ranked}.values())[:MOST_CONTENDERS]
 
     def _tell(self, done: int, doing: str) -> None:

@@ -1,4 +1,4 @@
-"""The answer of :func:`verify_rates.decide`."""
+"""The answer of :func:`verify_rates.plan` without a method."""
 
 from __future__ import annotations
 
@@ -13,17 +13,20 @@ from typing import TYPE_CHECKING, NotRequired, TypedDict
 from verify_rates.support import views
 from verify_rates.theory.choose._layout import Table, as_html, as_text
 from verify_rates.theory.choose._utilisation import Utilisation, percent
-from verify_rates.theory.choose.rows import Compression
+from verify_rates.theory.choose.rows import ROUNDED, Compression
 from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.units import FLOAT_BYTES
 from verify_rates.theory.lyapunov.rounds.rounding import printed
 from verify_rates.theory.symbolic.vectors.hints import Hint
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-MAX_HEADLINE = 100  # characters
 CONSTANT_DIGITS = 4  # a problem's constants are rounded outwards to so many, and printed with all of them
 TIME_DIGITS = 3
+NEAR = 1.25  # times the best guarantee
+SAME_PACE = 9  # digits to which two steps take equally long
+MARK = "*"
 NOT_TRIED = f"not tried, as another H or outer step of this method is faster; {Hint.ROUND_LENGTH}"
 COLUMNS = ("method", "inner", "H", "outer step", "compression", "delay", "a step", "guarantee", "step size", "run")
 SETTING = COLUMNS[:6]
@@ -41,6 +44,7 @@ Inputs = TypedDict(
         "latency": float,  # of the slowest link
         "bandwidth": float,
         "size": float,
+        "bits": NotRequired[int],  # of a number of the model
         "n": int,
         "collective": str,
         "places": NotRequired[list[str]],
@@ -113,7 +117,7 @@ class Option:
         """The method with its compression and its delay of rounds."""
         parts = [self.method]
         if self.compression != Compression.NONE:
-            parts.append(f"{self.compression} compression")
+            parts.append(self.compression if self.compression in ROUNDED else f"{self.compression} compression")
         if self.tau and not self._is_streamed:
             parts.append(f"delay {self.tau}")
         return ", ".join(parts)
@@ -122,6 +126,19 @@ class Option:
     def label(self) -> str:
         """The kind with its local steps."""
         return self.kind if self.H == 1 and self.method != "diloco" else f"{self.kind}, H = {self.H}"
+
+    def _message(self, own_bits: int) -> str:
+        """What it sends, as the table of shares names it."""
+        if self.compression == Compression.NONE:
+            return f"{own_bits} bits"
+        return f"{self.compression} compression" if self.compression == Compression.NATURAL else self.compression
+
+    def _advice(self, own_bits: int) -> str:
+        overlap = {0: "no overlap", 1: "overlap"}.get(self.tau, f"overlap of {self.tau} rounds")
+        parts = [f"H = {self.H}", self._message(own_bits), "overlap" if self._is_streamed else overlap]
+        if self._has_known_outer_step:
+            parts.append(f"outer rate {self.alpha:g} and momentum {self.beta:g}")
+        return f"{self.method} with {', '.join(parts)}"
 
     def cells(self) -> list[str]:
         """Its line in the table."""
@@ -159,13 +176,6 @@ def _rounded(value: float, way: str, digits: int) -> str:
     return f"{float(printed(Fraction(f'{value:.12g}'), way, digits)):g}"
 
 
-def _headline(best: Option, speedup: float | None) -> str:
-    ratio = f"; {float(f'{speedup:.3g}'):g} times as fast as gd" if speedup and best.method != "gd" else ""
-    room = MAX_HEADLINE - len(f"Best guarantee: {ratio}.")
-    label = best.label if len(best.label) <= room else best.label[: room - 3] + "..."
-    return f"Best guarantee: {label}{ratio}."
-
-
 class _Case(TypedDict):
     """The constants that nobody knows well."""
 
@@ -197,7 +207,8 @@ class Decision(Told):
     ----------
     notes : how the network and the model were read.
     utilisation : the share of the time spent computing, by H and by the bits that are sent.
-    to_try : at most three settings, each with its ``option`` and its ``nearness`` to the best guarantee.
+    to_try : the answer, and at most two settings that do better on an easier or a harder problem.
+        Each has its ``option`` and its ``nearness`` to the best guarantee.
     cases : mu and sigma2 of an easier problem, the given one and a harder one.
     compared : the number of options that were proved in all these cases.
     """
@@ -221,17 +232,26 @@ class Decision(Told):
         return min((o for o in self.options if o.guarantee), key=lambda o: o.guarantee or 0, default=None)
 
     @property
+    def answer(self) -> Option:
+        """Of the options within 25 % of the best guarantee, the one that computes most; else the fastest run."""
+        if self.safest is None:
+            return self.fastest
+        near = [o for o in self.options if o.guarantee and o.guarantee <= NEAR * (self.safest.guarantee or 0)]
+        return min(near, key=lambda o: (float(f"{o.seconds_per_step:.{SAME_PACE}g}"), o.guarantee))
+
+    @property
     def recommended(self) -> list[Option]:
-        """The rows of the table: of each kind the best guarantee and the fastest run, with the best guarantee first."""
+        """The rows of the table: the answer, and of each kind the best guarantee and the fastest run."""
         tried = [o for o in self.options if o.why != NOT_TRIED]
         by_guarantee = sorted(tried, key=lambda o: o.guarantee or math.inf)
         best_guarantees = {o.kind: o for o in reversed(by_guarantee)}
         best_runs = {o.kind: o for o in reversed(tried) if o.run}
-        return [o for o in by_guarantee if o in (best_guarantees[o.kind], best_runs.get(o.kind))]
+        return [o for o in by_guarantee if o in (best_guarantees[o.kind], best_runs.get(o.kind), self.answer)]
 
     def to_dict(self) -> dict[str, object]:
         """Plain data."""
-        return asdict(self) | {"fastest": asdict(self.fastest), "safest": self.safest and asdict(self.safest)}
+        named = {"answer": self.answer, "fastest": self.fastest, "safest": self.safest}
+        return asdict(self) | {name: option and asdict(option) for name, option in named.items()}
 
     def plot(self, path: str | Path | None = None) -> Figure:
         """The share of computing, guarantees and runs against H; also written to ``path`` if given."""
@@ -246,45 +266,57 @@ class Decision(Told):
         return as_html(self._blocks())
 
     def _blocks(self) -> Iterator[str | Table]:
+        yield from self._advice()
         if self.utilisation:
+            yield ""
             yield from self.utilisation.blocks()
-        yield from self._comparison()
-
-    def _comparison(self) -> Iterator[str | Table]:
-        """What follows the share of computing."""
+        yield from self._other_cases()
         yield ""
-        yield from self._settings()
-        yield "  A neural network needs other steps than these convex problems: let a short run on your model decide."
-        yield ""
-        yield self._best()
-        yield Table(COLUMNS, [option.cells() for option in self.recommended])
+        yield f"The best rows of each kind; {MARK} marks the answer:"
+        yield Table(COLUMNS, [self._marked(option, option.cells()) for option in self.recommended])
         yield from self._reasons()
         yield ""
         yield from self._assumptions()
         yield from self._legend()
 
-    def _settings(self) -> Iterator[str | Table]:
+    @property
+    def _headline(self) -> str:
+        return f"Use {self.answer._advice(self.inputs.get('bits', 8 * FLOAT_BYTES))}."
+
+    def _advice(self) -> Iterator[str]:
+        answer, safest = self.answer, self.safest
+        share = percent(min(1.0, self.inputs["compute"] / answer.seconds_per_step))
+        yield self._headline
+        if answer.guarantee is None or safest is None or safest.guarantee is None:
+            yield f"  No option has a guarantee here. This one has the fastest run, and computes {share} of the time."
+        else:
+            near = f"within {100 * (NEAR - 1):g} % of the best guarantee"
+            yield f"  Of the settings {near}, it computes most: {share} of the time."
+            ratio = f"{_rounded(answer.guarantee / safest.guarantee, ROUND_CEILING, TIME_DIGITS)} times the best one"
+            gd = next((o.guarantee for o in self.options if o.method == "gd" and o != answer), None)
+            against_gd = f"; that of gd is {float(f'{gd / answer.guarantee:.3g}'):g} times as long" if gd else ""
+            yield f"  Its guaranteed time is {'the best one' if answer == safest else ratio}{against_gd}."
+            if answer.inner == "SGD":
+                yield "  The guarantees are for SGD inside. DiLoCo as published has AdamW; its steps take as long."
+        yield "  A neural network needs other steps than these convex problems: check it by a short run on your model."
+
+    def _marked(self, option: Option, cells: list[str]) -> list[str]:
+        return [f"{cells[0]} {MARK}", *cells[1:]] if option == self.answer else cells
+
+    def _other_cases(self) -> Iterator[str | Table]:
         if not self.to_try:
-            yield f"Try the fastest run: {self.fastest}."
             return
-        yield "Settings to try, the most robust first, with their guaranteed times over the best one:"
-        yield Table([*SETTING, "computing", *CASES], [setting.cells(self.inputs["compute"]) for setting in self.to_try])
+        yield ""
+        yield f"If the problem is easier or harder: the guaranteed time of the answer ({MARK}) over the best one."
+        rows = [self._marked(setting.option, setting.cells(self.inputs["compute"])) for setting in self.to_try]
+        yield Table([*SETTING, "computing", *CASES], rows)
         easier, _, harder = (f"mu = {case['mu']:g}, sigma2 = {case['sigma2']:g}" for case in self.cases)
         yield f"  Easier: {easier}. Harder: {harder}. There, {self.compared} promising rows were proved."
-        if any(setting.option.inner == "SGD" for setting in self.to_try):
-            yield "  The guarantees are for SGD inside. DiLoCo as published has AdamW inside; its steps take as long."
-
-    def _best(self) -> str:
-        gd = next((o for o in self.options if o.method == "gd"), self.fastest)
-        safest = self.safest
-        if safest is None or safest.guarantee is None:
-            return "No option has a guarantee for this problem and target."
-        return _headline(safest, gd.guarantee and gd.guarantee / safest.guarantee)
+        yield "  A large ratio may be the fault of the proof, which is loose for long rounds of very short steps."
 
     def _assumptions(self) -> Iterator[str]:
         inputs = self.inputs
-        leading = [self.safest or self.fastest, *(setting.option for setting in self.to_try)]
-        if any(max(inputs["H"]) == option.H for option in leading):
+        if max(inputs["H"]) in (self.answer.H, (self.safest or self.answer).H):
             yield f"  H = {max(inputs['H'])} is the largest that was tried; a larger one may be faster."
         yield "  Times are the steps that a small convex problem needs, each as long as a step of your model."
         places = f" in {', '.join(inputs['places'])}, each with its own links" if "places" in inputs else ""
@@ -313,5 +345,7 @@ class Decision(Told):
     def _legend(self) -> Iterator[str]:
         yield "Inner: the local optimiser. Outer step: rate/momentum. Delay: rounds until an average is applied."
         yield "Step size: that of the guarantee, from a local search. D: the squared distance at the start."
-        yield "Natural compression rounds to powers of two, with 9 bits a number."
+        yield "8 and 4 bits: rounded without bias before and after a direct sum, with a scale for every 32 numbers."
+        if any(option.compression == Compression.NATURAL for option in self.recommended):
+            yield "Natural compression rounds to powers of two, with 9 bits a number."
         yield "A run with '-' did not reach the target, or was stopped as too slow."

@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 
 import numpy as np
 
-from verify_rates.theory.choose.rows import Compression, Row
+from verify_rates.solvers.compressors import get_compressor
+from verify_rates.theory.choose.rows import ROUNDED, Compression, Row
 from verify_rates.theory.letters import units
 from verify_rates.theory.timeline.arguments import LinkValue, Size
 from verify_rates.theory.timeline.coins import Expected, expected_time
@@ -17,6 +18,7 @@ from verify_rates.theory.timeline.exchange import Link, table
 from verify_rates.theory.timeline.line import TimeLine, timeline
 from verify_rates.theory.timeline.question import AVERAGES
 
+TWICE_ROUNDED = "direct"  # every number is summed in one place, so that it is rounded only twice
 GATHER = "ring_all_gather"
 DELAYS_IN_A_STRIDE = (8, 4, 2, 1)  # a streamed part is late by such a fraction of the steps between two parts
 
@@ -42,17 +44,33 @@ class Network:
 
     def seconds_per_step(self, row: Row) -> float:
         """In the steady state.  Compressed messages are summed by the collective or all-gathered, whichever is faster.
+        Rounded numbers go by the direct collective.
 
         >>> from verify_rates.theory.choose.rows import baseline
         >>> Network(compute=1, latency=2, bandwidth=8, size=4, n=2).seconds_per_step(baseline())
         9.0
         """
+        if row.compression.bits:
+            plain = replace(row, compression=Compression.NONE).having(compressed=0)
+            return self._of_rounded[row.compression].seconds_per_step(plain)
         short, steps_in_one = _shortened(row)
         key = short.having(steps_in_one=steps_in_one)
         if key not in self._paces:
             carriers = {self.collective} if row.compression is Compression.NONE else {self.collective, GATHER}
             self._paces[key] = min(self._timed(short, steps_in_one, carrier) for carrier in carriers) / steps_in_one
         return self._paces[key]
+
+    @cached_property
+    def _of_rounded(self) -> dict[Compression, Network]:
+        """The same network with a model that is as long as a rounded one."""
+        d = math.ceil(units.model_bytes(self.size) / units.number_bytes(self.size))
+        sizes = {one: get_compressor(one.compressor(d)).bits(d) / 8 for one in ROUNDED}
+        return {one: replace(self, size=size, collective=TWICE_ROUNDED) for one, size in sizes.items()}
+
+    @property
+    def bits(self) -> int:
+        """Of a number of the model."""
+        return round(8 * units.number_bytes(self.size))
 
     def fitted(self, row: Row) -> Row:
         """Give Streaming DiLoCo the least delay that hides its transfers, at most until the next part leaves."""

@@ -6,9 +6,11 @@ import enum
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from decimal import ROUND_CEILING, Context
 from functools import cached_property
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.specs import option, split_spec
 from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
@@ -18,24 +20,37 @@ AVERAGING = (1.0, 0.0)
 STREAMED_PARTS = 4  # at most
 KEPT_SHARE = 0.1  # by top-k
 NATURAL_OMEGA = 1 / 8
+MANY = 2**20  # numbers; a longer vector has the same constant of rounding
 TOPOLOGY = "ring"  # of a method that gossips
 
 
 class Compression(enum.StrEnum):
-    """In the order of DiLoCo's ``compressed``."""
+    """What is sent.  Numbers of 8 or 4 bits are rounded twice: by each worker, and after the sum."""
 
     NONE = "none"
     NATURAL = "natural"
     TOP_K = "top 10%"
+    BITS_8 = "8 bits"
+    BITS_4 = "4 bits"
+
+    @property
+    def bits(self) -> int | None:
+        """Of a rounded number."""
+        return {Compression.BITS_8: 8, Compression.BITS_4: 4}.get(self)
 
     def compressor(self, d: int) -> str | None:
         """For vectors of d numbers."""
+        if self.bits:
+            return f"rounded:{self.bits}"
         top_k = f"topk(k={math.ceil(KEPT_SHARE * d)})"
         return {Compression.NATURAL: "natural", Compression.TOP_K: top_k}.get(self)
 
     @property
     def constants(self) -> dict[str, float] | None:
         """The class of compressors for which a guarantee holds."""
+        if self.bits:
+            omega = get_compressor(self.compressor(MANY)).constants(MANY)["omega"]
+            return {"omega": float(Context(3, ROUND_CEILING).create_decimal(repr(omega)))}
         return {Compression.NATURAL: {"omega": NATURAL_OMEGA}, Compression.TOP_K: {"delta": KEPT_SHARE}}.get(self)
 
     @property
@@ -43,6 +58,10 @@ class Compression(enum.StrEnum):
         """Compressors of that class that only multiply."""
         loss = math.sqrt(1 - KEPT_SHARE)
         return (1 - loss, 1 + loss) if self is Compression.TOP_K else (1.0,)
+
+
+ROUNDED = (Compression.BITS_8, Compression.BITS_4)
+OF_DILOCO = {Compression.NONE: 0, Compression.NATURAL: 1, Compression.TOP_K: 2} | dict.fromkeys(ROUNDED, 3)
 
 
 @dataclass(frozen=True)
@@ -121,8 +140,11 @@ def built_in(lengths: Sequence[int], delays: Sequence[int]) -> Iterator[Row]:
             yield from _without_outer_step(H)
         for tau in delays:
             if tau:  # a late average needs a short outer step
-                yield replace(_diloco(H, (float(f"{1 / (1 + tau):.2g}"), 0.0), tau, Compression.NONE), is_walked=True)
-            yield from (_diloco(H, outer, tau, compression) for compression in Compression for outer in OUTER)
+                short = float(f"{1 / (1 + tau):.2g}"), 0.0
+                for compression in (Compression.NONE, *ROUNDED):
+                    yield replace(_diloco(H, short, tau, compression), is_walked=True)
+            for compression in (Compression.NONE, *ROUNDED, Compression.TOP_K):
+                yield from (_diloco(H, outer, tau, compression) for outer in OUTER)
         if H > 1:
             yield from (_streaming(H, outer) for outer in OUTER)
 
@@ -130,14 +152,13 @@ def built_in(lengths: Sequence[int], delays: Sequence[int]) -> Iterator[Row]:
 def _without_outer_step(H: int) -> Iterator[Row]:
     if H > 1:
         yield from (Row(name, get_method(name), (("H", H),), H) for name in ("local_sgd", "scaffold"))
-    yield replace(_diloco(H, AVERAGING, 0, Compression.NATURAL), name="local_sgd", is_walked=True)
+    yield from (replace(_diloco(H, AVERAGING, 0, one), name="local_sgd", is_walked=True) for one in ROUNDED)
 
 
 def _diloco(H: int, outer: tuple[float, float], tau: int, compression: Compression) -> Row:
     alpha, beta = outer
-    compressed = list(Compression).index(compression)
     row = Row("diloco", get_method("diloco"), H=H, compression=compression, is_walked=False)
-    return row.having(H=H, alpha=alpha, beta=beta, tau=tau, compressed=compressed, adam=0)
+    return row.having(H=H, alpha=alpha, beta=beta, tau=tau, compressed=OF_DILOCO[compression], adam=0)
 
 
 def _streaming(H: int, outer: tuple[float, float]) -> Row:

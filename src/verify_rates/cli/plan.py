@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from pathlib import Path
 from types import ModuleType
@@ -13,7 +12,7 @@ from verify_rates.arguments.userfile import load_all
 from verify_rates.arguments.values import hyper, number, split
 from verify_rates.cli.common.measured import Measured, network, network_with_places
 from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NUMBER, PICTURE, Output
-from verify_rates.cli.common.output import _print_at_once, say
+from verify_rates.cli.common.output import say
 from verify_rates.cli.front import main
 from verify_rates.cli.times import NETWORK
 from verify_rates.errors import UsageError
@@ -23,10 +22,7 @@ from verify_rates.support.later import later
 from verify_rates.theory.symbolic.vectors.hints import in_shell
 
 with later():
-    from verify_rates.theory.choose import planner
-    from verify_rates.theory.choose._layout import as_text
-    from verify_rates.theory.choose.decision import decide
-    from verify_rates.theory.letters.units import model_bytes, number_bytes
+    from verify_rates.theory.choose import _door
 
 OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 
@@ -78,8 +74,9 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensitivity, files, as_json, **options):
     """Choose the method, local steps, compression and delay for a network.
 
-    Without METHOD it prints the share of the time spent computing, and up to three settings to try. They come from
-    proved rates of local SGD, SCAFFOLD and DiLoCo. The methods of a --from file join them.
+    Without METHOD it gives one answer: H, bits, overlap and outer step. Of the settings within 25 % of the best
+    guarantee, that one computes most. The guarantees are proved rates of local SGD, SCAFFOLD and DiLoCo, and the
+    methods of a --from file join them.
     With METHOD it finds the settings for which a claim about that method guarantees the shortest time.
 
     For example: plan --latency 80ms --bandwidth 1Gbit/s --size 1B:bf16 --compute 500ms --sigma2 1 --workers 8
@@ -96,13 +93,7 @@ def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensit
                 "--letter, --claim, --compressor and --sensitivity are about one method; name it, as in plan dd_ef_sgd."
             )
         options |= network_with_places(measured, latency=latency, bandwidth=bandwidth)
-        early = None if as_json else lambda shares: _print_at_once(as_text(shares.blocks()))
-        answer = decide(size=size, methods=_joining(joining, modules), early=early, **options)
-        if early:
-            if plot:
-                answer.plot(plot)
-            click.echo(in_shell(as_text(answer._comparison())))
-            return
+        answer = _door.plan(size=size, methods=_joining(joining, modules), **options)
     else:
         options |= network(measured, None, latency=latency, bandwidth=bandwidth)
         if joining or options.keys() & OF_THE_COMPARISON:
@@ -111,9 +102,7 @@ def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensit
             raise UsageError(
                 "the plan of one method needs --target, and takes its workers from --problem or --letter n=4."
             )
-        if size is not None:
-            options |= {"d": math.ceil(model_bytes(size) / number_bytes(size)), "dtype_bits": 8 * number_bytes(size)}
-        answer = planner.plan(method or "dd_ef_sgd", letters=hyper(letters), **options)
+        answer = _door.plan(method, size=size, letters=hyper(letters), **options)
     if plot:
         answer.plot(plot)
     click.echo(answer.to_json(indent=1) if as_json else in_shell(str(answer)))

@@ -19,8 +19,8 @@ from verify_rates.theory.choose.options import Decision, Option
 MAX_NAMED = 5  # kinds in the legend; the others are grey
 MARKERS = "os^vD"
 GREY = "0.75"
-SHOWN_RANGE = 8  # times the winner's time; slower rows would squeeze the good ones
-TITLE_WIDTH = 34  # characters that fit above a panel
+SHOWN_RANGE = 8  # times the least time; slower rows would squeeze the good ones
+TITLE_WIDTH = 100  # characters that fit above the panels
 MARGIN = 1.15  # above and below the times
 MULTIPLES = (1, 1.2, 1.5, 2, 3, 4, 6, 8)  # the ticks
 MESSAGE_COLOURS = ("0.1", "#8c510a", "#01665e", "#762a83", "#c51b7d")
@@ -29,17 +29,19 @@ Seconds = Callable[[Option], float | None]
 
 
 def decision_figure(decision: Decision, path: str | Path | None = None) -> Figure:
-    """The share of computing, guarantees and runs against H.  A star marks the winners."""
+    """The share of computing, guarantees and runs against H.  In each panel a star marks the answer."""
     named = _leading_kinds(decision)
     figure = new_figure(10, 4.2)
     panels = figure.subplots(1, 3 if decision.utilisation else 2)
     if decision.utilisation:
         _shares(panels[0], decision.utilisation)
-    _panel(panels[-2], decision, named, lambda option: option.guarantee, "Best guarantee")
-    _panel(panels[-1], decision, named, lambda option: option.run, "Fastest run on the small problem")
+        _star(panels[0], decision.answer.H, 100 * min(1, decision.inputs["compute"] / decision.answer.seconds_per_step))
+    _panel(panels[-2], decision, named, lambda option: option.guarantee, "Guarantee")
+    _panel(panels[-1], decision, named, lambda option: option.run, "Run on the small problem")
     handles = [Line2D([], [], color=f"C{k}", marker=MARKERS[k], label=no_formula(kind)) for k, kind in enumerate(named)]
     handles.append(Line2D([], [], color=GREY, marker=".", label="other methods"))
     figure.legend(handles=handles, loc="outside lower right", ncols=3, fontsize=9, frameon=False)
+    figure.suptitle(no_formula(textwrap.fill(f"\N{BLACK STAR} {decision._headline}", TITLE_WIDTH)), fontsize=11)
     save(figure, path, decision.inputs)
     return figure
 
@@ -62,7 +64,7 @@ def _shares(axes: Axes, utilisation: Utilisation) -> None:
             color=colours[exchange.message],
             label=exchange.message if exchange.overlaps else None,
         )
-    axes.set(ylim=(0, 104), ylabel="% of the time")
+    axes.set(ylim=(0, 107), ylabel="% of the time")
     axes.set_title("Time spent computing:\nsolid with overlap, dashed without", fontsize=10)
     axes.legend(fontsize=9, frameon=False)
     _over_lengths(axes, utilisation.lengths)
@@ -81,11 +83,12 @@ def _panel(axes: Axes, decision: Decision, named: Sequence[str], seconds: Second
         axes.set_title(f"{title}: none", fontsize=10)
         axes.set_axis_off()
         return
-    winner = ranked[0]
-    least = seconds(winner) or 0
-    shown = [option for option in ranked if (seconds(option) or 0) <= SHOWN_RANGE * least]
+    least, of_answer = seconds(ranked[0]) or 0, seconds(decision.answer)
+    shown = [option for option in ranked if (seconds(option) or 0) <= max(SHOWN_RANGE * least, of_answer or 0)]
     for kind in dict.fromkeys(option.kind for option in shown):
         by_length = {option.H: seconds(option) or 0 for option in reversed(shown) if option.kind == kind}
+        if of_answer and kind == decision.answer.kind:  # its line goes through the star
+            by_length[decision.answer.H] = of_answer
         lengths = sorted(by_length)
         times = [by_length[H] for H in lengths]
         if kind in named:
@@ -95,10 +98,15 @@ def _panel(axes: Axes, decision: Decision, named: Sequence[str], seconds: Second
     for option in shown:
         if option.method == "gd":
             axes.annotate("gd", (1, seconds(option) or 0), xytext=(5, 3), textcoords="offset points", fontsize=9)
-    axes.plot(winner.H, least, "*", markersize=20, color="gold", markeredgecolor="black", gid="winner", zorder=1.5)
+    if of_answer:
+        _star(axes, decision.answer.H, of_answer)
     _over_lengths(axes, sorted({option.H for option in shown}))
     axes.set(yscale="log", ylim=(least / MARGIN, MARGIN * (seconds(shown[-1]) or 0)), ylabel="time over the least one")
     axes.set_yticks([multiple * least for multiple in MULTIPLES if multiple * least < axes.get_ylim()[1]])
     axes.yaxis.set_major_formatter(lambda time, _: f"{time / least:.3g}x")
     axes.set_yticks([], minor=True)
-    axes.set_title(f"\N{BLACK STAR} {title}:\n{no_formula(textwrap.fill(winner.label, TITLE_WIDTH))}", fontsize=10)
+    axes.set_title(title if of_answer else f"{title}:\nthat of the answer did not reach the target", fontsize=10)
+
+
+def _star(axes: Axes, H: int, height: float) -> None:
+    axes.plot(H, height, "*", markersize=17, color="gold", markeredgecolor="black", gid="answer", zorder=3)

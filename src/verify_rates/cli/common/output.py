@@ -8,7 +8,7 @@ import os
 import stat
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, redirect_stdout, suppress
+from contextlib import contextmanager, redirect_stdout
 from pathlib import Path
 from typing import Any, TextIO
 
@@ -41,30 +41,13 @@ def say(sentence: str) -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
 
 
-class _HeldBack(io.StringIO):
-    """What will go into a pipe."""
-
-    def __init__(self, pipe: TextIO) -> None:
-        super().__init__()
-        self.pipe = pipe
-
-
-def _print_at_once(text: str) -> None:
-    """The first lines of an answer, before the slow work.  Files are still written if nobody reads them."""
-    if not isinstance(sys.stdout, _HeldBack):
-        click.echo(text)
-        return
-    with suppress(BrokenPipeError):
-        click.echo(text, file=sys.stdout.pipe)
-
-
 @contextmanager
 def _answer_after_files() -> Iterator[None]:
     """Hold back what goes into a pipe until the block ends.  The reader may leave after one line, as ``head`` does."""
     if not _is_pipe(sys.stdout):
         yield
         return
-    answer = _HeldBack(sys.stdout)
+    answer = io.StringIO()
     try:
         with redirect_stdout(answer):
             yield
