@@ -1,6 +1,6 @@
 """Write the gallery of methods into docs/gallery: each method's rule, its proved rate, and runs under that rate.
 
-A theorem for all parameters comes from its certificate in docs/complexities, which is checked and not searched again.
+A theorem for all parameters comes from its stored certificate, which is checked and not searched again.
 ``--check`` writes nothing, and compares the texts and their numbers with the stored ones.
 """
 
@@ -23,19 +23,14 @@ from PIL import Image
 import verify_rates as vr
 from verify_rates.guaranteed.curves import Guarantee
 from verify_rates.pages.compare import text_difference
-from verify_rates.proofs_check._checker.check import accepted
-from verify_rates.proofs_check.certificates import confirm
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.traced.latex import parameter_symbol
-from verify_rates.theory.letters.symbols import parse
-from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, Range
-from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.typeset.text import Display, Latex
 
 FOLDER = Path(__file__).resolve().parents[1] / "docs" / "gallery"
-CERTIFICATES = FOLDER.parent / "complexities"
+CERTIFICATES = "../../theory/lyapunov/_stored"
 PROBLEM = "quadratic(n=4, d=20, mu=0.1, sigma2=0.01, zeta2_star=0.01, radius=10)"
 SEEDS = 10
 SHOWN_DIGITS = 4
@@ -45,19 +40,6 @@ TOP_HALF = {"compressor": "topk:10"}
 RING = {"topology": "ring"}
 THUMBNAIL_WIDTH = 240  # pixels
 SWITCHES = re.compile(r"; the rule is that for .*(?=\.$)")  # the end of a rule's legend
-SHIFTED = (Parameter("s", Range.COMPLEMENT), Parameter("omega", Range.ODDS))  # terms have 1 - s and 1 + omega
-RELATIONS = {"<": "<", "<=": r"\le"}
-MEASURES = {"distance": r"\|\bar x_k - x^\star\|^2", "function_gap": r"f(\bar x_k) - f^\star"}
-ASSUMPTIONS = {  # by the field of a certificate's problem, and its value
-    ("functions", "smooth_strongly_convex"): r"every $f_i$ is $L$-smooth",
-    ("mu", "mu"): r"every $f_i$ is $\mu$-strongly convex",
-    ("n", "n"): r"there are $n$ workers, and $x^\star$ minimises $f = \frac1n \sum_i f_i$",
-    ("delta", "delta"): r"$\|\mathcal C(v) - v\|^2 \le (1 - \delta) \|v\|^2$",
-    ("omega", "omega"): r"$\mathcal C$ is unbiased, with $\mathbb E\|\mathcal C(v) - v\|^2 \le \omega \|v\|^2$",
-    ("mixing", "['-s', 's']"): "the mixing matrix is symmetric, and its other eigenvalues lie in $[-s, s]$",
-    ("sigma2", "sigma2"): r"gradients have [noise](../worst_cases.md#the-noise-model) of variance at most $\sigma^2$",
-    ("zeta2_star", "zeta2_star"): r"$\frac1n \sum_i \|\nabla f_i(x^\star)\|^2 \le \zeta_\star^2$",
-}
 
 
 @dataclass(frozen=True)
@@ -233,66 +215,24 @@ def _without_rule(latex: Latex, values: Sequence[str]) -> str:
     paragraphs = [block.markdown() for block in blocks]
     if paragraphs[0].startswith("Here"):
         del paragraphs[0]
-    opening = rf"**Theorem.** Run this rule with {listed(values)}, and stochastic gradients $\tilde\nabla f_i$."
+    settings = f"{listed(values)}, and " if values else ""
+    opening = rf"**Theorem.** Run this rule with {settings}stochastic gradients $\tilde\nabla f_i$."
     return "\n\n".join([opening, *paragraphs])
 
 
-def _terms(formula: str) -> list[Monomial]:
-    return monomials_of(parse(formula.replace("^", "**")), SHIFTED)
-
-
-def _sum(formula: str) -> str:
-    return " + ".join(term.latex() for term in _terms(formula))
-
-
-def _bound(certificate: Mapping) -> LetterBound:
-    def terms(multiples: Mapping[str, str]) -> list[Monomial]:
-        products = (term * factor(name) for name, multiple in multiples.items() for term in _terms(multiple))
-        return sorted((term.rounded_up() for term in products), key=lambda term: (term.power("gamma"), term.text()))
-
-    assert certificate["take"] == "last"
-    stated = certificate["bound"]
-    (progress,) = _terms(f"1 - ({stated['factor']})")
-    return LetterBound([], progress, certificate["lag"], terms(stated["start"]), terms(stated["floor"]))
-
-
-def _range(parameter: Mapping) -> str:
-    relation, low = parameter["low"]
-    text = f"{_sum(low) or 0} {RELATIONS[relation]} {in_latex(parameter['name'])}"
-    if not parameter["highs"]:
-        return f"${text}$"
-    (relation,) = {relation for relation, _ in parameter["highs"]}
-    highs = [_sum(high) for _, high in parameter["highs"]]
-    least = highs[0] if len(highs) == 1 else rf"\min\bigl\{{{', '.join(highs)}\bigr\}}"
-    return f"${text} {RELATIONS[relation]} {least}$"
-
-
 def _for_all_parameters(example: Example, rule: str) -> list[str]:
-    """The section with the theorem of the method's stored certificate, if it has one."""
-    path = CERTIFICATES / f"{example.method}.strong.json"
-    if not path.exists():
+    """The section with the method's stored theorem, if it has one."""
+    name = f"{example.method}.strong"
+    if name not in stored_names():
         return []
-    certificate = json.loads(path.read_text(encoding="utf-8"))
-    confirm(certificate)
-    hyper, measure = certificate["about"]["hyper"], MEASURES[certificate["about"]["measure"]]
-    fixed = [name for name, value in hyper.items() if value != name and _shows(rule, name)]
-    values = [f"${in_latex(name)} = {_sum(hyper[name])}$" for name in fixed]
-    region = listed([*values, *map(_range, certificate["parameters"])])
-    assumptions = [
-        ASSUMPTIONS[name, str(value)] for name, value in accepted(certificate).problem.items() if name != "L"
-    ]
-    bound = _bound(certificate)
-    start, *floor = bound.terms(latex=True)
-    unit = "rounds" if "H" in hyper else "steps"
+    theorem = stored_theorem(name)
+    fixed = (field for field, value in theorem.hyper.items() if str(value) != field and _shows(rule, field))
+    values = [f"${parameter_symbol(field)} = {theorem.written(theorem.hyper[field], latex=True)}$" for field in fixed]
     return [
         "## A theorem for all parameters",
-        f"**Theorem.** Run this rule with {region}. Assume:",
-        "\n".join(f"- {assumption}" for assumption in assumptions),
-        rf"Let $\bar x_k$ be the mean model after $k$ {unit}, and $D = \|\bar x_0 - x^\star\|^2$. "
-        rf"Then for all $k \ge {bound.first}$,",
-        Display([rf"\mathbb E\bigl[{measure}\bigr] &\le {start}", rf"&\quad + {' + '.join(floor)}."]).markdown(),
-        f"`verify-rates check-certificate` checks [its proof](../complexities/{path.name}). "
-        "The start is as below. A rate at given numbers allows longer steps, and is mostly sharper.",
+        _without_rule(theorem.latex(proof=False), values),
+        f"`verify-rates check-certificate` checks [its proof]({CERTIFICATES}/{name}.json). "
+        "A rate at given numbers allows longer steps, and is mostly sharper.",
     ]
 
 

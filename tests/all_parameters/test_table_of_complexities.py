@@ -1,26 +1,45 @@
-"""The manual's table of complexities rests on its stored certificates."""
+"""The stored theorems, and the manual's table of them."""
 
-import json
 import runpy
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from verify_rates.proofs_check.certificates import confirm
+import verify_rates as vr
+from verify_rates.guaranteed._laws import law_for
+from verify_rates.solvers.method import get_method
+from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem, stored_theorems
 
 TABLE = runpy.run_path(str(Path(__file__).parents[2] / "website" / "complexities.py"))
 
 
-def test_the_page_is_that_of_its_entries():
+@pytest.mark.slow
+def test_the_page_is_that_of_the_checked_certificates():
+    assert set(stored_names()) <= set(TABLE["NAMES"])
     assert TABLE["PAGE"].read_text() == TABLE["page"]()
 
 
-def test_the_entry_of_error_feedback_has_its_certificate():
-    certificate = json.loads((TABLE["FOLDER"] / "ef_sgd.nonconvex.json").read_text())
-    assert "0 < gamma <= delta/(4*L)" in confirm(certificate)
-    assert r"`ef_sgd` | $\frac{\delta}{4 L}$" in TABLE["page"]()
+def test_the_theorem_of_error_feedback():
+    assert stored_theorem("ef_sgd.nonconvex").region[-1] == "0 < gamma <= delta/(4 L)"
 
 
 @pytest.mark.slow
-def test_every_entry_has_a_certificate_of_its_method():
-    assert list(TABLE["faults"]()) == []
+def test_no_stored_theorem_has_a_number_for_local_steps_or_a_delay():
+    for name in stored_names():
+        hyper = stored_theorem(name).hyper
+        assert all(str(hyper.get(count, count)) in (count, "0") for count in ("H", "tau")), name
+
+
+def test_another_step_under_the_same_name_has_no_stored_theorem():
+    assert list(stored_theorems(get_method("local_sgd"), "nonconvex"))
+    impostor = replace(get_method("scaffold"), name="local_sgd")
+    assert not list(stored_theorems(impostor, "nonconvex"))
+    with pytest.raises(vr.Unsupported, match="no theorem in letters is stored"):
+        law_for(impostor, "nonconvex", seconds=0)
+
+
+@pytest.mark.parametrize(("method", "hyper"), [("scaffold", {"alpha": 2}), ("delayed_sgd", {"tau": 0})])
+def test_a_stored_theorem_is_not_used_outside_its_region(method, hyper):
+    with pytest.raises(vr.Unsupported):
+        law_for(method, "nonconvex", hyper, seconds=0)

@@ -116,7 +116,7 @@ def test_rounding_has_no_bias_and_at_most_its_variance(width):
     half_a_level = 0.5 / (2 ** (width - 1) - 1)
     hardest = np.tile(np.r_[1.0, np.full(31, half_a_level)], 2)
     sent = rounded(np.tile(hardest, (400, 1)), [np.random.default_rng(0)] * 400)
-    assert len(np.unique(sent)) == 3
+    assert set(np.unique(sent)) == {0, 2 * half_a_level, 1}
     assert sent[:, 1:32].mean() == pytest.approx(half_a_level, rel=0.05)
     variance = np.sum((sent - hardest) ** 2, axis=1).mean() / np.sum(hardest**2)
     assert rounded.constants(64)["omega"] / 10 < variance <= rounded.constants(64)["omega"]

@@ -274,7 +274,7 @@ def test_bad_input_gets_one_sentence_and_no_file(line, code, said, run):
 
 
 def test_the_certificate_of_a_theorem_for_all_parameters_is_refused(run):
-    Path("theorem.json").write_bytes((ROOT / "docs" / "complexities" / "gd.strong.json").read_bytes())
+    Path("theorem.json").write_bytes((ROOT / "theory" / "lyapunov" / "_stored" / "gd.strong.json").read_bytes())
     result = run("prove theorem.json")
     assert result.exit_code == 2 and "the certificate of a rate" in result.stderr
 

@@ -79,7 +79,7 @@ class InSeconds(Plain):
         is_shrinking = not self._step.xreplace({symbol("delta"): 0}).has(symbol("T_bw"))
 
         def of_step(network: Network, share: float = 1) -> float:
-            return network.seconds_per_step(self.law.method, self.law.sent(least | {"delta": share}))
+            return network.seconds_per_step(self.law.method, least | self.law.message(share))
 
         steps = np.asarray(self.law.steps_per_round(least)).item()
         sending = max(of_step(idle.replace(latency=0), share) / (share if is_shrinking else 1) for share in shares)

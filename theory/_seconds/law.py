@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -101,7 +101,7 @@ class Law:
 
     @property
     def letters(self) -> tuple[str, ...]:
-        """The constants that need a value."""
+        """The constants that need a value.  A hyper-parameter among them has the method's default otherwise."""
         return tuple(name for name in self._names if name not in (STEP_SIZE, ROUNDS, *self.settings))
 
     @property
@@ -109,18 +109,43 @@ class Law:
         """The hyper-parameters that are fixed at numbers."""
         return {name: _plain(value) for name, value in self.hyper.items() if sp.S(value).is_number}
 
+    def with_hyper(self, fixed: Mapping[str, float]) -> Law | None:
+        """The law at these hyper-parameters; None if it is about others."""
+        if any(name in self.numbers and not math.isclose(self.numbers[name], fixed[name]) for name in fixed):
+            return None
+        if not fixed.keys().isdisjoint(self.hyper.keys() - self.numbers.keys()):  # it ties them to another letter
+            return None
+        values = {name: sp.Rational(str(value)) for name, value in fixed.items()}
+        conditions = [renamed(one, values, others=sp.Symbol) for one in self.conditions]
+        if sp.false in conditions:
+            return None
+        return replace(
+            self,
+            bound=renamed(self.bound, values),
+            limit=renamed(self.limit, values),
+            hyper={name: renamed(value, values) for name, value in self.hyper.items()} | values,
+            conditions=tuple(one for one in conditions if one is not sp.true),
+        )
+
     def hyper_at(self, values: Values) -> dict[str, ArrayLike]:
         """The hyper-parameters that the law fixes, and those among the values."""
         given = {name: values[name] for name in self.method.hyper._fields if name in values}
         tied = {name: tie for name, tie in self.hyper.items() if not sp.S(tie).is_number}
-        return given | self.numbers | {name: float(_function(tie)(values)) for name, tie in tied.items()}
+        return (
+            given
+            | self.numbers
+            | {name: float(_function(tie, self.method.hyper._field_defaults)(values)) for name, tie in tied.items()}
+        )
 
     def sent(self, values: Values) -> dict[str, ArrayLike]:
         """All that bears on the seconds of a step, as :meth:`Network.seconds_per_step` takes it."""
+        return self.hyper_at(values) | self.message(values.get("delta", 1))
+
+    def message(self, delta: ArrayLike) -> dict[str, ArrayLike]:
+        """The compressor's own constant at this share."""
         if "delta" not in self.settings:
-            return self.hyper_at(values)
-        delta = np.asarray(values["delta"])
-        return self.hyper_at(values) | ({"omega": 1 / delta - 1} if self.unbiased else {"delta": delta})
+            return {}
+        return {"omega": 1 / np.asarray(delta) - 1} if self.unbiased else {"delta": delta}
 
     @cached_property
     def first(self) -> sp.Expr:
@@ -130,9 +155,12 @@ class Law:
 
     @cached_property
     def _functions(self) -> dict[str, Callable[[Values], np.ndarray]]:
-        holds = sp.And(*self.conditions)
-        named = {"bound": _without_cancelling(self.bound), "limit": self.limit, "first": self.first, "holds": holds}
-        return {name: _function(expression) for name, expression in named.items()}
+        named = {"bound": _without_cancelling(self.bound), "limit": self.limit, "first": self.first}
+        return {name: _function(one, self.method.hyper._field_defaults) for name, one in named.items()}
+
+    @cached_property
+    def _conditions(self) -> list[Callable[[Values], np.ndarray]]:
+        return [_function(one, self.method.hyper._field_defaults) for one in self.conditions]
 
     def bound_at(self, values: Values) -> np.ndarray:
         """The values include gamma and k."""
@@ -159,7 +187,9 @@ class Law:
             raise UsageError(f"the accuracy must be a positive number, not {eps}.")
         shape = np.broadcast_shapes(*(np.shape(values[name]) for name in values))
         limit = np.broadcast_to(self.limit_at(values), shape)
-        is_covered = self._functions["holds"](values) & np.isfinite(limit) & (limit > 0)
+        is_covered = np.isfinite(limit) & (limit > 0)
+        for holds in self._conditions:
+            is_covered = is_covered & holds(values)
         shares = np.linspace(0, 1, SIZES).reshape(-1, *[1] * len(shape))
         top, width = np.zeros(shape), float(OCTAVES)
         for _ in range(ZOOMS):
@@ -208,11 +238,12 @@ def _without_cancelling(bound: sp.Expr) -> sp.Expr:
     return bound.xreplace({power: sp.exp(power.exp * log1p(power.base - 1)) for power in powers})
 
 
-def _function(expression: sp.Basic) -> Callable[[Values], np.ndarray]:
+def _function(expression: sp.Basic, defaults: Values) -> Callable[[Values], np.ndarray]:
     letters = sorted(expression.free_symbols, key=str)
     function = sp.lambdify(letters, expression, [{"log1p": np.log1p}, "numpy"], dummify=True)
 
     def at(values: Values) -> np.ndarray:
+        values = {**defaults, **values}
         if missing := [letter.name for letter in letters if values.get(letter.name) is None]:
             raise UsageError(f"the bound needs a value of {', '.join(missing)}.")
         with np.errstate(all="ignore"):

@@ -78,6 +78,7 @@ class Sizes:
         """Terms whose largest is at least a constant share of the expression."""
         if expression.is_number:
             return [ONE] if expression else []
+        expression = _without_number(expression)
         if name := self._name(expression):
             return [factor(name)]
         if isinstance(expression, sp.Add | sp.Max):
@@ -91,6 +92,7 @@ class Sizes:
         raise _no_monomial(expression)
 
     def _above_inverse(self, expression: sp.Expr) -> list[Monomial]:
+        expression = _without_number(expression)
         if name := self._name(expression):
             return [factor(name, -1)]
         if isinstance(expression, sp.Min):
@@ -108,6 +110,11 @@ class Sizes:
             if isinstance(letter, sp.Symbol) and letter.name not in self.chosen:
                 return f"1 {sign} {letter.name}"
         return ""
+
+
+def _without_number(expression: sp.Expr) -> sp.Expr:
+    """SymPy multiplies a number into a sum, as in ``1/2 - s/2``."""
+    return expression.primitive()[1] if isinstance(expression, sp.Add) else expression
 
 
 def _no_monomial(expression: sp.Expr) -> Unsupported:

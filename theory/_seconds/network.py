@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -10,7 +11,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike
 
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.timeline._in_letters import SHARE, TimeLineInLetters, entries_of, in_letters
 from verify_rates.theory.timeline._lettered_round import BASE, LetteredRound, lettered_round
@@ -18,6 +19,8 @@ from verify_rates.theory.timeline.coins import expected_time
 from verify_rates.theory.timeline.line import timeline
 from verify_rates.theory.timeline.question import Question, asked
 
+NEEDED = ("compute", "latency", "bandwidth", "size")
+ARGUMENTS = inspect.signature(timeline).parameters.keys() - {"method", "hyper", "steps"}
 ROUNDING = 1e-12  # relative, of a share that was computed as k/d
 
 
@@ -30,7 +33,11 @@ class Network:
     """
 
     def __init__(self, **given: Any) -> None:
-        self.given = {name: value for name, value in given.items() if value is not None}
+        self.given = {"n" if name == "workers" else name: value for name, value in given.items() if value is not None}
+        for name in sorted(self.given.keys() - ARGUMENTS):
+            raise nearest(name, ARGUMENTS, "argument of a network")
+        if missing := [name for name in NEEDED if name not in self.given]:
+            raise UsageError(f"a network needs {', '.join(NEEDED)}; give {' and '.join(missing)} too.")
         asked("gd", **{name: value for name, value in self.given.items() if name != "collective"})
         self._rounds: dict[object, LetteredRound | None] = {}
 

@@ -56,8 +56,11 @@ class Order:
     @cached_property
     def known(self) -> list[Monomial]:
         """What is at most 1 among the constants.  An accuracy that gradient descent has at once is left out."""
-        known = [factor("n", -1), factor("mu") / factor("L"), factor("sampled") / factor("n"), self.unit**-1]
-        known += [factor(name) for name in ("p", "s", "delta") if name in self.law.letters]
+        known = [factor("n", -1), factor("mu") / factor("L"), self.unit**-1]
+        for condition in self.law.conditions:
+            if condition.rel_op != "==" and all(side.is_Symbol or side == 1 for side in condition.args):
+                (ratio,) = Sizes([], ()).above(condition.lts / condition.gts)
+                known += [ratio] * set(ratio.powers).isdisjoint(self.law.settings)
         for name in self.law.letters:
             known += [factor(f"1 - {name}"), factor(f"1 + {name}", -1)]
         return known

@@ -132,7 +132,9 @@ class Wording:
         if self.is_hidden:
             yield f"the order is reached by {equal(self.rule(latex))}, which hide the link"
         elif self.order.law.settings:
-            yield f"the order is reached by {equal(self.rule(latex))}, where {math('M')} is its maximum"
+            has_seconds = any(term.power(SECONDS) for terms in self.order.mildest.values() for term in terms)
+            maximum = f", where {math('M')} is the maximum in it" * has_seconds
+            yield f"the order is reached by {equal(self.rule(latex))}{maximum}"
             if self.order.hiding:
                 yield f"hiding the link by {equal(self._texts(self.order.hiding, latex))} does not always reach it"
         if self.plain:

@@ -6,7 +6,7 @@ import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Any, NamedTuple, TypeVar
 
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
@@ -367,9 +367,15 @@ def _with_downloads(q: Question, n: int | None) -> Question:
     """Let every average that is one transfer last as long as its download, unless only a server needs it."""
     if n is None or n <= 2 or not q.costs.sums_grow or AVERAGES.isdisjoint(q.words):
         return q
-    if "chance" not in q.words and not all(task.down for task in q.tasks):
+    neighbours = tuple(map(tuple, q.workers.neighbours))
+    if "chance" not in q.words and not _workers_need_averages(q.method, q.hyper, neighbours):
         return q
     return replace(q, workers=q.workers._replace(senders=n - 1))
+
+
+@lru_cache(maxsize=64)
+def _workers_need_averages(method: Method, hyper: Hyper, neighbours: tuple[tuple[int, ...], ...]) -> bool:
+    return all(task.down for task in periodic_tasks(method, hyper, Workers(neighbours)))
 
 
 def _matched(

@@ -15,7 +15,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement, symbol
 from verify_rates.theory.worst_case.question import Question
 
-__all__ = ["Accepted", "Data", "Measure", "checked", "conjectured", "read"]
+__all__ = ["Accepted", "Data", "Measure", "Refused", "checked", "conjectured", "read"]
 
 
 def checked(certificate: Data, method: str | Method | None, measure: Measure | None) -> tuple[Accepted, Question]:

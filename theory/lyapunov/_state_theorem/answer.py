@@ -9,6 +9,7 @@ from functools import cached_property
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, real
+from verify_rates.support.later import later
 from verify_rates.theory.formulas.formula import Standing
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import integer_of
 from verify_rates.theory.lyapunov._find_theorem.order import Found, search
@@ -24,6 +25,11 @@ from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered, require_round
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.typeset.text import Latex
+
+with later():  # they rest on this folder
+    from verify_rates.theory._seconds import answer as seconds_answer
+    from verify_rates.theory._seconds import proved
+    from verify_rates.theory._seconds.network import Network
 
 MAX_SECONDS = 60.0  # of CPU time
 
@@ -154,6 +160,14 @@ class RateFormula:
         if finding.sketch.round.keeps_sums or stated.said.every_H:
             return Latex.of([theorem])
         return Latex.of([theorem, proof_of_page(stated, finding.proof, finding.sketch)])
+
+    def in_seconds(self, **network: object) -> seconds_answer.InSeconds:
+        """The rounds times the seconds of a round, at the best step size, H, tau and delta.
+
+        The arguments are those of :func:`verify_rates.timeline`.  The result has the order with its regimes, the
+        settings that reach it, ``latex()``, and ``best(constants, eps)`` for the numbers.
+        """
+        return seconds_answer.InSeconds(proved.law_of_theorem(self._required), Network(**network))
 
     def _repr_markdown_(self) -> str | None:
         return self.latex(proof=False).markdown if self.ok else None

@@ -1,0 +1,79 @@
+"""The law of a method: its stored theorem, one that is searched, or the bound of a claim."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from verify_rates.errors import Unsupported, found
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory._seconds.claimed import law_of_claim
+from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory.claims import Claim, claims
+from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
+from verify_rates.theory.lyapunov._stored import CLASSES, stored_theorems
+from verify_rates.theory.lyapunov.rate import rate
+from verify_rates.theory.timeline.tasks.periods import constants, words_used
+
+ASKED = {"gamma": 0.005, "H": 2, "tau": 2}  # the search begins with a rate at these numbers
+OF_VARIANTS = {"delays", "sampled"}  # assumptions about runs with further options
+OF_WORDS = {"compress": {"compressor": {"delta": 0.5}}, "gossip": {"mixing": 0.5}}
+
+
+def law_for(
+    method: str | Method,
+    kind: str,
+    hyper: Mapping[str, float] | None = None,
+    claim: str | Claim | None = None,
+    seconds: float | None = None,
+) -> Law:
+    """The law for "strong" (strongly convex) or "nonconvex" functions.  Unsupported, with the reason, for none.
+
+    ``hyper`` fixes hyper-parameters.  A search takes at most so many CPU ``seconds``; with 0 there is none.
+
+    >>> law_for("local_sgd", "nonconvex").settings
+    ('H',)
+    """
+    method = get_method(method)
+    kind = found(kind, CLASSES, "kind of functions")
+    fixed = {name: value for name, value in (hyper or {}).items() if name != "gamma"}
+    constants(method, fixed)  # it refuses what the method does not take
+    if claim is not None:
+        return _of_claim(method, kind, fixed, claim)
+    for theorem in stored_theorems(method, kind):
+        if OF_VARIANTS.isdisjoint(theorem.problem) and (law := law_of_theorem(theorem).with_hyper(fixed)):
+            return law
+    if seconds == 0:
+        raise Unsupported(f"no theorem in letters is stored for {method.name} here")
+    return _searched(method, kind, fixed, seconds)
+
+
+def _of_claim(method: Method, kind: str, fixed: Mapping[str, float], claim: str | Claim) -> Law:
+    if isinstance(claim, str):
+        catalogue = claims()
+        claim = catalogue[found(claim, catalogue, "claim")]
+    law = law_of_claim(claim, method)
+    if kind == "nonconvex" and claim.setting.functions != "smooth":
+        raise Unsupported(f"the claim {claim.id} is about convex functions")
+    if (at_numbers := law.with_hyper(fixed)) is None:
+        raise Unsupported(f"the claim {claim.id} is about other hyper-parameters")
+    return at_numbers
+
+
+def _searched(method: Method, kind: str, fixed: Mapping[str, float], seconds: float | None) -> Law:
+    if "gamma" not in method.hyper._fields:
+        raise Unsupported(f"a theorem in letters needs a step size gamma, and {method.name} has none")
+    hyper = {name: value for name, value in ASKED.items() if name in method.hyper._fields} | dict(fixed)
+    problem = {"n": 4, "sigma2": 1, **CLASSES[kind]}
+    for word in words_used(method, constants(method, hyper)):
+        problem |= OF_WORDS.get(word, {})
+    at_numbers = rate(method, hyper, **problem)
+    if not at_numbers.ok:
+        raise Unsupported(f"{method.name} has no rate to begin with: {at_numbers.why}")
+    formula = at_numbers.formula(seconds)
+    if not (isinstance(formula, RateFormula) and formula.stated and formula.certificate):
+        raise Unsupported(f"no theorem in letters was proved for {method.name}: {formula.why}")
+    law = law_of_theorem(formula.stated).with_hyper(fixed)
+    if law is None:
+        raise Unsupported(f"the theorem of {method.name} leaves out these hyper-parameters")
+    return law
