@@ -87,7 +87,6 @@ from verify_rates.solvers.words import times as times
 from verify_rates.solvers.words import uneven_grad as uneven_grad
 from verify_rates.sweeps import sweep as sweep
 from verify_rates.theory.choose.options import Decision
-from verify_rates.theory.choose.planner import plan as plan
 from verify_rates.theory.choose.tune import Tuned
 from verify_rates.theory.claims import Claim as Claim
 from verify_rates.theory.claims import Setting as Setting
@@ -428,6 +427,34 @@ def neighbourhood(
     **problem: object,
 ) -> Neighbourhood:
     """How near to x* a method comes, and how fast, if ``mean_i ||grad f_i(x*)||^2 <= zeta2_star``."""
+
+def plan(
+    method: str | None = ...,
+    *,
+    compute: object,
+    latency: object = ...,
+    bandwidth: object = ...,
+    d: int = ...,
+    target: object = ...,
+    claim: object = ...,
+    problem: object = ...,
+    letters: object = ...,
+    compressor: str = ...,
+    over: object = ...,
+    dtype_bits: int = ...,
+    collective: str | None = ...,
+    size: object = ...,
+    n: int | None = ...,
+    places: object = ...,
+    mu: object = ...,
+    sigma2: object = ...,
+    zeta2_star: object = ...,
+    methods: object = ...,
+    progress: object = ...,
+    early: object = ...,
+    workers: object = ...,
+) -> Any:
+    """Choose the method, local steps, compression and delay for a network."""
 
 def potential(
     method: str | Method,

@@ -43,7 +43,7 @@ class HardWorld(World):
 
     def compress(self, v):
         if "omega" in self.compressor:
-            return v + math.sqrt(self.compressor["omega"]) * self._coin(v, 0.5) * v
+            return v + math.sqrt(self.compressor["omega"]) * self._coin(v, 0.5)[:, : v.shape[1]] * v
         towards = [-v, v, np.eye(2)[0] + 0 * v, np.eye(2)[0] - np.sign(self.offsets) + 0 * v][self.way]
         length = np.linalg.norm(v, axis=2, keepdims=True) / (np.linalg.norm(towards, axis=2, keepdims=True) + 1e-300)
         return v + math.sqrt(1 - self.compressor["delta"]) * length * towards
