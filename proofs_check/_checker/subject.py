@@ -163,5 +163,5 @@ def _outcomes(coins: list, steps: list[Script]) -> Outcomes:
     """Each outcome has an equal part of the steps."""
     probabilities = [fraction(p, "a probability") for p in coins]
     are_shares = all(p >= 0 for p in probabilities) and sum(probabilities) == 1
-    _need(are_shares, "the probabilities must not be negative, and have the sum 1")
+    _need(are_shares, "the probabilities must be at least 0, with the sum 1")
     return list(zip(probabilities, _parts(steps, len(coins)), strict=True))

@@ -6,6 +6,7 @@ The search works at L = 1, in variables between 0 and 1.  A certificate states f
 from __future__ import annotations
 
 import itertools
+import math
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -321,6 +322,8 @@ def question_for(
         return int(exact) if exact.is_Integer else Fraction(int(exact.p), int(exact.q))
 
     hyper = {name: number(value) for name, value in values.items()}
+    if "tau" in values and values["tau"].free_symbols:
+        hyper["tau"] = math.ceil(cast(Fraction, hyper["tau"]))
     of_problem = hyper.keys() - get_method(method).hyper._fields
     names = (*OF_THE_PROBLEM, *OF_THE_DOWNLINK, "mixing", "consensus")
     problem = {"zeta2_star": None, **assumed, **{name: hyper.pop(name) for name in names if name in of_problem}}

@@ -49,6 +49,10 @@ STEPS = {
     "poplar.1": 3,
     "poplar.2": 6,
     "poplar.3.repaired": 6,
+    "summed.drift": 8,
+    "summed.momentum": 11,
+    "summed.proximal": 5,
+    "in_flight": 10,
 }
 
 
@@ -142,6 +146,11 @@ BROKEN = [
     ("poplar.2", "level", "shares add up to the batch"),
     ("poplar.2", "gain", "equal shares"),
     ("poplar.3.repaired", "level", "shares add up to the batch"),
+    ("summed.drift", "share", "the mean over the steps"),
+    ("summed.momentum", "lead", "z + lead*m only adds up"),
+    ("summed.momentum", "gain", "the last momentum"),
+    ("summed.proximal", "loop", "its square"),
+    ("in_flight", "kappa", "a shift costs at most kappa"),
 ]
 
 

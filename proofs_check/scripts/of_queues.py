@@ -1,0 +1,52 @@
+"""The lemma by which the checker of rates takes a queue as one sum.  ``_checker/steps/queues.py`` states it.
+
+The proof is our own.  Round t has the weight r^-t.
+"""
+
+from __future__ import annotations
+
+import sympy as sp
+
+from verify_rates.proofs_check.scripts.lemmas import expectation, power_mean
+from verify_rates.proofs_check.scripts.proof import Proof, proof
+
+r, tau, weight = sp.symbols("r tau weight", positive=True)
+j, u, power, variance = sp.symbols("j u power variance", nonnegative=True)
+x, y, z, noise = sp.symbols("x y z noise", real=True)
+
+
+@proof("in_flight", "What is in flight is bounded by what was sent, in the sum over the rounds with the weights r^-t.")
+def in_flight(p: Proof) -> None:
+    p.assume(
+        "the queue and the potential p start at 0, the draws have the mean 0 given the past, and tau (1 - r) <= 1/4"
+    )
+    p.region[r] = 1 / (1 + u)
+    S, item, old_item, now, next_p, old_p, old_next_p = sp.symbols(
+        "S item old_item now next_p old_p old_next_p", real=True
+    )
+    of_w = S + now - old_p  # the sum of the last tau of w
+    moved = of_w + (item + next_p - now) - (old_item + old_next_p - old_p)
+    p.zero("the potentials cancel, by induction", (S + item - old_item) + next_p - old_next_p - moved)
+
+    bernoulli = power - (1 - j * (1 - r))  # power is r^j
+    p.implied("Bernoulli, by induction", r * power - (1 - (j + 1) * (1 - r)), by=[(r, bernoulli), (j, (1 - r) ** 2)])
+    kappa, third = p.constant("kappa", sp.Rational(4, 3)), sp.Rational(1, 3)
+    by = [(4 * third, bernoulli), (4 * third * (1 - r), tau - j), (third, 1 - 4 * tau * (1 - r))]
+    p.implied("a shift costs at most kappa", kappa * power - 1, by=by)
+    square = sp.Symbol("square", nonnegative=True)
+    later = weight / power * square  # it counts j rounds later
+    p.implied("one term of a shift", kappa * weight * square - later, by=[(later, kappa * power - 1)])
+
+    power_mean(p, "the squared sum of tau vectors")
+    p.zero(
+        "a draw is orthogonal to the earlier ones", expectation((y + noise) ** 2, {noise: variance}) - y**2 - variance
+    )
+    differences = [(1, x - y), (1, y - z), (1, z - x)]
+    p.implied("three parts", 3 * (x**2 + y**2 + z**2) - (x + y + z) ** 2, squares=differences)
+    p.zero(
+        "the squares of the sum cancel, by induction", r * weight * x**2 + weight * (y**2 - r * x**2) - weight * y**2
+    )
+
+    V, next_V, Z, slack, C = sp.symbols("V next_V Z slack C", real=True)
+    next_Z = r * Z + slack
+    p.implied("the storage is a term of V", r * (V + Z) + C - (next_V + next_Z), by=[(1, r * V + C - next_V - slack)])
