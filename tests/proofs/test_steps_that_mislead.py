@@ -117,7 +117,6 @@ def takes_a_share_called_drift(s, w, h, t):
     return Anchored(x=x, y=y)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("H", [1, 2])
 def test_a_parameter_called_drift_is_the_methods_own(H):
     theorem = vr.rate(takes_a_share_called_drift, {"gamma": 1e-4, "H": H}, **NONCONVEX).formula()

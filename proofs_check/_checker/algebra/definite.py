@@ -1,4 +1,9 @@
-"""Two shortcuts in integers for the large matrices of a long delay.  Fractions would spend their time on divisors."""
+"""Two shortcuts in integers for the large matrices of a long delay.  Fractions would spend their time on divisors.
+
+A sum of outer products is made over one common denominator.  And a matrix is definite if it stays so after more than
+all errors of a rounded elimination is taken from its diagonal.  That shows [[2, 1], [1, 2]].  It says nothing about
+[[1, 1], [1, 1]], which is left to the exact elimination.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Formulas as a certificate writes them: whole numbers, names, brackets, + - * / and ^ with a whole exponent."""
+"""Formulas as a certificate writes them: whole numbers, names, brackets, + - * / and ^ with a whole exponent.
+
+A text such as "gamma/(mu*n)" is parsed, and never run as code.  Its names stand for fractions or functions.
+"""
 
 from __future__ import annotations
 

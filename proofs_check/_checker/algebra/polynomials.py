@@ -1,6 +1,8 @@
 """Polynomials with whole coefficients in variables and their inverses, and Bernstein's test of their sign.
 
 A monomial is one whole number whose digits are its exponents, so that a product of monomials is a sum.
+On 0 <= v <= 1, each v^k (1 - v)^(n - k) is at least 0.  So is a polynomial with no negative coefficient in this basis,
+such as  1 - v + v^2 = (1 - v)^2 + v (1 - v) + v^2.  A higher n shows more.  The same holds for semidefinite matrices.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""The class of one function of a rate, from the tables of the checker of single certificates."""
+"""The class of one function of a rate, from the tables of the checker of single certificates.
+
+A class is known by inequalities between two points, with dx = x_i - x_j and dg = g_i - g_j.  For example, a cocoercive
+operator has  -<dg, dx> + |dg|^2/L <= 0.  These also say whether a point has one gradient, and one proximal point.
+"""
 
 from __future__ import annotations
 

@@ -13,6 +13,7 @@ which it is compared, and 2 for the operator at the argument without its noise. 
     gradient in norm i j    |g_i - g_j|^2 <= L^2 rho^2
 
 Here x_i - x_j is a combination of results that are bounded in the problem's norm, which gives its length rho.
+For example, a step along a sign vector has the length gamma in the max norm.  ``known.py`` has the inequalities.
 """
 
 from __future__ import annotations

@@ -7,6 +7,7 @@
 The last says ``sum c |v|^2 + sum c f(x) <= bound``, or ``==``, over the rows [c, v] of the squares and the rows
 [c, function, x] of the values.  A value counts from that at x*, or from the infimum.  It is the condition ``stated k``,
 or ``stated equal k`` with a multiplier of any sign, where k is the number of the call.
+For example, an inexact gradient is a free vector u, with the requirement |u - g|^2 - |g|^2/4 <= 0.
 """
 
 from __future__ import annotations
