@@ -45,8 +45,8 @@ class Clock:
     longest: int = MAX_PERIOD  # a period up to this length is read whole
     times: set[int] = field(default_factory=set)  # that were read
     graphs: dict[int, Graph] = field(default_factory=dict)  # that were seen, by their id
-    first: dict[int, int] = field(default_factory=dict)  # the earliest time of each of them
     deciding: set[str] = field(default_factory=set)  # the hyper-parameters on which all this depends
+    first: dict[int, int] = field(default_factory=dict)  # the earliest time of each graph
 
     @property
     def complete(self) -> bool:

@@ -14,6 +14,7 @@ import numpy as np
 from verify_rates.solvers.engine.compiler import machine
 from verify_rates.solvers.engine.compiler.instructions import Block, Buffer, Instruction, Translator
 from verify_rates.solvers.engine.plan import LINE, floats_to_next_line
+from verify_rates.solvers.kernels.world import address
 
 _TARGET_COLUMN = 1
 
@@ -22,7 +23,7 @@ class Code(NamedTuple):
     """What the machine runs for one job."""
 
     rows: np.ndarray  # (instructions, WIDTH)
-    entries: np.ndarray  # where the step and each measure begin
+    entries: np.ndarray  # where the step and each measure begin, and last the address of the machine
     registers: np.ndarray  # their first values
     spare: int  # entries of a trial's spare memory
 
@@ -41,6 +42,7 @@ def assemble(translator: Translator, functions: Sequence[Block | None]) -> Code:
         entries.append(machine.WIDTH * len(assembler.rows))
         if block:
             assembler.write(block)
+    entries.append(address(machine.execute, machine.EXECUTE))
     rows = np.array(assembler.rows, np.int64).reshape(-1, machine.WIDTH)
     return Code(rows, np.array(entries, np.int64), np.array(translator.registers), assembler.spare)
 

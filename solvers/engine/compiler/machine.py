@@ -57,6 +57,9 @@ OTHER_WORD = types.void(WORLD, VECTOR, VECTOR, VECTOR, types.float64, types.floa
 OTHER_FUNCTION = types.float64(types.float64, types.float64)
 
 
+EXECUTE = types.float64(VECTOR, WORLD, VECTOR, types.int64)  # (state, world, hyper row, first instruction)
+
+
 class MissingItem(Exception):
     """A step has read beyond a queue.  The register MISSING_INDEX holds the index."""
 
@@ -69,6 +72,12 @@ def _call_word(context, function, w, out, a, b, alpha, beta):
 @intrinsic
 def _call_function(context, function, alpha, beta):
     return calling(OTHER_FUNCTION)
+
+
+@intrinsic
+def _call_execute(context, function, state, w, hyper, at):
+    """By its address, or the step and the measure would each compile it again."""
+    return calling(EXECUTE)
 
 
 _loop = kept(error_model="numpy", _nrt=False)
@@ -328,8 +337,8 @@ def _start(place, state_end):
     return place + state_end if place < 0 else place
 
 
-@_loop
-def _execute(state, w, hyper, at):
+@kept(EXECUTE, error_model="numpy", _nrt=False)
+def execute(state, w, hyper, at):
     """Run from the instruction that begins at ``at``, and return the register alpha of its END."""
     code, registers, spare = w.code, w.registers, w.spare
     state_end = (place_of(state) - place_of(spare)) // state.itemsize + state.size
@@ -380,7 +389,7 @@ def _execute(state, w, hyper, at):
 @kept(STEP, error_model="numpy")
 def step(state, w, hyper):
     """The driver's step."""
-    _execute(state, w, hyper, w.entries[0])
+    _call_execute(w.entries[-1], state, w, hyper, w.entries[0])
     for k in range(0, w.plain.size, 2):
         if not finite(shaped(state, w.plain[k], (w.plain[k + 1],))):
             return False
@@ -390,4 +399,4 @@ def step(state, w, hyper):
 @kept(MEASURE, error_model="numpy")
 def measure(state, w, hyper):
     """The driver's measure number ``w.which``."""
-    return _execute(state, w, hyper, w.entries[1 + w.which])
+    return _call_execute(w.entries[-1], state, w, hyper, w.entries[1 + w.which])
