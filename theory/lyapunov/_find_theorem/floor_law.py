@@ -43,6 +43,7 @@ SETTLED = 4  # prices that are off by less than this factor are good enough
 DEEPEST = 9  # a variable is 2^-depth
 SHALLOWER = 5  # if doubles fail at that depth
 STRIDE = 2.7
+ROOMS = (2.0**8, 2.0**16)  # by which a part may grow in one stride
 HARDNESS = 2  # on the way, the parts may grow by this power of every share
 LEAST_SOLVED = 0.6  # the share of the points that a fit needs
 POWERS_OF_STEP = range(4)
@@ -136,6 +137,18 @@ def _tour(count: int, deepest: int) -> Iterator[np.ndarray]:
         yield from np.linspace(first, last, 1 + math.ceil(np.abs(last - first).max() / STRIDE))[1:]
 
 
+def _roomy_centre(
+    family: Family, parts: Sequence[Part], point: Sequence[fmpq], near: Centre, before: np.ndarray
+) -> Centre:
+    """With parts well above those of the point ``before``.  From far larger ones, doubles miss the least."""
+    for room in ROOMS:
+        with suppress(NoProof):
+            return family.centre(
+                point, near, fixed={one.unknown: room * x for one, x in zip(parts, before, strict=True)}
+            )
+    return family.centre(point, near)
+
+
 def _least(
     family: Family, parts: Sequence[Part], point: Sequence[fmpq], near: Centre, before: np.ndarray
 ) -> np.ndarray:
@@ -199,11 +212,13 @@ def floor_terms(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None = None
     near = family.walk([1] * family.count)
     logs, values, are_short = [], [], []
     least = np.ones(len(parts))
+    with suppress(NoProof):
+        least = _least(family, parts, [fmpq(1, 2)] * family.count, near, least)
     tour = list(_tour(family.count, deepest))
     for depths in tour:
         point = [dyadic(-depth) for depth in depths / [1, *powers]]
         try:
-            near = family.centre(point, near)
+            near = family.straightened(_roomy_centre(family, parts, point, near, least))
             least = _least(family, parts, point, near, least)
         except NoProof:
             continue

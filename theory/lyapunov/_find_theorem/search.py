@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import logging
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -28,6 +29,7 @@ from verify_rates.theory.symbolic._scripts.script import Word
 DIVISORS = (1, 2, 4, 8)  # of the conjectured limit
 SHARE_OF_PROOF = 0.6  # of the time that is left; another sketch may need the rest
 CHECKED = "the independent checker accepted its certificate, in exact arithmetic"
+_log = logging.getLogger(__name__)
 
 
 class Clock:
@@ -75,6 +77,7 @@ def with_roots(sketch: Sketch, limits: Sequence[sp.Expr]) -> Sketch:
 def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Finding:
     """The conjecture with its proof, or with the reason why it has none.  NoProofAtPoint if it does not even fit."""
     clock.report("proving a conjecture for all parameters")
+    _log.debug("%s if gamma <= %s", finding.statement.floor, finding.statement.limits)
     seconds = share * clock.left
     try:
         with time_limit(seconds):
@@ -96,11 +99,13 @@ def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Fi
 
 def finding_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Finding:
     """With the parameters of this sketch.  NoProof or OutOfTime if there is not even a conjecture."""
+    _log.debug("in %s", [one.name for one in sketch.scaled])
     with time_limit(clock.left):
         clock.report("searching for the longest step")
         law = Steps(sketch, like=like.law if like else None).law()
         limits = (law.limit(sketch),)
         sketch = with_roots(sketch, limits)
+        _log.debug("%s", law)
         clock.report("fitting the floor")
         terms = floor_terms(sketch, law, like.terms if like else None)
     return decided(Finding(sketch, law, terms, conjecture(sketch, limits, terms), ""), clock)
@@ -133,6 +138,7 @@ def _findings(first: Sketch, clock: Clock) -> Iterator[Finding | NoProof]:
                 tried.append(sketch)
                 yield finding_for(sketch, clock)
         except NoProof as why:
+            _log.debug("%s", why)
             yield why
         except Unsupported as why:
             yield NoProof(f"not supported: {why}")

@@ -110,7 +110,8 @@ class Steps:
     def works(self, step: float, point: Sequence[Fraction]) -> bool:
         """At this point of the scaled parameters' box."""
         try:
-            self._near = self.family.centre([dyadic(step - self.unit), *map(rational, point)], self._near)
+            centre = self.family.centre([dyadic(step - self.unit), *map(rational, point)], self._near)
+            self._near = self.family.straightened(centre)
         except NoProof:
             return False
         return True

@@ -10,6 +10,7 @@ import itertools
 import math
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 import numpy as np
@@ -50,7 +51,9 @@ WARM_STEPS = 40
 PARALLEL = 0.8  # the squared cosine from which two columns count as parallel
 LEAST_GAIN = 0.7  # of an exchange, in bits of the slack's condition
 DEEP, SHALLOW = 10, 4  # a variable is 2^-depth
+SHARES_OF_DEPTH = (1, 0.7, 0.5)
 MAX_STRAIGHTENINGS = 4
+CROOKED = 1e-4  # the least eigenvalue of a slack with a unit diagonal, below which doubles lose too many digits
 BEYOND = fmpq(9, 8)  # a step so much longer than the limit must have a proof at numbers
 
 
@@ -187,7 +190,9 @@ class Family:
 
     # --- centres -----------------------------------------------------------------------------------------------------
 
-    def _equations_at(self, point: Sequence[fmpq], free: Collection[Unknown]) -> Iterator[Row]:
+    def _equations_at(
+        self, point: Sequence[fmpq], free: Collection[Unknown], fixed: Mapping[Unknown, float]
+    ) -> Iterator[Row]:
         for linear in self.equations:
             row: Row = defaultdict(fmpq)
             for (unknown, exponents), c in linear.items():
@@ -195,7 +200,7 @@ class Family:
             yield row
         for unknown, guess in self.system.guesses.items():
             if unknown in self._numbers and unknown not in free:
-                value = self.room if unknown.role is Role.SHARE else ROOM * guess
+                value = fixed.get(unknown, self.room if unknown.role is Role.SHARE else ROOM * guess)
                 yield {unknown: fmpq(1), UNIT: -fmpq(*value.as_integer_ratio())}
 
     def centre(
@@ -204,10 +209,14 @@ class Family:
         near: Centre | None = None,
         relaxed: float = 0.0,
         prices: Mapping[Unknown, float] | None = None,
+        fixed: Mapping[Unknown, float] | None = None,
     ) -> Centre:
-        """NoProof if there is no interior here.  Constants with ``prices`` are free, and their cost is least."""
+        """NoProof if there is no interior here.
+
+        Constants with ``prices`` are free, and their cost is least.  The others are ``fixed``, or else generous.
+        """
         sizes = dict(zip(self.unknowns, near.sizes, strict=False)) if near else None
-        _, free, basis = solutions(self.unknowns, self._equations_at(point, prices or ()), sizes)
+        _, free, basis = solutions(self.unknowns, self._equations_at(point, prices or (), fixed or {}), sizes)
         cost = np.dot(list(prices.values()), basis[[self._numbers[one] for one in prices], :-1]) if prices else None
         logs = np.log2([float(x) for x in point])
         blocks = self._blocks_at(logs, basis)
@@ -309,32 +318,67 @@ class Family:
         piece.exchange(i, row | {i: {back: 1 / lead}})
         return True
 
+    def _straighten_piece(self, piece: Piece, roots: list[np.ndarray], centres: Sequence[Centre]) -> bool:
+        """Returns whether it has changed.  The ``roots`` follow it."""
+        exchanges = 0
+        while exchanges < 3 * (len(piece.alive) - 1) and self._improve(piece, roots, centres):
+            exchanges += 1
+        return exchanges > 0
+
     def _straighten(self, centres: Sequence[Centre]) -> bool:
         """Exchange columns for vectors of the reading.  Returns whether any were."""
         has_changed = False
         for k, piece in enumerate(self.live):
-            roots = [centre.root(k) for centre in centres]
-            for _ in range(3 * len(piece.alive) - 3):
-                if not self._improve(piece, roots, centres):
-                    break
-                has_changed = True
+            if len(piece.alive) > 1:
+                has_changed |= self._straighten_piece(piece, [centre.root(k) for centre in centres], centres)
         if has_changed:
             self._tidy()
         return has_changed
 
+    def straightened(self, centre: Centre) -> Centre:
+        """The same centre after exchanges in its crooked pieces.  Other centres are then of no use."""
+        slacks = centre.iterate.slacks()
+        lengths = np.sqrt(np.diagonal(slacks, axis1=1, axis2=2))
+        least = np.linalg.eigvalsh(slacks / lengths[:, :, None] / lengths[:, None, :])[:, 0]
+        scalings = centre.iterate.scalings.copy()
+        shape = list(self._orders), list(self.unknowns)
+        has_changed = False
+        for k in np.flatnonzero(least < CROOKED):
+            root, order = centre.root(k), self._orders[k]
+            has_changed |= self._straighten_piece(self.live[k], [root], [centre])
+            scalings[k, :order, :order] = root * np.sqrt(centre.iterate.values[k, :order, None])
+        if has_changed:
+            self._tidy()
+        if shape != (self._orders, self.unknowns):
+            return self.walk([max(1, round(-log)) for log in centre.logs])
+        return centre._replace(iterate=centre.iterate._replace(scalings=scalings))
+
+    def _reachable(self, depths: Sequence[int]) -> tuple[list[int], Centre]:
+        """The centre at these depths, or at a share of them if doubles fail there.  Cuts multiply the depths."""
+        *deeper, last = ([math.ceil(share * depth) for depth in depths] for share in SHARES_OF_DEPTH)
+        for own in deeper:
+            with suppress(NoProofAtPoint):
+                centre = self.walk(own)
+                self.centre(_at([depth + 1 for depth in own]), centre)  # the slopes need its neighbours
+                return own, centre
+        return last, self.walk(last)
+
+    def _slopes(self, depths: Sequence[int], centre: Centre) -> np.ndarray:
+        """Of all sizes in each variable, from the neighbours with half its value."""
+        sizes = []
+        for variable in range(self.count):
+            neighbour = [depth + (k == variable) for k, depth in enumerate(depths)]
+            sizes.append(self.centre(_at(neighbour), centre).all_sizes())
+        return np.log2(centre.all_sizes() / np.array(sizes)).T
+
     def scales(self) -> Scales:
         """Where all variables are small, and where one is much smaller than the others."""
-        depths = [[DEEP if k == j else SHALLOW for k in range(self.count)] for j in range(self.count)]
+        wanted = [[DEEP if k == j else SHALLOW for k in range(self.count)] for j in range(self.count)]
         if self.count > 1:
-            depths.insert(0, [(DEEP + SHALLOW) // 2 + (self.count == 2)] * self.count)
-        centres = list(map(self.walk, depths))
+            wanted.insert(0, [(DEEP + SHALLOW) // 2 + (self.count == 2)] * self.count)
+        points = list(map(self._reachable, wanted))
         for _ in range(MAX_STRAIGHTENINGS):
-            if not self._straighten(centres):
+            if not self._straighten([centre for _, centre in points]):
                 break
-            centres = list(map(self.walk, depths))
-        slopes = []
-        for depth, centre in zip(depths, centres, strict=True):
-            deeper = ([k + (i == j) for i, k in enumerate(depth)] for j in range(self.count))
-            sizes = [self.centre(_at(point), centre).all_sizes() for point in deeper]
-            slopes.append(np.log2(centre.all_sizes() / np.array(sizes)).T)
-        return Scales(np.array(depths), np.array(slopes))
+            points = list(map(self._reachable, wanted))
+        return Scales(np.array([depths for depths, _ in points]), np.array([self._slopes(*one) for one in points]))
