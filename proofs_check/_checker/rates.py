@@ -134,7 +134,7 @@ class Rate(Subject):
         self, run: Run, places: Sequence[Vector], steps: list[Script], probability: Fraction
     ) -> Sequence[Vector]:
         """Run one outcome, and subtract what it adds to a mean."""
-        measured = {"last": 0, "mean": 1, "mean_of_steps": len(steps)}[self.take]
+        measured = {"last": 0, "mean": 1, "mean_of_steps": 0 if self.inside else len(steps)}[self.take]
         first = len(steps) + 1 - measured if self.lag else 0
         before = places
         for t in range(len(steps) + 1):
@@ -143,6 +143,8 @@ class Rate(Subject):
                 self._measured(run, move if self.of_move else places, -probability / measured)
             if t < len(steps):
                 places, _ = run.run(steps[t], places, is_step=True)
+        if self.inside:
+            self._measured(run, run.run(self.inside, before)[0], -probability)
         run.end_round()
         return places
 

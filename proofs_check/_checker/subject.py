@@ -66,6 +66,9 @@ class Subject:
         self._read_rounds(data)
         self._read_lag(data)
         self._read_measure(data)
+        self.inside: Script | None = None  # the state at a random step of a summed round
+        if self.summed and self.take == "mean_of_steps":
+            self.inside = self.summed.inside(self.measure, self.lag)
 
     def _read_steps(self, data: dict) -> None:
         kind = kind_of(data)

@@ -4,6 +4,7 @@ import json
 import random
 from dataclasses import replace
 from fractions import Fraction
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
@@ -31,9 +32,10 @@ ROUNDS = ", after whole rounds"
 SCOPES = {
     "acco.3.per_worker": "",
     "beznosikov_2020.cgd": " with mu > 0",
-    "deco.5.per_worker": " at tau = 1, 2 and 4",
+    "dpsgd.1": ", where C = 6.5 will do",
     "gorbunov_2020.dcgd": "",
-    "khaled_2019.cor1": f" {AT_H}{ROUNDS}",
+    "khaled_2019.cor1": ROUNDS,
+    "khaled_2020.thm2": f" {AT_H}{ROUNDS}",
     "dpsgd.2.per_worker": "",
     "lian_2017.thm1": "",
     "matcha.6": " with symmetric mixing matrices that each meet rho",
@@ -100,6 +102,9 @@ NOT_IMPLIED = {
     "a longer step for a large omega": changed("gorbunov_2020.dcgd", when=("gamma*L*(1+omega/n) <= 1", "mu > 0")),
     "a denominator of any sign": changed("lian_2017.thm1", when=("b > 0", "rho < 1")),
     "shorter runs": changed("khaled_2019.cor1", when=("H <= 2*sqrt(N/n)",)),
+    "a drift that grows less with H": changed("khaled_2019.thm1", "H**2", "H"),
+    "a step that falls less with H": changed("khaled_2019.thm1", when=("gamma <= 1/(4*L*sqrt(H))",)),
+    "noise that falls with H": changed("khaled_2020.thm5", "20*gamma/n", "20*gamma/(n*H)"),
     "G2 that pays for too little": changed("yu_2019a.thm1", "4*gamma**2", "3.9*gamma**2"),
     "a definition that is negative": changed(
         DECO, "4*F0", "(4 + u - Max(u, 0))*F0", lets={**claims()[DECO].lets, "u": "-1"}
@@ -115,14 +120,26 @@ IMPLIED = {
 }
 
 
+def quick_scope(claim):
+    """By the certificates that are quickest to check."""
+    if claim.id == DECO:
+        return scope_of(claim, Source({"tau1": Path(__file__).parents[1] / "data" / "deco_5_at_one_delay.json"}))
+    return kept_scope(claim, ("H2", "every_H", "all"))
+
+
+@pytest.mark.parametrize("name", sorted({claim.id for claim in NOT_IMPLIED.values()}))
+def test_the_unchanged_claims_are_proved(name):
+    assert quick_scope(claims()[name])
+
+
 @pytest.mark.parametrize("name", NOT_IMPLIED)
 def test_a_kept_theorem_does_not_prove_another_claim(name):
-    assert kept_scope(NOT_IMPLIED[name], ("H2", "tau1", "all")) is None
+    assert quick_scope(NOT_IMPLIED[name]) is None
 
 
 @pytest.mark.parametrize("name", IMPLIED)
 def test_a_kept_theorem_proves_a_weaker_claim(name):
-    assert kept_scope(IMPLIED[name], ("H2", "tau1"))
+    assert quick_scope(IMPLIED[name])
 
 
 def test_a_claim_is_not_given_a_shared_minimiser():
@@ -160,6 +177,11 @@ def test_a_theorem_for_every_delay_leaves_out_no_delay_unsaid():
     assert kept_scope(replace(claim, when=(*claim.when, "tau >= 1")), "every_tau").is_whole
     assert kept_scope(changed(claim.id, "tau*sigma2", "sigma2"), "every_tau") is None
     assert kept_scope(changed(claim.id, lets={"gamma": "c/(4*L*Max(1, sqrt(tau)))"}), "every_tau") is None
+
+
+@pytest.mark.slow
+def test_the_bound_of_deco_holds_for_every_delay():
+    assert kept_scope(claims()[DECO])[:2] == ("for all parameters", True)
 
 
 def test_half_of_a_region_is_no_proof():

@@ -13,9 +13,9 @@ Each has a vector u, which is x_J - x_0 or that field, and the condition
 
 For local SGD the round becomes  x - gamma H local_grad,  with  |u|^2 <= (1 - 1/H) T(-gamma H, 0).
 
-Hypotheses of all three lemmas.  Each is tested where its name stands in the code.
+Hypotheses of all lemmas.  Each is tested where its name stands in the code.
 
-    equal rounds   All rounds are these two steps, from the usual start, and are measured at their ends.
+    equal rounds   All rounds are these two steps, from the usual start.  Only Lemma 4 measures inside them.
     smooth         The workers' functions are L-smooth.
     one gradient   A local step makes one call, a gradient of the worker's function.  The last step begins with it.
     local          A local step is linear in the worker's own fields.  Of a field that it shares, it reads the mean.
@@ -36,6 +36,14 @@ Lemma 3, "proximal drift" (only m moves).  Step j has the weight r^(H-1-j), J fo
 takes the place of H.  Let S be the largest |x_j - x_0|, and t = |b| L.  With g(x_0) for all gradients, x_j - x_0
 has the size sqrt(T) at most.  Smoothness costs t S for that, and t S for the way from g(x_0) to g(x_J).  So
 S <= sqrt(T) + 2 t S, and (1 - 8 t^2) S^2 <= 2 T.
+
+Lemma 4, "inside" (a mean over all steps, with Lemma 1 or 2).  Its own hypothesis:
+
+    one model      The gradient is taken at one field x, the measure reads no other field, and the lag is 0.
+
+Let K be a further random index below H, the same for all workers, and independent of all else.  Then the mean of the
+measure over the H states of a round is its expectation at x_0 + u, where u = x_K - x_0.  K has the law of J, so u meets
+the drift condition of x_J - x_0.  It may depend on the worker's noise, as the vector of a local_rest does.
 
 ``scripts/of_summed_rounds.py`` proves the steps of these.
 """
@@ -71,7 +79,7 @@ def summed_round(data: dict, problem: Problem, steps: Sequence[Script]) -> Summe
     H, share = (fraction(number, "summed") for number in _list(data["summed"], "summed", 2))
     _need(H.denominator == 1 and 1 <= H <= MAX_H and share >= 1 - 1 / H, "summed has H, and 1 - 1/H or more")  # share
     are_equal = len(steps) == 2 and data.keys().isdisjoint({"coins", "choices", "first", "initial"})  # equal rounds
-    _need(are_equal and data["take"] != "mean_of_steps", "summed rounds are all equal, and are measured at their ends")
+    _need(are_equal, "summed rounds are all equal")
     _need(problem.classes[OWN].name in SMOOTH, "summed rounds need a smooth class")  # smooth
     return Summed(steps, data["start"], H, share)
 
@@ -120,6 +128,18 @@ class Summed:
         self.script = copy.copy(last)
         self.script.calls = calls + [call._replace(argument=self._rewritten(call.argument)) for call in last.calls[1:]]
         self.script.vectors = list(map(self._rewritten, last.vectors))
+
+    def inside(self, measure: Script, lag: int) -> Script:
+        """Lemma 4: the state at a random step, from that at the start of the round.  It runs after ``script``."""
+        x, rest = min(self.point, default=0), self.G
+        read = {k for v in measure.inputs for side in v for k in side if 0 < k < self.G}
+        is_one_model = self.point == {x: 1} and read <= {x} and not lag  # one model
+        _need(is_one_model and self.lemma != "proximal drift", "this summed round is measured only at its ends")
+        inside = copy.copy(self.script)
+        inside.calls = [self.script.calls[0]._replace(word="local_rest")]
+        forms = [dict.fromkeys((k, rest) if k == x else (k,), Fraction(1)) for k in range(1, self.G)]
+        inside.vectors = [(form, form) for form in forms]
+        return inside
 
     def _read_local_step(self, local: Script, last: Script, start: Sequence[int]) -> None:
         point, rows = local.calls[0].argument, dict(enumerate(local.vectors, 1))

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from decimal import ROUND_CEILING, Context
 from fractions import Fraction
-from typing import cast
+from typing import NamedTuple, cast
 
 import numpy as np
 import sympy as sp
@@ -29,6 +29,8 @@ DIGITS = 3
 ROUNDING = 1e-6  # relative, of a root in doubles
 WIDENINGS = (1, 1.02, 1.1, 1.3)  # of a fitted limit, until it is shown to be one
 FAR_ABOVE = 1000  # a product of powers that needs so many times the constant of its factors is no fit
+CURVED = 1.2  # a monomial that is so many times too long at a corner gets a divisor
+HEIGHT_STEPS = 8  # its values there are multiples of one over this
 N = symbol("n")
 
 
@@ -79,17 +81,26 @@ def _simplified(part: Part, bound: Bound, has_slope: bool) -> Bound:
 
 
 def _limits(part: Part) -> Iterator[tuple[sp.Expr, ...]]:
-    """Monomials above the claim's limit.  Then the claim's own limits, without those that are never the least."""
+    """Monomials above the claim's limit.  Then a closer fit, or the claim's own limits that may be the least."""
+    is_curved = any(sp.degree(value, GAMMA) > 1 for value, _ in part.polynomials)
     with suppress(Refused):
-        fitted = [next(filter(part.allows_only_steps_up_to, widened), None) for widened in _monomials(part)]
-        if fitted and None not in fitted:
-            yield tuple(fitted)
-    if any(sp.degree(value, GAMMA) > 1 for value, _ in part.polynomials):
+        if fit := _fit(part):
+            monomials = [_widened(fit.constant(powers), fit.shape(powers)) for powers in fit.factors]
+            yield from _shown(part, monomials)
+            yield from _shown(part, [_curved(fit)] if is_curved else [])
+    if is_curved:
         return
     signs = Signs(part.parameters)
     own = part.limits
     if least := [one for one in own if not any(other != one and signs.is_nonnegative(one - other) for other in own)]:
         yield tuple(least)
+
+
+def _shown(part: Part, candidates: Sequence[Sequence[sp.Expr]]) -> Iterator[tuple[sp.Expr, ...]]:
+    """The first of each list that is shown to be a limit, if each has one."""
+    limits = tuple(next(filter(part.allows_only_steps_up_to, widened), None) for widened in candidates)
+    if limits and None not in limits:
+        yield limits
 
 
 def _longest_step(polynomials: Sequence[Sequence[sp.Expr]], values: Mapping[str, Fraction]) -> float:
@@ -101,12 +112,39 @@ def _longest_step(polynomials: Sequence[Sequence[sp.Expr]], values: Mapping[str,
     return min((root for root in real if root > 0), default=math.inf)
 
 
-def _monomials(part: Part) -> Iterator[list[sp.Expr]]:
-    """Each with wider and wider constants.  There is one, or one for each parameter if their minimum fits better."""
+Point = tuple[Fraction, ...]  # the shares of some parameters
+
+
+class _Fit(NamedTuple):
+    """The longest steps that the conditions allow at some points, and the powers with which they vanish."""
+
+    used: list[Parameter]
+    powers: list[int]
+    steps: dict[Point, float]
+
+    def shape(self, powers: Sequence[int]) -> sp.Expr:
+        return sp.Mul(*(one.share**power for one, power in zip(self.used, powers, strict=True)))
+
+    def constants(self, powers: Sequence[int]) -> dict[Point, float]:
+        return {point: step / math.prod(map(pow, point, powers)) for point, step in self.steps.items()}
+
+    def constant(self, powers: Sequence[int]) -> float:
+        return max(self.constants(powers).values())
+
+    @property
+    def factors(self) -> list[list[int]]:
+        """The powers of one monomial, or of one for each parameter if their minimum fits better."""
+        count = len(self.used)
+        apart = [[power * (j == k) for j in range(count)] for k, power in enumerate(self.powers) if power]
+        is_minimum = len(apart) > 1 and self.constant(self.powers) > FAR_ABOVE * max(map(self.constant, apart))
+        return apart if is_minimum else [self.powers]
+
+
+def _fit(part: Part) -> _Fit | None:
     conditions = [value for value, _ in part.polynomials if value.has(GAMMA)]
-    used: list[Parameter] = [one for one in part.parameters if sp.Tuple(*conditions).has(one.symbol)]
+    used = [one for one in part.parameters if sp.Tuple(*conditions).has(one.symbol)]
     if len(used) > MAX_LIMITED:
-        return
+        return None
     polynomials = [sp.Poly(value, GAMMA).all_coeffs() for value in conditions]
 
     def longest(shares: Sequence[Fraction]) -> float:
@@ -116,19 +154,34 @@ def _monomials(part: Part) -> Iterator[list[sp.Expr]]:
     for k in range(len(used)):
         far, near = (longest([u if j == k else SHARES[-2] for j in range(len(used))]) for u in (TINY, 2 * TINY))
         if math.isinf(far * near):
-            return
+            return None
         powers.append(math.floor(math.log2(near / far) + SLOPE_TOLERANCE))
     steps = {point: longest(point) for point in itertools.product(SHARES, repeat=len(used))}
+    return _Fit(used, powers, steps) if all(map(math.isfinite, steps.values())) else None
 
-    def constant(own: Sequence[int]) -> float:
-        return max(step / math.prod(map(pow, point, own)) for point, step in steps.items())
 
-    apart = [[power * (j == k) for j in range(len(used))] for k, power in enumerate(powers) if power]
-    is_minimum = len(apart) > 1 and constant(powers) > FAR_ABOVE * max(map(constant, apart))
-    for own in apart if is_minimum else [powers]:
-        if math.isfinite(constant(own)):
-            shape = sp.Mul(*(one.share**power for one, power in zip(used, own, strict=True)))
-            yield [sp.factor(_simple_above(constant(own) * widening) * shape) for widening in WIDENINGS]
+def _widened(constant: float, shape: sp.Expr) -> list[sp.Expr]:
+    return [sp.factor(_simple_above(constant * widening) * shape) for widening in WIDENINGS]
+
+
+def _curved(fit: _Fit) -> list[sp.Expr]:
+    """The monomial over a function that is affine in each share, and that fits the corners."""
+    constants = fit.constants(fit.powers)
+    largest = max(constants.values())
+    corners = itertools.product((TINY, SHARES[-1]), repeat=len(fit.used))
+    heights = {corner: largest / constants[corner] for corner in corners if constants[corner]}
+    if len(heights) < 2 ** len(fit.used) or not CURVED < max(heights.values()) < FAR_ABOVE:
+        return []
+
+    def divisor(shares: Sequence[sp.Expr]) -> sp.Expr:
+        total = sp.S.Zero
+        for corner, height in heights.items():
+            weights = (u if end == 1 else 1 - u for u, end in zip(shares, corner, strict=True))
+            total += sp.Rational(round(height * HEIGHT_STEPS), HEIGHT_STEPS) * math.prod(weights)
+        return total
+
+    constant = max(own * float(divisor(point)) for point, own in constants.items())
+    return _widened(constant, fit.shape(fit.powers) / divisor([one.share for one in fit.used]))
 
 
 def _simple_above(number: float) -> sp.Expr:

@@ -10,7 +10,7 @@ import itertools
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -52,6 +52,7 @@ from verify_rates.theory.symbolic._scripts.random_round import Letter
 KEPT = Path(__file__).with_name("kept")
 MAX_HALVINGS = 5  # of a part
 SHARE_OF_A_TRY = 1 / 3  # of the time that is left
+SHARE_OF_VALUES = 1 / 2  # of the whole time, for single values of H or tau
 LEAST_SECONDS = 1.0  # with less, no search begins
 SHARES = (0.25, 0.03125)  # that are tried for the constant which O(...) hides in an upper limit
 GUESS = 4.0  # at an unknown constant
@@ -186,10 +187,11 @@ class _Proof:
 
 def _over_count(claim: Claim, source: Source, count: str, numbers: Numbers) -> _Proof:
     """Single values of H or tau come first, since their proofs are quicker and exist more often."""
-    listed, every = _Proof(claim, source, numbers), _Proof(claim, source, numbers)
+    every = _Proof(claim, source, numbers)
     if not count:
-        listed.covers("all")
-        return listed
+        every.covers("all")
+        return every
+    listed = _Proof(claim, replace(source, seconds=source.seconds * SHARE_OF_VALUES), numbers)
     name, least = f"every_{count}", LEAST[count]
     for value in () if source.has(name) else COUNTS[count]:
         if not listed.covers(f"{count}{value}", **{count: value}):
