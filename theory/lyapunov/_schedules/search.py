@@ -6,27 +6,29 @@ import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import ROUND_FLOOR, Context
 from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple
 
-from verify_rates.theory.lyapunov._prove_theorem.linear import Unknown
+from verify_rates.theory.lyapunov._prove_theorem.linear import Role, Unknown
 from verify_rates.theory.lyapunov._prove_theorem.proof import Evidence, PieceEvidence
 from verify_rates.theory.lyapunov._prove_theorem.reading import Combination
-from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, fraction, value_at
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, fraction, rational, value_at
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
-from verify_rates.theory.lyapunov._schedules.bernstein import ACCURACY, PolynomialMatrix, PolynomialProgram
+from verify_rates.theory.lyapunov._schedules.bernstein import ACCURACY, PolynomialProgram
 from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, U, limit
 from verify_rates.theory.lyapunov._schedules.system import Costly, Induction, Plan, ScheduleProgram, level, weight
 from verify_rates.theory.lyapunov.proof.rate_program import Shape, Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter, Name
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO
+from verify_rates.theory.typeset.numbers import rounded
 
 SHARES = (Fraction(9, 10), Fraction(1, 2), Fraction(1, 8), Fraction(1, 64))  # of what the best decay has beyond 1
 SETTLINGS = (Fraction(1, 4), Fraction(1, 32))
 DECAY_DIGITS = 3
+WEIGHT_DIGITS = (4, 6, 8, 10, 12)  # the fewest that still prove the bound
 MAX_POWER = 3  # of 1/k in the term of D
 LATE = 0.01  # by default the bound is made small at this u
 AT_THE_START = 0.001  # and at u = 1, with this weight
@@ -51,8 +53,20 @@ class ScheduleProof:
     """Numbers that have passed the check in fractions."""
 
     induction: Induction
-    matrices: Sequence[PolynomialMatrix]
+    program: PolynomialProgram
     numbers: Mapping[Unknown, Fraction]
+
+    def with_short_weights(self) -> ScheduleProof:
+        """The same levels from weights that a page can show.  The solver has left room for that."""
+        solved, numbers = self.program.solved, self.numbers
+        levels = {unknown: number for unknown, number in numbers.items() if unknown.role is Role.CONSTANT}
+        for digits in WEIGHT_DIGITS:
+            free = [rounded(numbers[one], digits) if one not in levels else numbers[one] for one in solved.free]
+            short = solved.completed(list(map(rational, free[:-1])))
+            keeps_levels = all(fraction(short[unknown]) == number for unknown, number in levels.items())
+            if keeps_levels and all(matrix.is_semidefinite(short) for matrix in self.program.matrices):
+                return replace(self, numbers={unknown: fraction(number) for unknown, number in short.items()})
+        return self
 
     def _value(self, combination: Combination) -> Scalar:
         polynomials = self.induction.polynomials
@@ -88,7 +102,7 @@ class ScheduleProof:
     def evidence(self) -> dict[tuple[int, int], Evidence]:
         """The bases in which the matrices have semidefinite coefficients, by their names."""
         evidence = {}
-        for matrix in self.matrices:
+        for matrix in self.program.matrices:
             source = matrix.source
             if source.name and matrix.orders:
                 piece = PieceEvidence(list(matrix.moves), (0,), (matrix.degree,))
@@ -134,20 +148,20 @@ class ScheduleSearch:
         with suppress(NoProof):
             program = PolynomialProgram(induction.matrices, induction.equations, induction.polynomials)
             numbers = {unknown: fraction(number) for unknown, number in program.least(prices).items()}
-            return ScheduleProof(induction, program.matrices, numbers)
+            return ScheduleProof(induction, program, numbers)
         return None
 
     def _plan(self, decay: Fraction, powers: Sequence[int], costly: Costly) -> Plan:
         return Plan(decay, {Letter.D: [min(int(decay), MAX_POWER)]} | dict.fromkeys(self.errors, powers), costly)
 
-    def _with_falling_noise(self) -> ScheduleProof | None:
+    def _with_falling_noise(self, small_sample: bool = False) -> ScheduleProof | None:
         """A faster decay gives a smaller term 1/k, as long as the first rounds can keep up with it."""
         costly = Costly.CLOSE if self.round.measure.calls else Costly.NONE
         best = None
         for share in SHARES:
             beyond = share * (self._best_decay() - 1)
             decay = 1 + Fraction(Context(DECAY_DIGITS, ROUND_FLOOR).divide(*beyond.as_integer_ratio()))
-            proof = self._solved(self._plan(decay, [1, 2], costly))
+            proof = self._solved(self._plan(decay, [1, 2], costly)._replace(small_sample=small_sample))
             if best and self._cost(proof) >= self._cost(best):
                 break
             best = proof
@@ -186,9 +200,11 @@ class ScheduleSearch:
         """NoProof says what stands in the way."""
         self._check_speed()
         proof = self._with_falling_noise() if self.round.slowing == 1 else self._with_a_floor()
+        if proof is None and self.round.slowing == 1 and self.round.participation != 1:
+            proof = self._with_falling_noise(small_sample=True)
         if proof is None:
             raise NoProof(f"no Lyapunov function was found, which does not show divergence. {self._advice()}")
-        return self._tidied(proof)
+        return self._tidied(proof).with_short_weights()
 
     def _check_speed(self) -> None:
         slowing = self.round.slowing

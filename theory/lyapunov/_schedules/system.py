@@ -64,12 +64,14 @@ class Plan(NamedTuple):
     decay : V forgets its past like ``k^-decay``.
     powers : of u, in the level of each letter.
     settling : it is 0 if there is no second function.
+    small_sample : the multipliers of a sample shrink like u^2, as its variance does.  Noise forces that by itself.
     """
 
     decay: Fraction
     powers: Mapping[Letter, Sequence[int]]
     costly: Costly
     settling: Fraction = ZERO
+    small_sample: bool = False
 
     @property
     def mixtures(self) -> list[Mixture]:
@@ -172,6 +174,8 @@ class Induction(Reading):
                 continue
             unknown = Unknown(Role.MULTIPLIER, (number, *condition.name))
             least = int(inequality is descent and _must_shrink(inequality, condition.name, self.plan.costly))
+            if inequality is descent and self.plan.small_sample and str(kind).startswith("sample"):
+                least = 2
             self.polynomials[unknown] = {unknown._replace(power=(j,)): U**j for j in range(least, most + 1)}
             multipliers[condition.name] = {unknown: 1 / shared}
             if condition.signed:
