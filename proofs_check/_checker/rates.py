@@ -237,7 +237,7 @@ class Rate(Subject):
     def proved(self, multipliers: dict) -> tuple[Number, Number, Number]:
         """The constant, the offset and the floor that the inequalities give, summed over the rounds."""
         below, starts, descents = self.settled(multipliers)
-        gains = list(map(max, descents))
+        gains: list[Number] = [max(of_choices) for of_choices in descents]
         constant, offsets = sum(A for A, _ in starts), [B for _, B in starts]
         if self.take != "last":
             return constant, offsets[0] + below - min(gains[0], 0) * self.first_rounds, gains[0]

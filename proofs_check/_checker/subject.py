@@ -99,7 +99,7 @@ class Subject:
     def _read_rounds(self, data: dict) -> None:
         self.outcomes: Outcomes = [(Fraction(1), self.steps)]
         if "coins" in data:
-            self.outcomes = _outcomes(_list(data["coins"], "coins", len(self.steps)), self.steps)
+            self.outcomes = self._outcomes(_list(data["coins"], "coins", len(self.steps)), self.steps)
         self.laws = [self.outcomes]
         if "choices" in data:
             count = _index(data["choices"], len(self.steps) + 1, "the number of choices")
@@ -110,10 +110,17 @@ class Subject:
         first_coins = _list(data.get("first coins", ["1"]), "first coins")
         self.first_rounds, rest = divmod(len(self.first_steps), self.period * max(1, len(first_coins)))
         _need(not rest, "every first outcome has the same number of whole rounds")
-        self.first_outcomes = _outcomes(first_coins, self.first_steps)  # without first rounds, they have no steps
+        self.first_outcomes = self._outcomes(first_coins, self.first_steps)  # without first rounds, they have no steps
         if "run" in data:
             run = _keys(data["run"], ("step", "count"), "the run")
             self.period += _index(run["count"], MAX_RUN, "the length of the run") - 1
+
+    def _outcomes(self, coins: list, steps: list[Script]) -> Outcomes:
+        """Each has an equal part of the steps.  A formula for a probability may reach 0."""
+        probabilities = [fraction(p, "a probability") for p in coins]
+        are_shares = all(p >= 0 if self.problem.in_letters else p > 0 for p in probabilities)
+        _need(are_shares and sum(probabilities) == 1, "the probabilities must be positive, with the sum 1")
+        return list(zip(probabilities, _parts(steps, len(coins)), strict=True))
 
     def _read_lag(self, data: dict) -> None:
         lag, problem = data["lag"], self.problem
@@ -160,11 +167,3 @@ class Subject:
 def _parts(steps: list[Script], count: int) -> list[list[Script]]:
     length = len(steps) // count
     return [steps[k * length : (k + 1) * length] for k in range(count)]
-
-
-def _outcomes(coins: list, steps: list[Script]) -> Outcomes:
-    """Each outcome has an equal part of the steps."""
-    probabilities = [fraction(p, "a probability") for p in coins]
-    are_shares = all(p >= 0 for p in probabilities) and sum(probabilities) == 1
-    _need(are_shares, "the probabilities must be at least 0, with the sum 1")
-    return list(zip(probabilities, _parts(steps, len(coins)), strict=True))

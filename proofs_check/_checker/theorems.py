@@ -94,6 +94,7 @@ def units_of_bound(certificate: dict, units: Units) -> dict[str, int]:
 def scaled(certificate: dict) -> Scaled:
     """Refused unless all formulas of the statement have their units.  No proof is read."""
     parameters = parameters_of(certificate["parameters"])
+    _need(parameters.keys().isdisjoint(ERRORS), "a parameter needs a name of its own, not that of an error")
     units = Units({name: parameter.unit for name, parameter in parameters.items()})
     for number, (name, unit, low, highs) in enumerate(parameters.values()):
         for limit in (low, *highs):
@@ -116,7 +117,7 @@ def scaled(certificate: dict) -> Scaled:
     scaling = _scaling(certificate, subject, list(parameters))
     m = scaling.layout.fading
     fade = dict(certificate["steps"][0]["vectors"][m - 1][MEAN]).get(m, "0") if m else "0"
-    every_H = EveryH(scaling.count, certificate["summed"][1], fade, scaling.powers)
+    every_H = EveryH(scaling.letter, certificate["summed"][1], fade, scaling.powers)
     return Scaled(subject, parameters, needed, every_H, scaling)
 
 

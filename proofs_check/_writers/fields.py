@@ -57,7 +57,7 @@ def _question(certificate: Data, method: str | Method | None, measure: Measure |
     if "objective" in stated:
         problem["objective"] = [list(cast(Data, problem["functions"]))[k] for k in stated["objective"]]
     question = rate_question(method or about["method"], hyper, problem)
-    question = summed_question(question, hyper["H"]) if "summed" in certificate else question
+    question = summed_question(question, cast(int, hyper["H"])) if "summed" in certificate else question
     return replace(question, measure=RESIDUAL) if is_residual else question
 
 
@@ -90,7 +90,7 @@ def _round(scripted: ScriptedRound) -> Data:
         fields["run"] = {"step": len(head), "count": count}
     if scripted.setting.summed is not None:
         steps = [branch.script for branch in scripted.two_steps]
-        fields["summed"] = [str(scripted.question.hyper.H), str(scripted.setting.summed)]
+        fields["summed"] = [str(scripted.question.hyper._asdict()["H"]), str(scripted.setting.summed)]
     fields["steps"] = list(map(_script, steps))
     if scripted.keeps_sums:
         fields["problem"]["tau"] = str(scripted.question.hyper._asdict()["tau"])

@@ -2,6 +2,7 @@
 
 import copy
 import random
+import re
 import subprocess
 import sys
 from fractions import Fraction
@@ -13,8 +14,9 @@ from verify_rates.proofs_check._checker.algebra.formulas import value_of
 from verify_rates.proofs_check._checker.algebra.matrices import is_shown_semidefinite
 from verify_rates.proofs_check._checker.algebra.region import Piece, covers, parameters_of, piece_of
 from verify_rates.proofs_check._checker.algebra.scalars import OPEN, Box, Ends, is_shown
-from verify_rates.proofs_check._checker.check import check_rate
+from verify_rates.proofs_check._checker.check import check_rate, unproved
 from verify_rates.proofs_check._checker.formats import FORMAT
+from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, Problem
 from verify_rates.proofs_check.checker import Refused, seal, semidefinite
 
 DISTANCE = [[[0, "-1"], [1, "1"]], []]
@@ -119,6 +121,7 @@ TAMPERED = {
     "less convexity": ([("problem", "mu", "mu/2")], "semidefinite"),
     "nonconvex functions": ([("problem", "functions", "smooth"), ("problem", "mu", "0")], "unit"),
     "nonconvex functions with a mu": ([("problem", "functions", "smooth")], "convex functions for a mu"),
+    "a parameter that is called like an error": ([("parameters", 0, "name", "sigma2")], "name of its own"),
     "another L": ([("problem", "L", "2*L")], "L-smooth"),
     "a number for an error": ([("problem", "sigma2", "1")], "sigma2 is 'sigma2', '0' or null"),
     "a sum of functions": ([("problem", "others", [{"name": "h", "mu": "0", "L": None}])], "no sums"),
@@ -170,6 +173,26 @@ def test_a_tampered_certificate_is_refused(name):
     changes, reason = TAMPERED[name]
     with pytest.raises(Refused, match=reason):
         check_rate(edited(*changes))
+
+
+def assuming(name, text):
+    """The statement of SGD with one more assumption.  Only pl needs nonconvex functions."""
+    nonconvex = [("problem", "functions", "smooth"), ("problem", "mu", "0"), ("bound", "start", {})] * (name == "pl")
+    return edited(*nonconvex, ("problem", name, text))
+
+
+@pytest.mark.parametrize("name", ASSUMPTIONS)
+def test_every_assumption_is_said_and_has_its_range_and_its_unit(name):
+    row = ASSUMPTIONS[name]
+    text = name if row.is_error else f"L^{row.unit}" if row.unit else "1"
+    said = unproved(assuming(name, text))
+    unsaid = unproved(assuming(name, None) | {"bound": {"factor": "1", "start": {}, "floor": {}}})
+    assert said.problem[name] == text
+    assert any(text in clause for clause in set(said.assumptions) - set(unsaid.assumptions))
+    with pytest.raises(Refused, match="'0' or null" if row.is_error else re.escape(row.refusal)):
+        Problem(assuming(name, f"-{text}")["problem"], {"L": Fraction(1), "mu": Fraction(1), "n": Fraction(2)})
+    with pytest.raises(Refused, match=r"'0' or null|unit"):
+        unproved(assuming(name, f"L*{text}"))
 
 
 def test_a_broken_seal_and_another_statement_are_refused():

@@ -48,9 +48,8 @@ def matrix_of(form: Mapping[tuple, Scalar]) -> tuple[list, Matrix]:
 def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece, names: Sequence[str] = ()) -> bool:
     """Whether the stated way shows it.  ``names`` are those of its rows."""
     stated = cast(dict, way or {})
-    plain: dict = {"times": "1", "expand": [], "moves": []} | (
-        {"columns": []} if "columns" in stated else {"order": len(matrix)}
-    )
+    plain: dict[str, object] = {"times": "1", "expand": [], "moves": []}
+    plain |= {"columns": []} if "columns" in stated else {"order": len(matrix)}
     data = _keys(plain | stated, plain, "a basis")
     padded = _arranged(matrix, names, data)
     pairs = [_list(pair, "a variable and its degree", 2) for pair in _list(data["expand"], "expand")]

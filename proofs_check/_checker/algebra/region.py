@@ -33,7 +33,7 @@ RELATIONS = ("<", "<=")
 LENGTHS = {"from below": 4, "from above": 4, "reciprocal": 3, "square": 2, "flip": 2}
 LENGTHS |= {"below": 3, "above": 3, "smaller": 3}
 BINDINGS = ("from below", "from above", "reciprocal")
-RESERVED = ("L", "k", "D", "sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2")  # the statement uses these names
+RESERVED = ("L", "k", "D")  # the statement uses these names
 MAX_STEPS = 40  # of a piece
 MAX_UNIT = 4
 

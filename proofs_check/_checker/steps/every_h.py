@@ -38,7 +38,7 @@ class EveryH(NamedTuple):
     Place k of the method's state is ``count^powers[k]`` times that of the proof.
     """
 
-    count: str
+    count: str  # type: ignore[assignment]  # it hides tuple.count
     share: str
     fade: str
     powers: list[int]
@@ -47,7 +47,7 @@ class EveryH(NamedTuple):
 class Scaling(NamedTuple):
     """The letter that scales away, its power in each place, and the layout of the round for which that was seen."""
 
-    count: str
+    letter: str
     powers: list[int]
     layout: Layout
 
@@ -92,7 +92,7 @@ def _links(any_H: Script, one: Script, absolute: bool) -> Iterator[Link]:
 
 def _equations(links: Iterator[Link], H: Fraction) -> Iterator[Equation]:
     """Each coefficient must be that of H = 1, times a power of H."""
-    ratios = {-2: 1 / (H * H), -1: 1 / H, 0: 1, 1: H, 2: H * H}
+    ratios: dict[int, Number] = {-2: 1 / (H * H), -1: 1 / H, 0: 1, 1: H, 2: H * H}
     for k, v, own in links:
         for side, own_side in zip(v, own, strict=True):
             _need(side.keys() == own_side.keys(), UNSCALED)

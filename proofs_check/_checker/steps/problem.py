@@ -127,6 +127,11 @@ class Problem:
     curvatures : of each function, mu and L of the condition "pair".  With parameters, mu is left to "strong".
     """
 
+    convex: bool  # there is an x*
+    L: Fraction
+    n: Fraction | None  # None for any number of workers
+    of_each_worker: list[bool]  # for each function: every worker has its own
+
     def __init__(self, data: dict, values: Values | None = None) -> None:
         optional = _present(data, (*OPTIONAL, *ASSUMPTIONS))
         self.written = _keys(data, {"functions", "L", "mu", "n", "mixing", *CONSTANTS, *optional}, "the problem")
@@ -156,7 +161,7 @@ class Problem:
         return fraction(text if self.values is None else value_of(text, self.values), name)
 
     def _read_functions(self, data: dict) -> None:
-        self.convex = data["functions"] != "smooth"  # there is an x*
+        self.convex = data["functions"] != "smooth"
         self.L = self._number("L", data["L"], 1)
         mu = self._number("mu", data["mu"], 1)
         if self.in_letters:
