@@ -61,6 +61,14 @@ class InSeconds(Plain):
         """Unsupported if the bound or the time line has no order in letters."""
         return Order(self.law, self._step)
 
+    @property
+    def has_order(self) -> bool:
+        """If not, the text says why, and only :meth:`best` answers."""
+        try:
+            return bool(self.order.terms)
+        except Unsupported:
+            return False
+
     @cached_property
     def _without_local_steps(self) -> Order | None:
         """The order at H = 1, if terms of the bound vanish there."""

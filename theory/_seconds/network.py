@@ -37,7 +37,7 @@ class Network:
         for name in sorted(self.given.keys() - ARGUMENTS):
             raise nearest(name, ARGUMENTS, "argument of a network")
         if missing := [name for name in NEEDED if name not in self.given]:
-            raise UsageError(f"a network needs {', '.join(NEEDED)}; give {' and '.join(missing)} too.")
+            raise UsageError(f"a network has a compute time, a latency, a bandwidth and a size; give {missing[0]} too.")
         asked("gd", **{name: value for name, value in self.given.items() if name != "collective"})
         self._rounds: dict[object, LetteredRound | None] = {}
 

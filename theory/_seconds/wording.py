@@ -11,8 +11,9 @@ from verify_rates.theory._seconds.monomials import ONE, bounds_on, needed
 from verify_rates.theory._seconds.order import COSTS, EPS, SECONDS, Order, Rule
 from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor
 from verify_rates.theory.symbolic.assumptions._sentences import listed
-from verify_rates.theory.typeset.text import Block, Display, Paragraph, Verbatim
+from verify_rates.theory.typeset.text import Block, Display, NewParagraph, Paragraph, Verbatim
 
+TERMS_IN_A_ROW = 4
 COMPUTE = factor(COSTS["compute"])
 SCALES = {"distance": factor("L") * factor("mu"), "function_gap": factor("L")}  # of a squared gradient over eps
 
@@ -45,11 +46,18 @@ class Wording:
     def _terms(self, terms: Sequence[Monomial]) -> list[Monomial]:
         return sorted((self._shortened(term / self.order.unit) for term in terms), key=_simplest)
 
+    @cached_property
+    def _regimes(self) -> dict[str, list[Monomial]]:
+        return {name: self._terms(terms) for name, terms in self.order.regimes().items() if terms}
+
     def formula(self, latex: bool = False) -> str:
         """O(...), with the abbreviations."""
-        terms = [term for terms in self.order.regimes().values() for term in self._terms(terms)]
+        return self._of_order(
+            _extreme("max", [term for terms in self._regimes.values() for term in terms], latex), latex
+        )
+
+    def _of_order(self, largest: str, latex: bool) -> str:
         unit = "" if self.order.unit == ONE else _written(self.order.unit, latex) + " "
-        largest = _extreme("max", terms, latex)
         if latex:
             return (r"\tilde O" if self.order.has_logarithm else "O") + rf"\Bigl({unit}{largest}\Bigr)"
         return f"O({unit}{largest})"
@@ -64,7 +72,7 @@ class Wording:
 
     @cached_property
     def _of_compute(self) -> list[Monomial]:
-        return [term / COMPUTE for term in self._terms(self.order.regimes()["compute"])]
+        return [term / COMPUTE for term in self._regimes.get("compute", [])]
 
     def borders(self, latex: bool = False) -> dict[str, str]:
         """For the latency and the bandwidth: the cost from which on its terms exceed those of the computation."""
@@ -73,9 +81,9 @@ class Wording:
         steps = factor("N") if len(self._of_compute) > 1 else self._of_compute[0]
         known = [term / steps for term in self._of_compute] + [self._shortened(one) for one in self.order.known]
         borders = {}
-        for name, terms in self.order.regimes().items():
-            if name != "compute" and terms:
-                small = [term / (steps * COMPUTE) for term in self._terms(terms)]
+        for name, terms in self._regimes.items():
+            if name != "compute":
+                small = [term / (steps * COMPUTE) for term in terms]
                 _, least = bounds_on(COSTS[name], needed(small, known))
                 ratio = _extreme("min", sorted((one / COMPUTE for one in least), key=_simplest), latex)
                 cost = _written(factor(COSTS[name]) / COMPUTE, latex)
@@ -118,7 +126,7 @@ class Wording:
 
         at_most = r"\le" if latex else "<="
         if abbreviations := self.abbreviations(latex):
-            yield f"here {equal(abbreviations)}"
+            yield f"the letters are {equal(abbreviations)}"
         if self.order.law.unbiased:
             share = _written(factor("delta"), latex)
             yield f"a message keeps the share {math(f'{share} = ' + _written(factor('1 + omega', -1), latex))}"
@@ -130,16 +138,15 @@ class Wording:
         for name, border in self.borders(latex).items():
             yield f"the {name} outweighs the computation if {math(border)}"
         if self.is_hidden:
-            yield f"the order is reached by {equal(self.rule(latex))}, which hide the link"
+            yield f"the order is reached by {equal(self.rule(latex))}; so the link is hidden, up to a constant"
         elif self.order.law.settings:
-            has_seconds = any(term.power(SECONDS) for terms in self.order.mildest.values() for term in terms)
-            maximum = f", where {math('M')} is the maximum in it" * has_seconds
-            yield f"the order is reached by {equal(self.rule(latex))}{maximum}"
+            yield f"the order is reached by {equal(self.rule(latex))}"
             if self.order.hiding:
                 yield f"hiding the link by {equal(self._texts(self.order.hiding, latex))} does not always reach it"
         if self.plain:
-            other = Wording(self.plain, None).formula(latex)
-            yield f"with {math('H = 1')} the order is {math(other)}, which may be less"
+            terms = (term for terms in Wording(self.plain, None)._regimes.values() for term in terms)
+            others = listed([math(_written(term, latex)) for term in terms])
+            yield f"with {math('H = 1')}, which may be faster, the terms are {others}"
 
     def _chosen(self, latex: bool) -> str:
         names = ("gamma", *self.order.law.settings)
@@ -150,22 +157,31 @@ class Wording:
         law = self.order.law
         logarithm = ", up to a logarithm" * self.order.has_logarithm
         yield f"in seconds, with the best {self._chosen(latex=False)}{logarithm} (the bound is {law.standing}):"
-        yield self.formula()
+        yield f"{self._of_order('M', latex=False)} seconds reach eps, where M is the largest of these terms:"
+        for name, terms in self._regimes.items():
+            yield f"  {name + ':':11}{', '.join(term.text() for term in terms)}"
         yield from self._sentences(latex=False)
 
     def blocks(self) -> Iterator[Block]:
         """For a paper."""
         law = self.order.law
         costs = listed([f"${factor(name).latex()}$ seconds {meaning}" for name, meaning in self.meanings().items()])
-        yield Paragraph(
+        yield NewParagraph(
             f"Suppose that the network has {costs}. With the best {self._chosen(latex=True)}, the bound for ",
             Verbatim(law.method.name),
             " (",
             Verbatim(law.standing),
-            r") reaches $\epsilon$ in this many seconds:",
+            rf") reaches $\epsilon$ in ${self._of_order('M', latex=True)}$ seconds. ",
+            "Here $M$ is the largest of these terms:",
         )
-        yield Display([self.formula(latex=True) + "."])
+        yield Display(list(self._rows()))
         yield Paragraph(" ".join(f"{text[0].upper()}{text[1:]}." for text in self._sentences(latex=True)))
+
+    def _rows(self) -> Iterator[str]:
+        for name, terms in self._regimes.items():
+            for first in range(0, len(terms), TERMS_IN_A_ROW):
+                label = "" if first else rf"\text{{{name}:}}\quad"
+                yield f"{label} &" + r",\quad ".join(term.latex() for term in terms[first : first + TERMS_IN_A_ROW])
 
 
 def _simplest(term: Monomial) -> tuple[int, Fraction | int, str]:

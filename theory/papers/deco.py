@@ -16,8 +16,13 @@ with later():
 
     from verify_rates.problems import get_problem
     from verify_rates.solvers.engine.run import simulate
+    from verify_rates.theory._seconds.answer import InSeconds
+    from verify_rates.theory._seconds.network import Network
+    from verify_rates.theory._seconds.proved import law_of_theorem
     from verify_rates.theory.letters.numbers import holds, number
     from verify_rates.theory.letters.symbols import parse, parse_condition
+    from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial
+    from verify_rates.theory.lyapunov._stored import stored_theorem
     from verify_rates.theory.protocols.evidence import Found, each_case, relative, trace
     from verify_rates.theory.protocols.lines import function, pace_of, printed
     from verify_rates.theory.protocols.streams import same_maximum
@@ -361,6 +366,51 @@ def time_to_accuracy_repaired(tau: int, steps: int = 20, **letters: int) -> Foun
         wrong += sum(not k * pace <= took <= (k - 1) * pace + T_comp + T_tx + lat for k, took in enumerate(A, 1))
         cases += len(A)
     return Found.count(wrong, cases, proves=True)
+
+
+@claim(
+    "deco.15",
+    "DeCo's rule, tau = ceil(lat/T_comp) + 1 and delta = min(1, bw*T_comp/size), has the best order of seconds that"
+    " our theorem for every tau and delta allows, on all networks and for all constants.",
+    method="dd_ef_sgd",
+    kind="property",
+    grid=product(theorem=("dd_ef_sgd.nonconvex", "dd_ef_sgd.strong")),
+    covers="symbols",
+    source="derived",
+)
+def best_order(theorem: str) -> Found:
+    """Check the stored theorem, eliminate the step size, tau and delta, and compare the rule with what is left."""
+    law = law_of_theorem(stored_theorem(theorem))
+    order = InSeconds(law, Network(compute=1, latency=1, bandwidth=1, size=4096)).order
+    rule = {
+        "delta": [Monomial(), Monomial({"T_comp": 1, "T_bw": -1})],
+        "tau": [Monomial(), Monomial({"T_lat": 1, "T_comp": -1})],
+    }
+    return Found.count(int(not order.is_reached_by(rule)), 1, proves=True)
+
+
+@claim(
+    "deco.16",
+    "The rule of deco.15 loses the best order of our theorem for delays that vary up to tau. If lat = size/bw ="
+    " s*T_comp, and gradients are exact and alike, it guarantees at least s/2 times the seconds of tau = delta = 1.",
+    method="dd_ef_sgd",
+    kind="property",
+    relation=">=",
+    grid=product(theorem="dd_ef_sgd.varying.nonconvex", s=(4, 100, 10_000)),
+    domain={"s": (1, 100_000)},
+    source="derived",
+)
+def lost_order(theorem: str, s: int) -> Found:
+    """Multiply the steps that the stored theorem promises by the pace of deco.11."""
+    law = law_of_theorem(stored_theorem(theorem))
+
+    def seconds(tau: int, delta: Fraction) -> float:
+        values = {"L": 1, "F0": 1, "n": 1, "sigma2": 0, "zeta2_sup": 0, "tau": tau, "delta": float(delta)}
+        return law.promise(values, eps=1e-3).steps * float(_pace(tau, Fraction(1), delta * s, Fraction(s)))
+
+    tau, delta = staleness_candidates(T_comp=Fraction(1), lat=Fraction(s), size=Fraction(s), bw=Fraction(1))[-1]
+    ratio = seconds(tau, delta) / seconds(1, Fraction(1))
+    return Found.exact(ratio, s / 2, ">=", message=f"the rule takes {ratio:.4g} times as long")
 
 
 def energy_growth(factor: str, tau: int, tau_max: int, n: int, d: int, k: int, steps: int, seed: int) -> Found:

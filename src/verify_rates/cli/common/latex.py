@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
@@ -16,7 +16,7 @@ from verify_rates.errors import Unsupported, UsageError
 if TYPE_CHECKING:
     from verify_rates.theory.formulas.formula import Formula
     from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
-    from verify_rates.theory.typeset.text import Latex
+    from verify_rates.theory.typeset.text import Block, Latex
 
 Command = TypeVar("Command", bound=Callable[..., object])
 WITHOUT_FORMULA = (
@@ -99,12 +99,13 @@ class PaperOptions:
         click.echo(f"\n{formula}", err=self.as_json)
         return self.write(formula, self.proof)
 
-    def write(self, formula: Formula | RateFormula, with_proof: bool) -> bool:
-        """The LaTeX of a formula, where it is asked for.  False if the formula or a proof is missing."""
+    def write(self, formula: Formula | RateFormula, with_proof: bool, more: Sequence[Block] = ()) -> bool:
+        """The LaTeX of a formula and ``more``, where it is asked for.  False if the formula or a proof is missing."""
         if not formula.ok:
             say(WITHOUT_FORMULA)
         elif self.path is not None or self.proof:
-            self._put(formula.latex(with_proof))
+            page = formula.latex(with_proof)
+            self._put(page.of([*page.blocks, *more]))
         return formula.ok and (formula.theorem is not None or not self.proof)
 
     def _put(self, latex: Latex) -> None:

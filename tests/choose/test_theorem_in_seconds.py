@@ -1,0 +1,141 @@
+"""A theorem in seconds: its order against a search over all settings, and its numbers against the time line."""
+
+import json
+import math
+
+import numpy as np
+import pytest
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates.cli import main
+from verify_rates.guaranteed._laws import law_for
+from verify_rates.theory._seconds.answer import InSeconds
+from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._seconds.network import Network
+from verify_rates.theory.papers import deco
+
+LINK = {"compute": 0.01, "latency": 0.1, "bandwidth": 1e10, "size": 5e7, "n": 4}
+CONSTANTS = {"L": 1, "mu": 0.02, "D": 1, "F0": 1, "n": 4, "sigma2": 1, "zeta2_star": 1, "zeta2_sup": 1}
+
+
+def test_the_regimes_of_delayed_error_feedback():
+    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK))
+    assert list(map(str, seconds.regimes["latency"])) == ["F0*L*T_lat/eps"]
+    assert seconds.borders == {"latency": "T_lat/T_comp >= N", "bandwidth": "T_bw/T_comp >= min(N, N/Z, N^2/V)"}
+    assert seconds.rule == {"delta": "min(1, T_comp/T_bw)", "tau": "max(1, T_lat/T_comp)"}
+    assert seconds.costs == pytest.approx({"T_comp": 0.01, "T_lat": 0.1, "T_bw": 0.04 * 3 * (32 + 24) / 32})
+
+
+def test_no_delay_hides_the_latencies_of_a_ring():
+    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK, collective="ring"))
+    assert "F0*L*T_lat*sigma2/(eps**2*n)" in map(str, seconds.regimes["latency"])
+    assert seconds.costs["T_lat"] == pytest.approx(6 * 0.1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("method", "least", "most"), [("gd", 1, 24), ("co2", 1, 100), ("dd_ef_sgd", 1, 400)])
+def test_the_order_stays_within_a_constant_of_the_search(method, least, most):
+    """The seconds span many decades.  The factors come from the constants of each theorem."""
+    law = law_for(method, "nonconvex")
+    rng = np.random.default_rng(1)
+    network = Network(**LINK | {"n": 2})
+    searched, ratios = [], []
+    for _ in range(8):
+        sigma2, zeta2_sup, latency, slowness = 10 ** rng.uniform([-2, -2, -3, -3], [5, 5, 2, 2])
+        values = CONSTANTS | {"sigma2": sigma2, "zeta2_sup": zeta2_sup}
+        seconds = InSeconds(law, network.replace(latency=latency, bandwidth=4e8 / slowness))
+        letters = values | seconds.costs | {"eps": 0.1}
+        order = max(term.at(letters) for term in seconds.order.terms)
+        powers = [2**power for power in range(16)]
+        searched.append(
+            seconds.best(values, 0.1, {"H": powers, "tau": powers, "delta": [1 / x for x in powers]}).seconds
+        )
+        ratios.append(searched[-1] / order)
+    assert max(searched) > 1000 * min(searched)
+    assert least <= min(ratios) <= max(ratios) <= most
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("method", "kind"), [("local_sgd", "nonconvex"), ("dd_ef_sgd", "strong")])
+def test_the_best_settings_keep_their_promise_and_no_neighbour_is_faster(method, kind):
+    law, network = law_for(method, kind), Network(**LINK)
+    best = InSeconds(law, network).best(CONSTANTS, 0.05)
+    values = CONSTANTS | best.settings | {"gamma": best.gamma}
+    assert best.gamma <= law.limit_at(values)
+    assert law.bound_at(values | {"k": best.rounds}) <= 0.05 < law.bound_at(values | {"k": best.rounds - 1})
+    counts = {name: value for name, value in best.settings.items() if name != "delta"}
+    kept = {"compressor": f"topk:{math.ceil(best.settings['delta'] * 5e7 / 4)}"} if "delta" in best.settings else {}
+    assert best.seconds == pytest.approx(best.steps * vr.timeline(method, counts, **LINK, **kept).seconds_per_step)
+    for name in best.settings:
+        for other in (values | {name: 2 * values[name]}, values | {name: values[name] / 2 if name == "delta" else 1}):
+            assert law.promise(other, 0.05).steps * network.seconds_per_step(method, law.sent(other)) >= best.seconds
+
+
+def test_a_promise_far_out():
+    law = Law.from_text("gd", "(1 - gamma*mu)**k*D + gamma*sigma2/mu", "1/L")
+    promise = law.promise({"L": 1, "mu": 1e-6, "D": 1, "sigma2": 1e6}, eps=1e-3)
+    shares = np.linspace(0.5, 0.99, 500)  # of eps, for the floor
+    assert promise.rounds == pytest.approx(min(np.log(1e3 / (1 - shares)) / (shares * 1e-21)), rel=1e-3)
+
+
+def test_a_claim_promises_nothing_outside_its_setting():
+    law = law_for("local_sgd", "strong", claim="khaled_2020.thm1")
+    assert law.promise(CONSTANTS | {"H": 2}, 0.1).steps == math.inf
+    assert law.promise(CONSTANTS | {"H": 2, "zeta2_sup": 0}, 0.1).steps < math.inf
+
+
+def test_of_a_claim_with_unknown_constants_only_the_exponents_count():
+    law = law_for("dd_ef_sgd", "strong", claim="deco.7")
+    assert not law.has_constants
+    assert InSeconds(law, Network(**LINK)).rule == {"delta": "min(1, T_comp/T_bw)", "tau": "max(1, T_lat/T_comp)"}
+
+
+@pytest.mark.parametrize(("claim", "why"), [("lupa.1", "fixes its step size"), ("deco.7", "about convex functions")])
+def test_a_claim_without_a_law_says_why(claim, why):
+    with pytest.raises(vr.Unsupported, match=why):
+        law_for("dd_ef_sgd", "nonconvex", claim=claim)
+
+
+def test_a_method_with_coins_has_numbers_and_no_order():
+    seconds = InSeconds(law_for("scaffnew", "strong"), Network(**LINK), CONSTANTS | {"p": 0.25}, 0.1)
+    assert "no formula in seconds" in str(seconds)
+    assert seconds.to_dict()["best"]["seconds_per_step"] == pytest.approx(0.01 + 0.25 * 0.14)
+
+
+@pytest.mark.slow
+def test_the_claims_about_decos_rule_fail_for_each_others_theorem():
+    fixed, varying = "dd_ef_sgd.nonconvex", "dd_ef_sgd.varying.nonconvex"
+    assert deco.best_order(fixed).lower == 0
+    assert deco.best_order(varying).lower == 1
+    assert deco.lost_order(varying, s=100).lower >= 50
+    assert deco.lost_order(fixed, s=100).lower < 2
+
+
+RATE = ["rate", "gd", "--functions", "smooth", "--sigma2", "1", "--workers", "4"]
+NETWORK = ["--compute", "1s", "--latency", "2s", "--bandwidth", "32bit/s", "--size", "4"]
+
+
+@pytest.mark.slow
+def test_the_command_gives_the_seconds_beside_the_theorem(tmp_path):
+    page = tmp_path / "page.tex"
+    done = CliRunner().invoke(main, [*RATE, *NETWORK, "--formula", "--target", "0.1", "--json", "--latex", str(page)])
+    assert done.exit_code == 0
+    seconds = json.loads(done.stdout)["seconds"]
+    assert seconds["best"]["seconds"] == 4 * seconds["best"]["steps"]
+    assert seconds["best"]["regime"] == "latency"
+    assert "largest of these terms" in page.read_text()
+
+
+@pytest.mark.parametrize(
+    ("wrong", "words"),
+    [
+        (NETWORK, "needs --formula"),
+        ([*NETWORK[:6], "--formula"], "--size"),
+        ([*NETWORK, "--formula", "--size", "x"], "size"),
+    ],
+)
+def test_a_wrong_network_is_one_sentence(wrong, words):
+    done = CliRunner().invoke(main, [*RATE, *wrong])
+    assert (done.exit_code, done.stderr.count("\n")) == (2, 1)
+    assert words in done.stderr
