@@ -127,10 +127,13 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
         decay=Decay(fields["shift"], bound["power"], list(bound["terms"])) if "shift" in fields else None,
         units=in_letters.units if in_letters else {},
         every_H=in_letters.every_H if in_letters else None,
-        lemmas=([subject.summed.lemma] if subject.summed else [])
-        + ["inside"] * bool(subject.inside)
-        + ["in flight"] * bool(subject.problem.tau),
+        lemmas=_lemmas(subject),
     )
+
+
+def _lemmas(subject: Subject) -> list[str]:
+    of_rounds = [subject.summed.lemma] if subject.summed else []
+    return of_rounds + ["inside"] * bool(subject.inside) + ["in flight"] * bool(subject.problem.tau)
 
 
 def _method(stated: Accepted) -> str:

@@ -56,6 +56,7 @@ COMMON = {
 # --- summed rounds: x keeps the share r, is pulled to the anchor y, and both end at the mean ---
 
 ASK = ["grad", own({1: "1"})]
+AT_THE_MEAN = ["grad", vector({1: "1"})]
 
 
 def pulled(r, gamma="1/100"):
@@ -75,6 +76,10 @@ SUMMED = {
     "a first round": ([("first", pulled("1/2"))], "all equal"),
     "coins": ([("coins", ["1/2", "1/2"])], "all equal"),
     "an adversary": ([("choices", 2)], "all equal"),
+    "all steps of a field that is only averaged": (
+        [("take", "mean_of_steps"), ("steps", [script([AT_THE_MEAN], [vector({1: "1"}), own({2: "1"})])] * 2)],
+        "only at its ends",
+    ),
     "corners": ([("problem", "functions", "strongly_convex")], "smooth class"),
     "too small a share": ([("summed", 1, "24/25")], "1 - 1/H or more"),
     "half a step": ([("summed", 0, "5/2")], "summed has H"),

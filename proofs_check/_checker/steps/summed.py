@@ -39,11 +39,12 @@ S <= sqrt(T) + 2 t S, and (1 - 8 t^2) S^2 <= 2 T.
 
 Lemma 4, "inside" (a mean over all steps, with Lemma 1 or 2).  Its own hypothesis:
 
-    one model      The gradient is taken at one field x, the measure reads no other field, and the lag is 0.
+    one model      The gradient is taken at one field x that moves, the measure reads no other field, and the lag is 0.
 
 Let K be a further random index below H, the same for all workers, and independent of all else.  Then the mean of the
 measure over the H states of a round is its expectation at x_0 + u, where u = x_K - x_0.  K has the law of J, so u meets
-the drift condition of x_J - x_0.  It may depend on the worker's noise, as the vector of a local_rest does.
+the drift condition of x_J - x_0.  It may depend on the worker's noise, as the vector of a local_rest does.  K counts as
+drawn before the round, so the workers stay independent.
 
 ``scripts/of_summed_rounds.py`` proves the steps of these.
 """
@@ -133,7 +134,7 @@ class Summed:
         """Lemma 4: the state at a random step, from that at the start of the round.  It runs after ``script``."""
         x, rest = min(self.point, default=0), self.G
         read = {k for v in measure.inputs for side in v for k in side if 0 < k < self.G}
-        is_one_model = self.point == {x: 1} and read <= {x} and not lag  # one model
+        is_one_model = self.point == {x: 1} and x in self.rows and read <= {x} and not lag  # one model
         _need(is_one_model and self.lemma != "proximal drift", "this summed round is measured only at its ends")
         inside = copy.copy(self.script)
         inside.calls = [self.script.calls[0]._replace(word="local_rest")]
