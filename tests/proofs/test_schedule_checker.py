@@ -119,7 +119,7 @@ def test_the_command_writes_the_answer_the_page_and_the_certificate(tmp_path):
     checked = CliRunner().invoke(main, ["check-certificate", path])
     assert checked.exit_code == 0 and checked.stdout.startswith("accepted: E distance <= ")
     in_letters = CliRunner().invoke(main, [*words, "--formula"])
-    assert in_letters.exit_code == 4 and "a constant step size has one" in in_letters.stderr
+    assert in_letters.exit_code == 4 and "give a constant step size" in in_letters.stderr
 
 
 @pytest.mark.slow
