@@ -60,6 +60,7 @@ nav:
       - tutorials/plan_training.md
       - tutorials/test_an_optimiser.md
   - Guides:
+      - compare.md
       - methods.md
       - claims.md
       - attacks.md

@@ -393,6 +393,28 @@ def quadratic_value(data, i, x):
     return total
 
 
+@kept(_nrt=False)
+def hard(data, i, x, gen, exact, out):
+    """``h y + s_i clip(pull + bend y)`` with ``y = x - c``; h and c in rows, s_i in vectors, the rest in params."""
+    pull, bend, most = data.params[5], data.params[6], data.params[7]
+    for j in range(x.size):
+        y = x[j] - data.rows[1, j]
+        out[j] = data.rows[0, j] * y + data.vectors[i, j] * min(max(pull + bend * y, -most), most)
+
+
+@kept(_nrt=False)
+def hard_value(data, i, x):
+    """The integral of that gradient from c."""
+    pull, bend, most = data.params[5], data.params[6], data.params[7]
+    total = 0.0
+    for j in range(x.size):
+        y = x[j] - data.rows[1, j]
+        slope = min(max(pull + bend * y, -most), most)
+        bent = y if slope == pull + bend * y else (slope - pull) / bend  # the part of y before the cut
+        total += data.rows[0, j] * y * y / 2 + data.vectors[i, j] * ((pull + slope) / 2 * bent + slope * (y - bent))
+    return total
+
+
 @kept()
 def huber(data, i, x, gen, exact, out):
     """``curve clip(x - s_i, -c, c) + mu (x - s_i)``, s_i in vectors, (curve, c, mu) in params."""

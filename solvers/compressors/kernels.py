@@ -102,7 +102,8 @@ def keep_largest(v, start, stop, k, out):
 
 @kept()
 def identity(v, params, gen, out):
-    out[:] = v
+    for i in range(v.size):  # a slice takes seconds to compile
+        out[i] = v[i]
     return FLOAT_BITS * v.size
 
 

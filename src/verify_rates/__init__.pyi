@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from verify_rates._compare.call import compare as compare
 from verify_rates.browse.listing import catalogue as catalogue
 from verify_rates.browse.listing import show as show
 from verify_rates.checks.pipeline import check as check
@@ -156,6 +157,7 @@ __all__ = [
     "clip",
     "collective",
     "collective_table",
+    "compare",
     "compress",
     "compressor",
     "conforms",

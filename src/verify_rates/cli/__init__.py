@@ -1,6 +1,7 @@
 """The commands, one file for each subject.  Data go to stdout; progress and errors go to stderr."""
 
 from verify_rates.cli import (  # noqa: F401 - their commands join main
+    _compare,
     catalogue,
     claims,
     documents,

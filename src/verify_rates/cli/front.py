@@ -34,6 +34,7 @@ EXIT_CODES = """Exit codes: 0 all verdicts are as expected, 1 a verdict is not, 
 inconclusive, 5 nothing was selected, 130 interrupted."""
 SECTIONS = {  # of the help; the last one also takes every command that is not named here
     "Main commands": (
+        "compare",
         "new",
         "rate",
         "worst-case",

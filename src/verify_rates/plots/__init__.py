@@ -6,6 +6,7 @@ Each table leads from the class of a result to the file and the function that sh
 FIGURES = {
     "CollectiveTable": "collectives.table_figure",
     "CollectiveTime": "collectives.transfers_figure",
+    "Comparison": "_compare.draw",
     "Decision": "decision.decision_figure",
     "Fit": "links.fit_figure",
     "Guarantee": "history.guarantee_figure",

@@ -1,0 +1,1 @@
+"""``compare``: runs beside their bounds, in seconds, over a range of networks.  ``call.py`` is the way in."""

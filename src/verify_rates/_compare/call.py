@@ -1,0 +1,198 @@
+"""``vr.compare``."""
+
+from __future__ import annotations
+
+import inspect
+import itertools
+import os
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+from verify_rates import sweeps
+from verify_rates._compare import question
+from verify_rates._compare.comparison import Comparison
+from verify_rates._compare.kept import Kept
+from verify_rates._compare.question import Amount, Axis, Entry, MethodSpec, Range
+from verify_rates._compare.result import Study
+from verify_rates._compare.study import Plan, study
+from verify_rates._compare.testbeds import Testbed, described
+from verify_rates._compare.words import value_in_words
+from verify_rates.arguments import userfile
+from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
+from verify_rates.checks.reports.store import self_contained
+from verify_rates.errors import UsageError, found, whole
+from verify_rates.problems import get_problem
+from verify_rates.solvers.engine.choice import ENGINES
+from verify_rates.solvers.method import get_method
+from verify_rates.solvers.method import methods as known_methods
+from verify_rates.solvers.oracle import Oracle
+from verify_rates.support._progress import shown
+from verify_rates.theory.claims import Claim
+from verify_rates.theory.letters import units
+
+MOST_SEEDS = 1000
+
+
+@shown("compare")
+def compare(
+    methods: MethodSpec | Iterable[MethodSpec] = (),
+    *,
+    latency: Range | None = None,
+    bandwidth: Range | None = None,
+    delta: Range | None = None,
+    compute: Amount = "10ms",
+    size: Amount = "50MB",
+    collective: str | None = None,
+    encode: Amount = 0.0,
+    link: str = "fifo",
+    workers: int | None = None,
+    topology: str = "ring",
+    sampled: int | None = None,
+    problem: str | Oracle | Iterable[str | Oracle] | None = None,
+    data: str | Path | None = None,
+    target: float | None = None,
+    claim: str | Claim | Iterable[str | Claim] | None = None,
+    rates: bool = False,
+    formula_seconds: float | None = None,
+    seeds: int = 8,
+    seed: int = 0,
+    engine: str = "numba",
+    jobs: int = 1,
+    scheduler: str | None = None,
+) -> Comparison:
+    """Runs beside their bounds, in seconds to an accuracy, over a range of networks; with a verdict.
+
+    Every method gets its theorem in letters, or else ``rate`` at numbers, or else runs alone.  On each network the
+    bound and the runs choose their own step size, local steps H, delay tau and share delta.
+
+    The verdict is "disagrees" if runs lie above a bound, or if the steps of tuned runs on a hard function grow with
+    a larger exponent than the bound's.  "consistent" is no proof.  Finished runs are kept, so a stopped call goes on.
+
+    Parameters
+    ----------
+    methods : names or methods.  ``"slowmo(beta=0.5)"`` or ``(my_method, {"beta": 0.5})`` fixes hyper-parameters.
+    latency, bandwidth, delta : one may be a list, or a range ``LOW:HIGH:COUNT`` with equal ratios.  By default the
+        latency goes from 1 ms to 10 s at 10 Gbit/s.  Beside another range it is 10 ms.
+    compute, size, collective, encode, link : as for :func:`verify_rates.timeline`.  The size is that of the model
+        whose messages are timed, not that of the problem.
+    workers : by default 4.
+    topology, sampled : the graph of methods that gossip; the workers that every step draws.
+    problem, data : one problem or several, and their data.  By default a convex and a nonconvex logistic regression.
+    target : the accuracy, as a share of the first error.  By default 0.01 with strong convexity, and else 0.05.
+    claim : claims, or their ids, that take the place of the theorems.  With unknown constants only exponents count.
+    rates : show ``rate`` at numbers at every point, and not only where the gap is explained.
+    formula_seconds : CPU seconds for the search of each theorem that is not stored; 0 skips the search.
+    seeds, seed : the number of runs of a short setting, and the number that they share.
+    engine, jobs, scheduler : as for :func:`verify_rates.sweep`.  A process takes one method on one problem at a time.
+
+    Errors: UsageError for bad input.  Unsupported for a claim that cannot be read as a bound for every number of steps.
+    """
+    claimed = question.claims_of(claim)
+    entries = question.entries_of(methods, claimed)
+    axis = question.axis_of(latency, bandwidth, delta)
+    beds = question.beds_of(problem, data, None if workers is None else whole(workers, "workers"), target, claimed)
+    if whole(seeds, "seeds", 3) > MOST_SEEDS:
+        raise UsageError(f"seeds must be at most {MOST_SEEDS}, not {seeds}.")
+    runs = {"engine": found(engine, [*ENGINES, "auto"], "engine"), "topology": topology}
+    plan = Plan(
+        axis=_with_whole_entries(axis, entries, beds),
+        network={"compute": compute, "size": size, "collective": collective, "encode": encode, "link": link},
+        runs=runs | ({} if sampled is None else {"sampled": sampled}),
+        seeds=seeds,
+        seed=whole(seed, "seed", 0),
+        rates=bool(rates),
+        formula_seconds=formula_seconds,
+    )
+    tasks = [_task(entry, bed, plan) for bed, entry in itertools.product(beds, entries)]
+    studies = _studies(tasks, whole(jobs, "jobs"), scheduler)
+    return Comparison(plan.axis.name, plan.axis.values, _network_in_words(plan, beds), studies)
+
+
+def _with_whole_entries(axis: Axis, entries: list[Entry], beds: list[Testbed]) -> Axis:
+    """A compressor keeps a whole number of entries."""
+    shares = axis.values if axis.name == "delta" else [axis.fixed.get("delta")]
+    if shares[0] is None:
+        return axis
+    if all("delta" not in entry.settings for entry in entries):
+        raise UsageError("delta has no effect, since none of the methods compresses; add one, such as ef_sgd.")
+    smallest = min((bed.problem for bed in beds), key=lambda problem: problem.d)
+    if round(shares[0] * smallest.d) < 1:
+        raise UsageError(f"{smallest.name} has {smallest.d} entries, so delta must be at least 1/{smallest.d}.")
+    if axis.name != "delta":
+        return axis
+    return replace(axis, values=sorted({round(share * smallest.d) / smallest.d for share in axis.values}))
+
+
+def _network_in_words(plan: Plan, beds: list[Testbed]) -> str:
+    network = plan.network
+    parts = [f"{' or '.join(str(n) for n in sorted({bed.problem.n for bed in beds}))} workers"]
+    parts += [f"{name} {value_in_words(name, value)}" for name, value in plan.axis.fixed.items()]
+    parts.append(f"{value_in_words('latency', units.seconds(network['compute'], 'compute'))} a gradient")
+    parts.append(f"{units.with_prefix(units.size_bytes(network['size'], 'size'), 'B')} a vector")
+    parts += [f"averages by {network['collective']}"] if network["collective"] else []
+    return ", ".join(parts)
+
+
+# --- processes, and kept runs -----------------------------------------------------------------------------------------
+
+
+class _Task(NamedTuple):
+    """One study.  ``files`` are the user's; ``stamp`` is empty if some function has no file."""
+
+    entry: Entry
+    bed: Testbed
+    plan: Plan
+    files: tuple[str, ...]
+    names: frozenset[str]
+    stamp: str
+
+
+def _task(entry: Entry, bed: Testbed, plan: Plan) -> _Task:
+    """A mistake in the network shows here, before any run."""
+    if units.seconds(plan.network["compute"], "compute") == 0:
+        raise UsageError("compute must be above 0, or more steps would cost nothing.")
+    plan.network_of(entry, bed).seconds_per_step(entry.method, dict(entry.hyper))
+    options = described(bed.problem)
+    names = sweeps._names(*(options or {}).values(), *plan.runs.values())
+    is_portable = all(userfile.loaded(inspect.getfile(f)) for f in sweeps._own_functions(entry.method, names))
+    if not (is_portable and options and known_methods().get(entry.method.name) is entry.method):
+        return _Task(entry, bed, plan, (), names, "")
+    paths = (str(module.__file__) for module in userfile.loaded_modules())
+    files = tuple(path for path in paths if os.path.isfile(path))
+    return _Task(entry, bed, plan, files, names, sweeps._stamp(entry.method, names, files))
+
+
+def _studies(tasks: list[_Task], jobs: int, scheduler: str | None) -> list[Study]:
+    is_portable = all(task.stamp for task in tasks)
+    if scheduler and not is_portable:
+        raise UsageError("a cluster needs your functions in a file; load it with --from.")
+    if not scheduler and (jobs == 1 or not is_portable):
+        return [_study(task) for task in tasks]
+    files = {file for task in tasks for file in (*task.files, *filter(os.path.isfile, task.names))}
+    numbered = [(number, _by_names(task)) for number, task in enumerate(tasks)]
+    done = {item[0]: result for item, result in side_by_side(_elsewhere, numbered, jobs, scheduler, sorted(files))}
+    if None in done.values():
+        raise UsageError(f"a comparison has failed: {KILLED}.")
+    return [done[number] for number in range(len(tasks))]  # type: ignore[misc]
+
+
+def _study(task: _Task) -> Study:
+    return study(task.entry, task.bed, task.plan, Kept(task.stamp if self_contained(task.files) else ""))
+
+
+def _by_names(task: _Task) -> _Task:
+    """Another process finds the method and the problem by their names."""
+    entry = replace(task.entry, method=task.entry.method.name)  # type: ignore[arg-type]
+    return task._replace(entry=entry, bed=replace(task.bed, problem=described(task.bed.problem)))  # type: ignore[arg-type]
+
+
+def _elsewhere(item: tuple[int, _Task]) -> Study:
+    task = item[1]
+    userfile.load_all(task.files)
+    entry = replace(task.entry, method=get_method(task.entry.method))
+    if sweeps._stamp(entry.method, task.names, task.files) != task.stamp:
+        raise UsageError(DIFFERS)
+    bed = replace(task.bed, problem=get_problem(**task.bed.problem))  # type: ignore[arg-type]
+    return _study(task._replace(entry=entry, bed=bed))

@@ -1,0 +1,86 @@
+"""The errors of a few runs, and the steps in which their mean reaches an accuracy."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+import numpy as np
+
+STAYS = 1.5  # an accuracy is reached at step t if the error's mean from t to STAYS t is below it too
+DIVERGED = 1e12  # multiple of the first error
+LEVEL = 0.8  # a run has stalled if its last third has at least this share of the error of the third before
+DRAWS = 100  # of the seeds, for an interval
+_TINY = 1e-300
+
+
+class Curve(NamedTuple):
+    """Runs at one step size.
+
+    Attributes
+    ----------
+    steps : (K,) the recorded steps.
+    measured : (seeds, K) the measure there.
+    errors : (seeds, K) what the theorem bounds: the measure, or its running mean.
+    period : steps of a round.
+    """
+
+    steps: np.ndarray
+    measured: np.ndarray
+    errors: np.ndarray
+    eps: float
+    period: int
+
+    def needed(self, seeds: np.ndarray | slice = slice(None)) -> float:
+        """The steps, in whole rounds, after which the mean of these seeds is accurate; inf if the run shows none."""
+        error = self.errors[seeds].mean(axis=0)
+        ends = np.searchsorted(self.steps, STAYS * self.steps)
+        (places,) = np.nonzero(ends < len(error))
+        sums = np.concatenate([[0.0], np.cumsum(np.minimum(error / self.eps, len(error) + 1))])
+        stays = sums[ends[places] + 1] - sums[places] <= ends[places] + 1 - places
+        accurate = places[stays & (error[places] <= self.eps) & (places > 0)]
+        if not accurate.size:
+            return math.inf
+        around = slice(accurate[0] - 1, accurate[0] + 1)
+        steps = np.interp(-math.log(self.eps), -np.log(np.maximum(error[around], _TINY)), self.steps[around])
+        return max(1, math.ceil(steps / self.period)) * self.period
+
+    def drawn_again(self) -> list[float]:
+        """The needed steps if the seeds are drawn again from these."""
+        count = len(self.errors)
+        if count == 1:
+            return [self.needed()] * DRAWS
+        longest = float(self.steps[-1])
+        draws = np.random.default_rng(0).integers(count, size=(DRAWS, count))
+        return [min(self.needed(seeds), longest) for seeds in draws]
+
+    @property
+    def first_crossing(self) -> float:
+        """The first recorded step at which the mean is accurate, whether it stays so or not."""
+        return float(min(self.steps[1:][self.errors.mean(axis=0)[1:] <= self.eps], default=math.inf))
+
+    @property
+    def floor(self) -> float:
+        """The measure's mean in the last third, as a multiple of the accuracy."""
+        return float(np.array_split(self.measured, 3, axis=1)[2].mean() / self.eps)
+
+    @property
+    def diverged(self) -> bool:
+        return bool(self.measured[:, -1].max() >= DIVERGED * self.measured[0, 0])
+
+    @property
+    def stalled(self) -> bool:
+        """Whether the measure has stopped falling above the accuracy."""
+        before = np.array_split(self.measured, 3, axis=1)[1].mean() / self.eps
+        return bool(self.floor > max(1, LEVEL * before))
+
+
+def running_mean(measured: np.ndarray, skipped: int) -> np.ndarray:
+    """The mean of all earlier terms, if every ``skipped``-th one is recorded.  Trapezoids stand for the others.
+
+    >>> running_mean(np.array([[4.0, 2.0, 0.0]]), 1).tolist()
+    [[4.0, 4.0, 3.0]]
+    """
+    weight = (1 + 1 / skipped) / 2
+    sums = np.cumsum(weight * measured[:, :-1] + (1 - weight) * measured[:, 1:], axis=1)
+    return np.column_stack([measured[:, 0], sums / np.arange(1, measured.shape[1])])

@@ -1,0 +1,75 @@
+"""The theorems of a comparison, side by side in LaTeX."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.result import Basis, Statement, Study
+from verify_rates._compare.text import kind
+from verify_rates.errors import Unsupported
+from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, width
+from verify_rates.theory.typeset.text import Block, Display, Latex, NewParagraph, Paragraph, Verbatim, text_in_latex
+
+ASSUMED = (
+    r"Each of the $n$ workers has an $L$-smooth function, and gradients of variance at most $\sigma^2$. "
+    r"The workers' gradients differ from their mean by at most $\zeta^2$ in mean square, and by $\zeta_\star^2$ at the "
+    r"minimiser. $D$ is the first squared distance, and $F_0$ the first gap. A round has $H$ steps, an average arrives "
+    r"$\tau$ rounds late, and a compressor keeps the share $\delta$."
+)
+COSTS = (
+    r"Here $T_{\mathrm{comp}}$ is the time of a gradient. $T_{\mathrm{lat}}$ and $T_{\mathrm{bw}}$ are the latency and "
+    r"the transfers of a round, the latter divided by the share that is sent."
+)
+
+
+def side_by_side(studies: Sequence[Study]) -> Latex:
+    """For each class of functions and measure: the bounds of all methods, their step sizes, and their seconds."""
+    groups: dict[tuple[str, str], dict[str, Statement]] = {}
+    for study in studies:
+        if study.statement:
+            groups.setdefault((kind(study), study.statement.quantity), {})[_name(study)] = study.statement
+    if not groups:
+        raise Unsupported("LaTeX of this comparison: none of its methods has a bound in letters")
+    blocks: list[Block] = [Paragraph(ASSUMED)]
+    for (functions, quantity), group in groups.items():
+        blocks += _bounds(functions, quantity, group)
+        blocks += _seconds(group)
+    return Latex.of(blocks)
+
+
+def _name(study: Study) -> str:
+    return study.method if study.basis is Basis.THEOREM else f"{study.method}, claim {study.origin}"
+
+
+def _bounds(functions: str, quantity: str, group: dict[str, Statement]) -> Iterator[Block]:
+    yield NewParagraph(Verbatim(f"For {functions} functions, {quantity} after "), "$k$ rounds is at most")
+    yield _display({name: statement.bound_latex for name, statement in group.items()})
+    yield Paragraph(r"in expectation, if the step size $\gamma$ is at most")
+    yield _display({name: statement.limit_latex for name, statement in group.items()})
+    for name, statement in group.items():
+        if statement.conditions:
+            yield Paragraph(Verbatim(f"The bound of {name} needs {', '.join(statement.conditions)}."))
+
+
+def _seconds(group: dict[str, Statement]) -> Iterator[Block]:
+    orders = {name: statement.seconds_latex for name, statement in group.items() if statement.seconds_latex}
+    if not orders:
+        return
+    yield Paragraph(r"With the best step size and settings, the seconds to the accuracy $\epsilon$ are")
+    yield _display(orders)
+    letters = dict.fromkeys(letter for statement in group.values() for letter in statement.letters_latex)
+    yield Paragraph(COSTS + (f" Further, {', '.join(f'${letter}$' for letter in letters)}." if letters else ""))
+
+
+def _display(formulas: dict[str, str]) -> Display:
+    """Each formula under the name of its method.  A long list in a maximum is broken at its commas."""
+    rows = []
+    for name, formula in formulas.items():
+        first, *others = formula.split(", ") if formula.endswith(r"\bigr\}\Bigr)") else [formula]
+        rows += equation(rf"\text{{{text_in_latex(name)}:}}", [first], relation=r"\quad")
+        for term in others:
+            rows[-1] += ","
+            if width(rows[-1]) + width(term) > ROW_WIDTH:
+                rows.append(r"&\qquad\qquad")
+            rows[-1] += f" {term}"
+    return Display(rows)

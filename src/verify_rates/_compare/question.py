@@ -1,0 +1,251 @@
+"""The arguments of a comparison, checked: the methods, the testbeds and the range of networks."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+
+import numpy as np
+
+from verify_rates._compare.testbeds import TARGETS, Testbed, is_strongly_convex
+from verify_rates.arguments import userfile
+from verify_rates.arguments.values import number
+from verify_rates.errors import UsageError, found, real
+from verify_rates.problems import get_problem, problems
+from verify_rates.solvers.kinds import every_word
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.oracle import Oracle
+from verify_rates.solvers.specs import split_spec
+from verify_rates.solvers.sums import is_sum
+from verify_rates.theory.claims import Claim, claims
+from verify_rates.theory.letters import units
+
+PROBLEMS = {True: "logistic(lam=0.02, batch=16)", False: "nonconvex_logistic(lam=0.02, batch=16)"}  # by convexity
+LATENCIES = "1ms:10s:5"
+LATENCY = "10ms"  # if another range is given
+BANDWIDTH = "10Gbit/s"
+WORKERS = 4
+MOST_POINTS = 100
+MOST_METHODS = 8  # of one figure
+EXAMPLES = {"latency": LATENCIES, "bandwidth": "10Mbit/s:10Gbit/s:4", "delta": "0.05:1:5"}
+
+Amount = str | float
+Range = Amount | Iterable[Amount]
+MethodSpec = str | Method | tuple[str | Method, Mapping[str, float]]
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A method, the hyper-parameters that stay fixed, and the claims that are held against it."""
+
+    method: Method
+    hyper: Mapping[str, float]
+    claims: tuple[Claim, ...] = ()
+
+    @property
+    def label(self) -> str:
+        fixed = ", ".join(f"{name}={value:g}" for name, value in self.hyper.items())
+        return f"{self.method.name}({fixed})" if fixed else self.method.name
+
+    @cached_property
+    def words(self) -> frozenset[str]:
+        return frozenset(every_word(self.method, self.method.hypers(gamma=0.1, **self.hyper)))
+
+    @property
+    def settings(self) -> tuple[str, ...]:
+        """Those of delta, H and tau that the method has."""
+        compresses = not self.words.isdisjoint({"compress", "masked"})
+        return ("delta",) * compresses + tuple(name for name in ("H", "tau") if name in self.method.hyper._fields)
+
+    def claim_on(self, bed: Testbed) -> Claim | None:
+        return next((claim for claim in self.claims if is_convex(claim) == bed.convex), None)
+
+
+@dataclass(frozen=True)
+class Axis:
+    """What varies, and the values of the other two of latency, bandwidth and delta.  Delta may be left free."""
+
+    name: str
+    values: list[float]
+    fixed: Mapping[str, float]
+
+    def at(self, value: float) -> dict[str, float]:
+        return {**self.fixed, self.name: value}
+
+
+def is_convex(claim: Claim) -> bool:
+    """Whether the claim is about convex functions."""
+    return claim.setting.functions != "smooth"
+
+
+def listed(given: object) -> list:
+    """One thing or several, as a list."""
+    return [] if given is None else list(given) if isinstance(given, list | tuple | np.ndarray) else [given]
+
+
+# --- methods ----------------------------------------------------------------------------------------------------------
+
+
+def claims_of(given: str | Claim | Iterable[str | Claim] | None) -> list[Claim]:
+    """The claims with these ids."""
+    chosen = listed(given)
+    known = {} if all(isinstance(claim, Claim) for claim in chosen) else claims(*userfile.loaded_modules())
+    return [claim if isinstance(claim, Claim) else known[found(claim, known, "claim")] for claim in chosen]
+
+
+def entries_of(given: MethodSpec | Iterable[MethodSpec], claimed: list[Claim]) -> list[Entry]:
+    """The named methods, and those of the claims."""
+    is_pair = isinstance(given, tuple) and len(given) == 2 and isinstance(given[1], Mapping)
+    methods = [_method(spec) for spec in ([given] if is_pair else listed(given))]
+    for claim in claimed:
+        if not (claim.method and claim.bound) or claim.check or claim.not_checkable:
+            raise UsageError(f"the claim {claim.id} gives no bound on the runs of a method; choose one that does.")
+        if all(method.name != claim.method for method, _ in methods):
+            methods.append(_method(getattr(claim.method, "given", claim.method)))
+    if not 1 <= len(methods) <= MOST_METHODS:
+        raise UsageError(f"compare takes 1 to {MOST_METHODS} methods, such as local_sgd and gd, not {len(methods)}.")
+    entries = [Entry(m, hyper, tuple(c for c in claimed if c.method == m.name)) for m, hyper in methods]
+    for entry in entries:
+        if sum(other.label == entry.label for other in entries) > 1:
+            raise UsageError(f"{entry.label} is given twice; give every method once.")
+        if len({is_convex(claim) for claim in entry.claims}) < len(entry.claims):
+            raise UsageError(f"{entry.method.name} has two claims about the same functions; compare one at a time.")
+    return entries
+
+
+def _method(spec: MethodSpec) -> tuple[Method, dict[str, float]]:
+    hyper: Mapping[str, object] = {}
+    if isinstance(spec, tuple) and len(spec) == 2 and isinstance(spec[1], Mapping):
+        spec, hyper = spec
+    elif isinstance(spec, str) and "=" in spec and not {"(", ":"} & set(spec):
+        raise UsageError(f"write {spec} inside its method, as in 'local_sgd(H=8)'.")
+    elif isinstance(spec, str):
+        spec, unnamed, hyper = split_spec(spec, "method")
+        if unnamed:
+            raise UsageError(f"{unnamed[0]!r} of {spec} is not of the form key=value, as in 'local_sgd(H=8)'.")
+    method = get_method(spec)  # type: ignore[arg-type]
+    if "gamma" not in method.hyper._fields:
+        raise UsageError(f"compare tunes the step size gamma, and {method.name} has none.")
+    if "delta" in method.hyper._fields:
+        raise UsageError(
+            f"delta is both the compressor's share and a parameter of {method.name}; rename the parameter."
+        )
+    if "gamma" in hyper:
+        raise UsageError(f"compare chooses gamma itself; leave it out of {method.name}.")
+    numbers = {name: _number(value, name) for name, value in hyper.items()}
+    checked = method.hypers(gamma=0.1, **numbers)
+    return method, {name: getattr(checked, name) for name in numbers}
+
+
+def _number(value: object, name: str) -> float:
+    try:
+        return number(value, what=name) if isinstance(value, str) else real(value)
+    except TypeError:
+        raise UsageError(f"{name} must be a number, not {value!r}.") from None
+
+
+# --- problems ---------------------------------------------------------------------------------------------------------
+
+
+def beds_of(
+    given: str | Oracle | Iterable[str | Oracle] | None,
+    data: object,
+    workers: int | None,
+    target: float | None,
+    claimed: list[Claim],
+) -> list[Testbed]:
+    """The named problems.  By default a convex and a nonconvex one, or those that the claims are about."""
+    if target is not None and not 0 < _number(target, "target") < 1:
+        raise UsageError(f"target is a share of the first error, above 0 and below 1, not {target!r}.")
+    kinds = {is_convex(claim) for claim in claimed} or {True, False}
+    specs = listed(given) or [spec for convex, spec in PROBLEMS.items() if convex in kinds]
+    beds = []
+    for spec in specs:
+        problem = _problem(spec, data, workers)
+        convex = True in kinds and is_strongly_convex(problem)
+        beds.append(Testbed(problem, convex, TARGETS[convex] if target is None else _number(target, "target")))
+        if not beds[-1].values.get("G0"):
+            raise UsageError(f"{problem.name} has no gradient at its start, so there is no accuracy to reach.")
+    for claim in claimed:
+        if all(bed.convex != is_convex(claim) for bed in beds):
+            kind = "strongly convex" if is_convex(claim) else "nonconvex"
+            raise UsageError(f"the claim {claim.id} needs a {kind} problem, such as {PROBLEMS[is_convex(claim)]!r}.")
+    return beds
+
+
+def _problem(spec: str | Oracle, data: object, workers: int | None) -> Oracle:
+    options = {name: value for name, value in {"data": data, "n": workers}.items() if value is not None}
+    if isinstance(spec, str) and not is_sum(spec) and workers is None:
+        name, _, named = split_spec(spec, "problem")
+        if "n" not in named and isinstance(problems().get(name), type):
+            options["n"] = WORKERS
+    problem = get_problem(spec, **options)
+    if hasattr(problem, "terms"):
+        raise UsageError("compare takes one smooth function for each worker, and no sum of terms.")
+    return problem
+
+
+# --- networks ---------------------------------------------------------------------------------------------------------
+
+
+def axis_of(latency: Range | None, bandwidth: Range | None, delta: Range | None) -> Axis:
+    """The one of the three that has several values.
+
+    >>> axis_of("1ms:1s:4", None, None).values
+    [0.001, 0.01, 0.1, 1.0]
+    """
+    given = {"latency": latency, "bandwidth": bandwidth, "delta": delta}
+    values = {name: _values(name, text) for name, text in given.items() if text is not None}
+    ranges = [name for name in values if len(values[name]) > 1]
+    if len(ranges) > 1:
+        raise UsageError(f"{ranges[0]} and {ranges[1]} are both ranges; give one of them a single value.")
+    if not ranges and "latency" not in values:
+        values["latency"] = _values("latency", LATENCIES)
+    name = ranges[0] if ranges else "latency"
+    values = {"latency": _values("latency", LATENCY), "bandwidth": _values("bandwidth", BANDWIDTH)} | values
+    return Axis(name, values.pop(name), {other: value for other, (value,) in values.items()})
+
+
+def _share(value: Amount, name: str) -> float:
+    percent = isinstance(value, str) and value.strip().endswith("%")
+    share = _number(str(value).strip().removesuffix("%"), name) / 100 if percent else _number(value, name)
+    if not 0 < share <= 1:
+        raise UsageError(f"delta is the share of the entries that is kept, above 0 and at most 1, not {value!r}.")
+    return share
+
+
+_READERS: dict[str, Callable[[Amount, str], float]] = {
+    "latency": units.seconds,
+    "bandwidth": units.bits_per_second,
+    "delta": _share,
+}
+
+
+def _values(name: str, given: Range) -> list[float]:
+    read = _READERS[name]
+    if isinstance(given, str) and ":" in given:
+        return _spaced(name, given)
+    parts = given.split(",") if isinstance(given, str) else listed(given)
+    if isinstance(given, str) and any(part.strip().isdigit() for part in parts[:-1]):
+        raise UsageError(f"cannot read {name} {given!r}; write decimals with a point, and each value with its unit.")
+    values = sorted({float(read(part, name)) for part in parts})
+    if not 1 <= len(values) <= MOST_POINTS:
+        raise UsageError(f"{name} takes 1 to {MOST_POINTS} values, not {len(values)}.")
+    if len(values) > 1 and values[0] == 0:
+        raise UsageError(f"a range of {name} lies on a logarithmic axis, so its values must be above 0.")
+    return values
+
+
+def _spaced(name: str, text: str) -> list[float]:
+    parts = text.removesuffix(":log").split(":")
+    if len(parts) != 3:
+        raise UsageError(f"cannot read the range {text!r} of {name}; write LOW:HIGH:COUNT, as {EXAMPLES[name]}.")
+    low, high = (float(_READERS[name](end, name)) for end in parts[:2])
+    count = parts[2].strip()
+    if not (count.isascii() and count.isdigit() and len(count) < 9 and 2 <= int(count) <= MOST_POINTS):
+        raise UsageError(f"the range of {name} needs a whole count from 2 to {MOST_POINTS}, not {count!r}.")
+    if not 0 < low < high < math.inf:
+        raise UsageError(f"the range {text!r} of {name} must rise from a value above 0, as {EXAMPLES[name]}.")
+    return [float(f"{value:.12g}") for value in np.geomspace(low, high, int(count))]

@@ -1,0 +1,122 @@
+"""``compare``: runs beside their bounds, over a range of networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from verify_rates.arguments.userfile import load_all
+from verify_rates.cli.common.measured import Measured, link
+from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NATURAL, NUMBER, OUTPUT, PICTURE, Value
+from verify_rates.cli.common.output import print_json, say
+from verify_rates.cli.front import main
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.support.later import later
+
+if TYPE_CHECKING:
+    from verify_rates._compare.comparison import Comparison
+
+with later():
+    from verify_rates._compare import call
+    from verify_rates.plots import figures
+
+EXIT_CODES = {"consistent": 0, "disagrees": 1, "untested": 4}
+
+
+@main.command()
+@click.argument("methods", nargs=-1)
+@click.option("--latency", type=Measured("latency"), help="One value, or a range as 1ms:10s:5 (the default).")
+@click.option("--bandwidth", type=Measured("bandwidth"), help="As 10Gbit/s (the default), or 10Mbit/s:10Gbit/s:4.")
+@click.option("--delta", help="Share of the entries sent, as 0.1 or 0.05:1:5 (default: each method's best).")
+@click.option("--network", "measured", multiple=True, metavar="FILE", help="A measured link, for what is not given.")
+@click.option("--compute", type=Measured("slowest"), help="Time of one gradient (default: 10ms).")
+@click.option("--size", type=Measured("size"), help="One uncompressed vector (default: 50MB).")
+@click.option("--workers", type=COUNT, help="How many workers there are (default: 4).")
+@click.option("--collective", metavar="SPEC", help="What carries out an average, as for timeline: ring, direct, ...")
+@click.option("--encode", help="Time of compressing one vector (default: 0s).")
+@click.option("--link", help="fifo (the default); blocking: the latency holds the link as well.")
+@click.option("--topology", help="The graph of methods that gossip (default: ring).")
+@click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
+@click.option("--problem", multiple=True, help="A problem, or several (default: two logistic regressions).")
+@click.option("--data", metavar="FILE", help="LIBSVM file, breast_cancer (the default) or digits.")
+@click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: 0.01; nonconvex 0.05).")
+@click.option("--claim", multiple=True, metavar="ID", help="Hold the runs against this claim instead of the theorem.")
+@click.option("--rates", is_flag=True, help="Show 'rate' at numbers at every point.")
+@click.option(
+    "--formula-seconds", type=Value(least=0), help="CPU seconds to search for each theorem that is not stored."
+)
+@click.option("--details", is_flag=True, help="Also print the theorems in seconds, the settings and the exponents.")
+@click.option("--plot", type=PICTURE, metavar="FILE", help="Draw the seconds; FILE.gap.* and the data go beside it.")
+@click.option("--venue", default="icml", show_default=True, help="Whose page the figures fit.")
+@click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorems side by side.")
+@click.option("--seeds", type=COUNT, help="Runs of a short setting (default: 8).")
+@click.option("--seed", type=NATURAL, help="The number that all runs share (default: 0).")
+@click.option("--engine", help="numba (the default), numpy or cupy.")
+@click.option("--jobs", type=COUNT, help="Processes at once (default: 1).")
+@click.option("--scheduler", metavar="ADDRESS", help="Let this dask cluster do the work.")
+@FROM
+@AS_JSON
+def compare(
+    methods: Sequence[str],
+    measured: Sequence[str],
+    details: bool,
+    plot: str | None,
+    venue: str,
+    latex: str | None,
+    files: Sequence[str],
+    as_json: bool,
+    **options: Any,  # Any: they are passed on
+) -> int:
+    """Set runs beside their bounds, over a range of latency, bandwidth or compression.
+
+    Example: compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot figure.pdf
+
+    A method may fix its parameters, as 'slowmo(beta=0.5)'. The step size, H, tau and delta are chosen for each network.
+    Finished runs are kept, so the same command continues after an interrupt.
+
+    Exits with 1 if the runs disagree with a bound, and with 4 if no bound could be tested.
+    """
+    load_all(files)
+    given = {name: value for name, value in options.items() if value not in (None, ())}
+    of_files = {name: value for file in measured for name, value in link(file).items()}
+    if measured and of_files.keys() <= given.keys():
+        raise UsageError("--network has no effect, since the options give all that it measures; leave one out.")
+    if plot:
+        figures.style(venue)  # refuses an unknown one before the work
+    result = call.compare(list(methods), **of_files | given)
+    if as_json:
+        print_json(result.to_dict())
+    else:
+        click.echo(f"{result}\n\n{result.details()}" if details else str(result))
+    written = [*_figures(result, plot, venue), *_theorems(result, latex)]
+    if written and not as_json:
+        click.echo(f"\nThe verdict is '{result.verdict}'. Wrote {', '.join(written)}.")
+    return EXIT_CODES[result.verdict]
+
+
+def _figures(result: Comparison, plot: str | None, venue: str) -> Iterator[str]:
+    if plot is None:
+        return
+    result.plot(plot, venue=venue)
+    yield plot
+    gap, data = Path(plot).with_suffix(f".gap{Path(plot).suffix}"), Path(plot).with_suffix(".data.json")
+    with suppress(Unsupported):  # there are runs alone, as the verdict says
+        result.plot_gap(gap, venue=venue)
+        yield str(gap)
+    data.write_text(result.to_json(), encoding="utf-8")
+    yield str(data)
+
+
+def _theorems(result: Comparison, latex: str | None) -> Iterator[str]:
+    if latex is None:
+        return
+    try:
+        result.latex().save(latex)
+    except Unsupported as why:
+        say(f"warning: no {why}.")
+    else:
+        yield latex

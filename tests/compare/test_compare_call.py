@@ -1,0 +1,153 @@
+"""``compare`` as a user calls it: its answer, its files, its refusals, and its kept runs."""
+
+import json
+import math
+import shlex
+import shutil
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates._compare import exponents, runner
+from verify_rates._compare.result import Basis
+from verify_rates.cli import main
+
+SMALL = {"problem": "hard(d=10, mu=0.5, sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)", "latency": "10ms,1s"}
+SMALL_OPTIONS = f"--problem '{SMALL['problem']}' --latency {SMALL['latency']}"
+ACCELERATED = """
+import verify_rates as vr
+
+fast = vr.Claim(
+    "draft.accelerated",
+    "Gradient descent is accelerated.",
+    method="gd",
+    measure="distance",
+    bound="O(exp(-gamma*sqrt(mu*L)*N)*R2 + gamma*sigma2/(mu*n))",
+    when=("gamma <= 1/L",),
+    setting=vr.Setting(noise=True, per_worker=True),
+    source="a draft",
+)
+"""
+
+
+def run(line):
+    return CliRunner().invoke(main, ["compare", *shlex.split(line)])
+
+
+@pytest.fixture
+def one_probe(monkeypatch, tmp_path):
+    """Only the cheapest exponent, and no kept runs of other tests."""
+    monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.letter == "L/mu"])
+    monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path / "kept")
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.slow
+def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(one_probe):
+    result = vr.compare("gd", **SMALL, collective="ring")
+    (study,) = result.studies
+    assert result.ok and study.basis is Basis.THEOREM
+    paces = [
+        vr.timeline("gd", compute="10ms", latency=latency, bandwidth="10Gbit/s", size="50MB", n=4, collective="ring")
+        for latency in result.values
+    ]
+    steps = [point.bound / line.seconds_per_step for point, line in zip(study.points, paces, strict=True)]
+    assert steps == pytest.approx([round(steps[0])] * 2)
+    point = study.points[1]
+    assert point.tuned <= point.hard <= point.at_numbers <= point.bound
+    assert study.gap.total == pytest.approx(point.bound / point.tuned)
+    history = vr.simulate("gd", SMALL["problem"], {"gamma": point.gamma}, steps=round(steps[0]), measures=["distance"])
+    assert history.values["distance"][0, -1] <= 0.01
+    result.assert_agrees()
+
+
+@pytest.mark.slow
+def test_a_wrong_claim_exits_with_1_and_names_the_exponent(one_probe):
+    Path("accelerated_draft.py").write_text(ACCELERATED)
+    try:
+        result = run(f"--from accelerated_draft.py --claim draft.accelerated {SMALL_OPTIONS}")
+    finally:
+        vr.arguments.userfile.forget("accelerated_draft.py")
+    assert result.exit_code == 1, result.output
+    assert result.stdout.startswith("disagrees")
+    assert "in L/mu, and the bound has 0.50" in " ".join(result.stdout.split())
+    assert "only its exponents count" in result.stdout
+
+
+@pytest.mark.slow
+def test_a_method_without_a_bound_runs_alone_and_passes_no_test(one_probe):
+    result = vr.compare("adam", **SMALL)
+    assert result.verdict == "untested" and "adam, strongly convex, has runs alone" in str(result)
+    assert all(math.isfinite(point.tuned) for point in result.studies[0].points)
+    with pytest.raises(AssertionError, match="runs alone"):
+        result.assert_agrees()
+    assert run(f"adam {SMALL_OPTIONS}").exit_code == 4
+
+
+@pytest.mark.slow
+def test_an_interrupt_loses_no_finished_run(one_probe, monkeypatch):
+    calls = []
+    simulate = runner.simulate
+
+    def counted(*arguments, **options):
+        calls.append(1)
+        if len(calls) == stop_at:
+            raise KeyboardInterrupt
+        return simulate(*arguments, **options)
+
+    monkeypatch.setattr(runner, "simulate", counted)
+    stop_at = 0
+    whole = run(f"gd {SMALL_OPTIONS} --json").stdout
+    all_calls = len(calls)
+    shutil.rmtree("kept")
+    stop_at = 2 * all_calls  # the last run
+    assert run(f"gd {SMALL_OPTIONS} --json").exit_code == 130
+    assert run(f"gd {SMALL_OPTIONS} --json").stdout == whole
+    assert len(calls) - stop_at < all_calls / 3
+
+
+@pytest.mark.slow
+def test_the_command_writes_figures_data_and_theorems(one_probe):
+    result = run(f"gd {SMALL_OPTIONS} --plot figure.svg --latex theorems.tex --details")
+    assert result.exit_code == 0, result.output
+    assert result.stdout.splitlines()[-1].startswith("The verdict is 'consistent'. Wrote figure.svg, figure.gap.svg")
+    assert json.loads(Path("figure.data.json").read_text())["verdict"] == "consistent"
+    assert r"\text{gd:}" in Path("theorems.tex").read_text()
+
+
+@pytest.mark.exhaustive
+def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
+    monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path)
+    alone = vr.compare(["gd", "local_sgd"], **SMALL, seed=7)
+    assert vr.compare(["gd", "local_sgd"], **SMALL, seed=7, jobs=2).to_json() == alone.to_json()
+
+
+@pytest.mark.parametrize(
+    ("line", "says"),
+    [
+        ("gd --latency 1ms:10s", "write LOW:HIGH:COUNT"),
+        ("gd --latency 10s:1ms:5", "must rise"),
+        ("gd --latency 0:1s:5", "above 0"),
+        ("gd --latency 1ms:1s:1", "count from 2 to 100"),
+        ("gd --latency 1ms:1s:1000000", "count from 2 to 100"),
+        ("gd --latency 1ms:1GB:5", "write a time in"),
+        ("gd --bandwidth 1ms:1s:5", "1Gbit/s"),
+        ("gd --latency 1ms:1s:3 --bandwidth 1Gbit/s,2Gbit/s", "both ranges"),
+        ("gd --latency 1,5ms", "decimals with a point"),
+        ("ef_sgd --delta 0.1:2:3", "at most 1"),
+        ("gd gamma=0.1", "inside its method"),
+        ("'gd(gamma=0.1)'", "chooses gamma itself"),
+        ("gd gd", "given twice"),
+        ("", "1 to 8 methods"),
+        ("gd --target 2", "share of the first error"),
+        ("gd --delta 0.5 --problem hard", "none of the methods compresses"),
+        ("ef_sgd --delta 0.001:1:4 --problem hard", "at least 1/30"),
+        ("gd --compute 0s --problem hard", "compute must be above 0"),
+        ("gd --seeds 1 --problem hard", "at least 3"),
+    ],
+)
+def test_bad_input_gets_one_sentence(line, says):
+    result = run(line)
+    assert result.exit_code == 2 and says in result.stderr.splitlines()[-1], result.output
