@@ -111,9 +111,6 @@ nav:
       - theorems.md
       - results.md
       - papers.md
-      - outer.md
       - exact_tables.md
       - faults.md
-      - closed_loop.md
-      - measured.md
       - benchmarks.md

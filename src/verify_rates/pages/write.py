@@ -29,7 +29,6 @@ with later():
 BESIDE = {
     "exact_tables.md": "exact worst cases as tables",
     "planner.md": "the planner of staleness, local steps and compression",
-    "measured.md": "predicted and measured seconds",
 }
 
 
