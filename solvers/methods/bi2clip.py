@@ -23,7 +23,15 @@ class Hyper(NamedTuple):
 
 def biclip(w, v, low, high):
     """Clip the magnitude of each entry to [low, high].  A zero stays zero."""
-    return clip(w, v - clip(w, v, low) + low * sign(w, v), high)
+    if low == 0 and high >= NONE:
+        return v
+    raised = v - clip(w, v, low) + low * sign(w, v)
+    return clip(w, raised, high) if high < NONE else raised
+
+
+def biclip_norm(w, v, low, high):
+    """Move the length into [low, high].  A zero stays zero."""
+    return rescale(w, v, low, high) if low > 0 or high < NONE else v
 
 
 @method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="tailopt")
@@ -33,10 +41,7 @@ def bi2clip(s, w, h, t):
     """
     x, y = s.x - h.gamma * biclip(w, grad(w, s.x), h.low, h.high), s.y
     if (t + 1) % h.H == 0:
-        progress = mean(w, x) - y
-        if h.low_outer > 0 or h.high_outer < NONE:
-            progress = biclip(w, progress, h.low_outer, h.high_outer)
-        y = y + h.eta * progress
+        y = y + h.eta * biclip(w, mean(w, x) - y, h.low_outer, h.high_outer)
         x = spread(w, y)
     return State(x=x, y=y)
 
@@ -44,11 +49,8 @@ def bi2clip(s, w, h, t):
 @method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="tailopt")
 def bi2clip_norm(s, w, h, t):
     """Bi2Clip, by norms: every gradient and the average progress are scaled into their thresholds."""
-    x, y = s.x - h.gamma * rescale(w, grad(w, s.x), h.low, h.high), s.y
+    x, y = s.x - h.gamma * biclip_norm(w, grad(w, s.x), h.low, h.high), s.y
     if (t + 1) % h.H == 0:
-        progress = mean(w, x) - y
-        if h.low_outer > 0 or h.high_outer < NONE:
-            progress = rescale(w, progress, h.low_outer, h.high_outer)
-        y = y + h.eta * progress
+        y = y + h.eta * biclip_norm(w, mean(w, x) - y, h.low_outer, h.high_outer)
         x = spread(w, y)
     return State(x=x, y=y)

@@ -3,6 +3,12 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, compress, gossip, grad
 
+NO_RATE = {
+    "cold": (
+        "its estimates start at 0, so its first error grows with the norm of the minimiser; cold_from_x0 has a rate"
+    ),
+}
+
 
 class State(NamedTuple):
     x: PerWorker  # (n, d) every worker's model
@@ -13,11 +19,8 @@ class State(NamedTuple):
 class Hyper(NamedTuple):
     gamma: float  # step size
     eta: float = 0.5  # weight of a mixing
-    beta: float = (
-        1.0  # share of a message that the estimate takes up: 1 is COLD; LEAD takes 1/(1+omega) of unbiased messages
-    )
-    # scale in front of the compressor, s C(u/s): a schedule in Dyna-COLD, without effect on homogeneous compressors
-    s: float = 1.0
+    beta: float = 1.0  # share of a message that the estimate takes up: 1 in COLD, 1/(1+omega) in LEAD
+    s: float = 1.0  # scale in front of the compressor, s C(u/s); a schedule in Dyna-COLD
 
 
 @method(state=State, hyper=Hyper, paper="cold")
@@ -30,3 +33,9 @@ def cold(s, w, h, t):
     known = s.v + m
     p = h.eta * (known - gossip(w, known))
     return State(x=y - p, v=s.v + h.beta * m, e=s.e + p)
+
+
+@method(state=State, hyper=Hyper, start=("x", "v"), paper="cold")
+def cold_from_x0(s, w, h, t):
+    """The same with estimates that start at x0.  From x0 = 0 it takes the steps of cold."""
+    return cold(s, w, h, t)

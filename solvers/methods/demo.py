@@ -14,6 +14,12 @@ from verify_rates.solvers.words import (
     sign,
 )
 
+NO_RATE = {
+    "demo_sign": "no inequality says that the compressor keeps the directions that the sign then sees",
+    "demo_muon": "no inequality says that the compressor keeps the directions that the orthogonalisation then sees",
+    "demo_v1": "it needs inequalities for the cosine basis and for a mean over the workers that sent an entry",
+}
+
 
 class State(NamedTuple):
     x: Shared  # (d,) weights

@@ -3,6 +3,13 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, outside
 
+NO_RATE = {
+    "dgc": (
+        "it clears the momentum where entries were sent, and a class of compressors does not say which these "
+        "are; dgc_unmasked has a rate"
+    ),
+}
+
 
 class State(NamedTuple):
     x: Shared  # (d,) weights

@@ -4,6 +4,13 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, clip, divide, grad, mean, spread, sqrt, times
 
+NO_RATE = {
+    "mt_dao": (
+        "it needs an inequality for squares that are averaged over the workers, and one for clipping before "
+        "Adam; mt_dao_sgdm has a rate"
+    ),
+}
+
 
 class State(NamedTuple):
     x: PerWorker  # (n, d) every worker's model

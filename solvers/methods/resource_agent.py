@@ -3,6 +3,12 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, compress, gossip, grad
 
+NO_RATE = {
+    "resource_agent": (
+        "it minimises under a constant sum of the shares, and a rate measures against the common minimiser"
+    ),
+}
+
 
 class State(NamedTuple):
     x: PerWorker  # (n, d) every agent's share; their sum stays what it was

@@ -3,6 +3,13 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, outside, sign, spread, times
 
+NO_RATE = {
+    "salientgrads": (
+        "it stays on a fixed mask, so it needs a measure on these entries alone, and inequalities for "
+        "products of entries"
+    ),
+}
+
 
 class State(NamedTuple):
     x: PerWorker  # (n, d) models

@@ -18,6 +18,11 @@ from verify_rates.solvers.words import (
     times,
 )
 
+NO_RATE = {
+    "signsgd_fd": "it needs inequalities for the weights of its votes, which are logarithms of counted errors",
+    "signsgd_mv": "the compressor sign has no class; written with the word sign, a majority vote has a rate",
+}
+
 
 class Model(NamedTuple):
     x: Shared  # (d,) model

@@ -3,6 +3,13 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, divide, grad, mean, rescale, spread, sqrt, times
 
+NO_RATE = {
+    "tailopt": (
+        "Adagrad's sum of squares is no running mean, and with one no inequality says that clipping keeps the"
+        " directions that the outer step sees"
+    ),
+}
+
 
 class State(NamedTuple):
     x: PerWorker  # (n, d) every worker's model

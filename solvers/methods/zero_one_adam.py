@@ -3,6 +3,10 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, divide, grad, mean, spread, sqrt, times
 
+NO_RATE = {
+    "zero_one_adam": "it needs an inequality for squares that stay frozen while the momentum moves on",
+}
+
 
 class State(NamedTuple):
     x: PerWorker  # (n, d) models

@@ -524,6 +524,7 @@ def rate(
     pl: object = ...,
     norm: object = ...,
     L_sample: object = ...,
+    mask: object = ...,
     sampled: object = ...,
     delays: object = ...,
     coins: object = ...,

@@ -106,7 +106,14 @@ def _readings(m: Method) -> str:
     for name, reading in found.items():
         says = reading.says if reading.applies else _reason(reading.says)
         lines.append(f"| {name} | {'yes' if reading.applies else 'no'} | {says} |")
+    if missing := why_no_rate(m):
+        lines.append(f"| rate for every number of steps | no | {prose(missing)} |")
     return "\n".join(lines)
+
+
+def why_no_rate(m: Method) -> str:
+    """What the method's file says is missing for a rate; empty if it says nothing."""
+    return getattr(sys.modules[m.step.__module__], "NO_RATE", {}).get(m.name, "")
 
 
 def _reason(sentence: str) -> str:

@@ -145,6 +145,11 @@ FEATURES = (
         _has_changing_coins,
     ),
     Feature(
+        "a shared random mask",
+        dict.fromkeys((LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU), "it has no certificate"),
+        lambda question, _: question.setting.mask,
+    ),
+    Feature(
         "shared coins",
         {LONG: EQUAL_STEPS, EVERY_H: EQUAL_STEPS, EVERY_TAU: "its lemma needs one message in every round"},
         in_round=lambda round: round.has_coins,

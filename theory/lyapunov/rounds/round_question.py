@@ -17,6 +17,7 @@ from verify_rates.theory.lyapunov.rounds._changing_graphs import (
     spectrum_of_all,
 )
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered
+from verify_rates.theory.lyapunov.rounds._masks import require_means_cancel
 from verify_rates.theory.sdp.backends import checked_solver
 from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions._table import Analysis, parsed, taken_by
@@ -63,7 +64,10 @@ def rate_question(method: str | Method, hyper: Mapping[str, object], problem: Ma
     if setting.consensus or setting.adversary:
         require_covered(RateKind.NUMBERS, replace(question, setting=setting))
     setting = with_sample_read(setting, question.method, question.hyper)
-    return replace(question, setting=setting, steps=question.steps * setting.window)
+    question = replace(question, setting=setting, steps=question.steps * setting.window)
+    if "masked" in words:
+        require_means_cancel(question)
+    return question
 
 
 def with_smooth_samples(question: Question) -> Question:

@@ -35,6 +35,7 @@ class Draw(enum.StrEnum):
     WORKERS = "the sampled workers"
     MATRICES = "the mixing matrices"
     OPERATORS = "the operators' draws"
+    MASKS = "the masks"
 
 
 @dataclass(frozen=True)

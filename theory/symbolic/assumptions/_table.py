@@ -157,6 +157,16 @@ def _smoothness_of_a_sample(given: Given) -> Setting:
     return given.stored(L_sample=smoothness)
 
 
+def _mask(given: Given) -> Setting:
+    given.needs("masked")
+    share, setting = finite_number("mask", given.value), given.setting
+    if not 0 < share <= 1:
+        raise UsageError("mask is a probability in (0, 1], such as k/d for rand-k.")
+    if "compress" in given.words or (setting.delta, setting.omega, setting.Delta2) != (None, None, None):
+        raise Unsupported("a rate with a mask and a compressor; give mask alone, to a step that only masks")
+    return given.stored(mask=share, delta=share)
+
+
 def _consensus(given: Given) -> Setting:
     given.needs("gossip")
     value = given.value
@@ -311,6 +321,18 @@ TABLE = (
         of_scripts=True,
         symbol=r"\tilde L",
         unit=1,
+    ),
+    Declared(
+        "mask",
+        Analysis.RATE,
+        "For masked: the least probability with which the mask keeps an entry; k/d for rand-k.",
+        says=Sentence(
+            "the workers share each mask; it is drawn anew, and keeps every entry with a probability of at least @",
+            "the workers share each mask; it is drawn anew, and keeps every entry with a probability of at least $@$",
+        ),
+        parse=_mask,
+        of_scripts=True,
+        draws=Draw.MASKS,
     ),
     Declared("operators", says=say.operators, field="drawing", draws=Draw.OPERATORS),
     Declared("laws", says=say.independence),
