@@ -187,7 +187,7 @@ def test_constants_are_not_rounded():
         ("gd", {"functions": "smooth", "pl": 0.25}, "inf f"),
         ("gossip_sgd", {"consensus": 0.5}, "doubly stochastic"),
         ("gossip_sgd", {"consensus": (0.5, 2), "mixing": 1}, "a round of 2 steps"),
-        ("dd_ef_sgd", {"delays": "any", "compressor": {"delta": 1}}, "any delay up to tau"),
+        ("dd_ef_sgd", {"delays": "any", "compressor": {"delta": 1}}, "after any delay up to"),
         ("scaffnew", {"coins": "any"}, "may fall in any way"),
     ],
 )

@@ -12,7 +12,8 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov.readable import _lyapunov, _numbers
+from verify_rates.theory.lyapunov.readable import _numbers
+from verify_rates.theory.typeset.numbers import exactly, rounded
 from verify_rates.theory.typeset.text import Display
 
 NOISE = {"sigma2": 1, "n": 3}
@@ -85,6 +86,19 @@ def test_no_proof_is_printed_for_a_theorem_that_is_too_strong():
         replace(answer("sgd"), floor=0.999 * answer("sgd").floor).latex(proof=True)
 
 
+@pytest.mark.parametrize("name", ["sgd", "nonconvex", "coin", "long"])
+def test_the_printed_weights_prove_the_inequalities(name):
+    proof, page = answer(name).proof, answer(name).latex()
+    short = _numbers.with_short_weights(proof)
+    assert short.holds and r"\approx" not in page
+    assert all(exactly(abs(weight)) in page for weight in short.weights[0] if abs(weight) not in (0, 1))
+    assert not replace(proof, weights=[[rounded(c, 3) for c in proof.weights[0]], *proof.weights[1:]]).holds
+
+
+def test_rounded_weights_are_called_so():
+    assert "no room for the exact weights, which the inequalities need" in answer("delayed").latex()
+
+
 @pytest.mark.parametrize("name", ["delayed", "long"])
 def test_it_is_one_page_without_long_numbers(name, tmp_path):
     page = answer(name).latex()
@@ -117,14 +131,12 @@ TO_PYTHON = [
     (r"\\\|(.*?)\\\|\^2", r"dot(\1, \1)"),
     (r"\\langle (.*?)\\rangle", r"dot(\1)"),
     (r"\\overline\{(.*?)\}", r"\1"),
-    (r"\\approx", "="),
 ]
 
 
 def test_the_printed_functions_fall_on_a_run_that_is_written_by_hand(monkeypatch):
-    monkeypatch.setattr(_lyapunov, "MOST_TERMS", 1000)
-    monkeypatch.setattr(_numbers, "WEIGHT_DIGITS", 14)
-    monkeypatch.setattr(_numbers, "NEGLIGIBLE", 0)
+    monkeypatch.setattr(_numbers, "MOST_EXACT_TERMS", 1000)
+    monkeypatch.setattr(_numbers, "LEAST_ROOM", 1000)
     page = answer("delayed").latex()
     program = re.sub(r"\n&\\q", r" \\q", plain("\n".join(page.blocks[1].blocks[1].rows)))
     for pattern, replacement in TO_PYTHON:

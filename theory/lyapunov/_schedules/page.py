@@ -9,14 +9,18 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.solvers.traced.latex import parameter_symbol
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, expression_of, fraction, laurent
 from verify_rates.theory.lyapunov._schedules.search import ScheduleProof
+from verify_rates.theory.lyapunov.readable._lyapunov import Lyapunov
+from verify_rates.theory.lyapunov.readable._weights import NamedWeights
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset import numbers
 from verify_rates.theory.typeset._page import SUPPLEMENT, expected, theorem
 from verify_rates.theory.typeset.setting import Setting
-from verify_rates.theory.typeset.text import Display, Environment, Paragraph
+from verify_rates.theory.typeset.text import Block, Display, Environment, Paragraph
 
+MOST_TERMS = 24  # of V and W
 Term = tuple[str, str, int]  # a number, the letter that it multiplies, and the power of 1/(k + shift)
 
 
@@ -39,29 +43,53 @@ def page_of(statement: Statement, proof: ScheduleProof, terms: Sequence[Term]) -
     )
 
 
+def _definitions(setting: Setting, proof: ScheduleProof) -> list[Block]:
+    """V and W, with their exact weights."""
+    scripted = proof.induction.round
+    named = NamedWeights(["u"])
+
+    def weight(value: Scalar) -> str:
+        polynomial = {exponents: fraction(c) for exponents, c in laurent(value, 1).items()}
+        return named.name(polynomial) if polynomial else "0"
+
+    weights = [list(map(weight, function.weights)) for function in proof.functions]
+    pairs = proof.induction.program.pairs
+    lyapunov = Lyapunov(setting, scripted, pairs, weights, _in_u, names=("V", "W"), most_terms=MOST_TERMS)
+    shift = numbers.exactly(scripted.shift)
+    opening = Paragraph(rf"In round $k$, let $u = \frac{{{shift}}}{{k + {shift}}}$.")
+    return [opening, *(lyapunov.blocks(named.rows) if lyapunov.whole_rows and named.fit else lyapunov.in_words())]
+
+
+def _in_u(value: Scalar) -> str:
+    expression = sp.factor(expression_of(value, [sp.Symbol("u")]))
+    return f"({sp.latex(expression)})" if expression.is_Add else sp.latex(expression)
+
+
+def _factor(proof: ScheduleProof) -> str:
+    """Of V in round k."""
+    k, shift = sp.Symbol("k"), sp.Rational(*proof.induction.round.shift.as_integer_ratio())
+    return sp.latex(sp.factor(expression_of(proof.induction.factor, [shift / (k + shift)])))
+
+
 def _argument(setting: Setting, proof: ScheduleProof) -> Environment:
     statement = setting.statement
     E = r"\mathbb E\," * bool(statement.draws)
     measure = expected(statement, setting.quantity(setting.data["measure"], setting.after_rounds("k")))
     unit = "steps" if statement.steps_per_round == 1 else f"rounds of {statement.steps_per_round} steps"
-    of_state = f"of the state after $k$ {unit}"
-    rows = [rf"{E}V_{{k+1}} - B_{{k+1}} \le \rho_k\,({E}V_k - B_k),"]
-    if proof.induction.plan.settling:
-        names = rf"functions $V_k$ and $W_k$ {of_state}, numbers $B_k, C_k$, and factors $\rho_k, \rho'_k, \rho''_k"
-        rows += [rf"{E}W_{{k+1}} - C_{{k+1}} \le \rho'_k\,({E}V_k - B_k) + \rho''_k\,({E}W_k - C_k),"]
+    rows = [rf"{E}V_{{k+1}} - B_{{k+1}} \le \rho_k\,({E}V_k - B_k), \qquad \rho_k = {_factor(proof)},"]
+    if settling := proof.induction.plan.settling:
+        of_V, of_W = numbers.exactly(settling), numbers.exactly(1 - settling)
+        rows += [rf"{E}W_{{k+1}} - C_{{k+1}} \le \rho_k\,[{of_V}\,({E}V_k - B_k) + {of_W}\,({E}W_k - C_k)],"]
         rows += [r"V_0 \le B_0, \qquad W_0 \le C_0,"]
-        last, level = "W", "C"
+        names, last, level = "$V_k$ and $W_k$ for the functions", "W", "C"
     else:
-        names = rf"functions $V_k$ {of_state}, numbers $B_k$, and factors $\rho_k"
         rows += [r"V_0 \le B_0,"]
-        last, level = "V", "B"
+        names, last, level = "$V_k$ for $V$", "V", "B"
     rows += [rf"{measure} \le {E}{last}_k."]
+    levels = "$B_k$ and $C_k$" if settling else "$B_k$"
     opening = Paragraph(
-        rf"There are {names} \ge 0$. All their weights are rational functions of $k$. ",
-        SUPPLEMENT,
-        r" For all $k \ge 0$,",
+        f"Write {names} after $k$ {unit}. The certificate has numbers {levels}, and ${level}_k$ is at most the "
+        rf"theorem's right side. {SUPPLEMENT} For all $k \ge 0$,"
     )
-    closing = Paragraph(
-        rf"By induction, ${E}{last}_k \le {level}_k$ for all $k$, and ${level}_k$ is at most the theorem's right side."
-    )
-    return Environment("proof", [opening, Display([f"&{row}" for row in rows]), closing])
+    closing = Paragraph(rf"By induction, ${E}{last}_k \le {level}_k$ for all $k$.")
+    return Environment("proof", [*_definitions(setting, proof), opening, Display([f"&{row}" for row in rows]), closing])

@@ -18,7 +18,8 @@ from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
 from verify_rates.theory.lyapunov._state_theorem.integers import laws_of
-from verify_rates.theory.lyapunov._state_theorem.page import proof_of_page, theorem_of_page
+from verify_rates.theory.lyapunov._state_theorem.page import theorem_of_page
+from verify_rates.theory.lyapunov._state_theorem.proof_page import proof_of_page
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory.lyapunov._state_theorem.tightness import remarks
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
@@ -156,8 +157,6 @@ class RateFormula:
         stated, finding = self._required, self.finding
         theorem = theorem_of_page(stated)
         if proof is False or not (finding and finding.proof):
-            return Latex.of([theorem])
-        if finding.sketch.round.keeps_sums or stated.said.every_H:
             return Latex.of([theorem])
         return Latex.of([theorem, proof_of_page(stated, finding.proof, finding.sketch)])
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
+from functools import partial
 
 import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
-from verify_rates.theory.lyapunov._state_theorem.monomials import LAST, Monomial, factor, in_latex
+from verify_rates.theory.lyapunov._state_theorem.monomials import LAST, ONE, Monomial, factor, in_latex
 from verify_rates.theory.lyapunov._state_theorem.region import Region
 
 Writer = Callable[[Monomial, bool], str]
@@ -38,16 +39,8 @@ class LetterBound:
         return replace(self, limits=times("c", self.limits), start=times("C", self.start), floor=times("C", self.floor))
 
     def for_every(self, count: str, share: str | None) -> LetterBound:
-        """From the bound of a summed round, whose step size is gamma H and whose variance is sigma2/H.
-
-        The letter ``share`` stands for (H - 1)/H.  Where local steps have weights, their sum W counts in place of H.
-        """
-
-        def written(term: Monomial) -> Monomial:
-            drift = term.power(share or "")
-            of_share = (factor("H - 1") / factor("H") / factor(share or "")) ** drift
-            return term * of_share * factor(count, term.power(STEP_SIZE) - term.power("sigma2"))
-
+        """From the bound of a summed round."""
+        written = partial(of_local_steps, count=count, share=share)
         start, floor = (list(map(written, terms)) for terms in (self.start, self.floor))
         limits = [written(limit) / factor(count) for limit in self.limits]
         return LetterBound(limits, self.progress and written(self.progress), self.first, start, floor)
@@ -130,6 +123,15 @@ class LetterBound:
         """Twice the lasting floor."""
         written: Writer = Monomial.latex if latex else Monomial.text
         return " + ".join(written(Monomial(term.powers, 2 * term.size), True) for term in self.lasting)
+
+
+def of_local_steps(term: Monomial, count: str, share: str | None) -> Monomial:
+    """A term of a summed round, whose step size is gamma H and whose variance is sigma2/H.
+
+    The letter ``share`` stands for (H - 1)/H.  Where local steps have weights, their sum W counts in place of H.
+    """
+    of_share = (factor("H - 1") / factor("H") / factor(share)) ** term.power(share) if share else ONE
+    return term * of_share * factor(count, term.power(STEP_SIZE) - term.power("sigma2"))
 
 
 def _bare(term: Monomial) -> Monomial:

@@ -63,6 +63,10 @@ class Monomial:
         """Its value, for these values of its letters."""
         return float(substituted(self.expression, values))
 
+    def is_decimal(self, digits: int) -> bool:
+        """Whether its number has no more digits."""
+        return Fraction(Context(digits).divide(*self.size.as_integer_ratio())) == self.size
+
     def rounded_up(self) -> Monomial:
         """Its number is a short decimal."""
         size = Context(DIGITS, ROUND_CEILING).divide(self.size.numerator, self.size.denominator)

@@ -98,7 +98,9 @@ class Theorem(Wording):
         }
 
     def latex(self, proof: bool | None = None) -> Latex:
-        """The rule, the assumptions, the theorem and its complexity."""
+        """The rule, the assumptions, the theorem and its complexity.  The proof is its certificate."""
+        if proof:
+            raise Unsupported("a stored theorem has no written proof; formula() of a rate writes one")
         return Latex.of([theorem_of_page(self)])
 
     def _repr_markdown_(self) -> str:

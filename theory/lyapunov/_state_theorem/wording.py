@@ -113,6 +113,11 @@ class Wording:
         return is_short and all(interval.covers(values) for interval in self.parameters.values())
 
     @property
+    def share_of_steps(self) -> str | None:
+        """The certificate's letter for 1 - 1/H."""
+        return self._region.share_of_steps
+
+    @property
     def is_weighted(self) -> bool:
         """Whether local steps have weights, whose sum W counts in place of H."""
         return self.said.every_H is not None and self.said.every_H.count == "W"

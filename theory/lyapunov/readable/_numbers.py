@@ -1,8 +1,14 @@
-"""The proof of a rate at numbers, as the page has it: V to a few digits, and constants that give the theorem."""
+"""The proof of a rate at numbers, as the page has it: V, and constants that give the theorem.
+
+V has the fewest digits with which its inequalities still hold in fractions.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import itertools
+import math
+from collections.abc import Iterable
+from dataclasses import replace
 from decimal import ROUND_CEILING
 from fractions import Fraction
 from typing import NamedTuple
@@ -10,9 +16,10 @@ from typing import NamedTuple
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov.long.long_program import LongProof
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, Take
-from verify_rates.theory.lyapunov.readable._lyapunov import lyapunov_blocks
+from verify_rates.theory.lyapunov.readable._lemmas import lemmas_of
+from verify_rates.theory.lyapunov.readable._lyapunov import Lyapunov
 from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Name
-from verify_rates.theory.symbolic.vectors.algebra import ZERO
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, echelon
 from verify_rates.theory.typeset import _page
 from verify_rates.theory.typeset.numbers import DIGITS, MAX_DECIMAL_DIGITS, exactly, rounded
 from verify_rates.theory.typeset.setting import Setting
@@ -20,9 +27,11 @@ from verify_rates.theory.typeset.sums import times
 from verify_rates.theory.typeset.text import Environment
 from verify_rates.theory.typeset.theorems import Bound
 
-WEIGHT_DIGITS = 3
+EXACT_DIGITS = (3, 6, 8, 10, 11, 12, 14)  # that are tried for the weights
+MOST_EXACT_TERMS = 24
+LEAST_ROOM = 4  # rows that V may take, however long the rule is
+WEIGHT_DIGITS = 3  # where the page has no room for those
 NEGLIGIBLE = Fraction(1, 10**6)  # a weight below this share of the largest is printed as 0
-ROUNDING = "The weights are shown to three digits, and tiny ones as 0."
 
 
 class Cost(NamedTuple):
@@ -124,12 +133,58 @@ def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound) -> Environme
         first=program.round.first_rounds,
         faster=_page.Faster(faster[0], starts[1], text(costs.descents[1])) if faster else None,
     )
-    largest = _largest(proof.weights)
-    lyapunov = lyapunov_blocks(
-        setting, program.round, program.pairs, proof.weights, lambda c: _weight(c, largest), remark=ROUNDING
-    )
-    return _page.proof(setting, lyapunov, descent)
+    lemmas = lemmas_of(program.round, is_mean=program.shape.take is not Take.LAST)
+    return _page.proof(setting, [*lemmas, *_definition(setting, proof).blocks()], descent)
 
 
-def _largest(weights: Sequence[Sequence[Fraction]]) -> Fraction:
-    return max(abs(weight) for function in weights for weight in function)
+def _definition(setting: Setting, proof: Proof) -> Lyapunov:
+    """Exact, if that fits the page."""
+    program = proof.program
+    short = with_short_weights(proof) if sum(map(len, proof.weights)) <= 2 * MOST_EXACT_TERMS else None
+    if short:
+        texts = [list(map(exactly, function)) for function in short.weights]
+        exact = Lyapunov(setting, program.round, program.pairs, texts, most_terms=MOST_EXACT_TERMS)
+        if 0 < len(exact.whole_rows) <= max(exact.room, LEAST_ROOM):
+            return exact
+    texts = [[_weight(c, _largest(proof)) for c in function] for function in proof.weights]
+    return Lyapunov(setting, program.round, program.pairs, texts, is_rounded=True)
+
+
+def _largest(proof: Proof) -> Fraction:
+    return max(abs(weight) for function in proof.weights for weight in function) or ONE
+
+
+def with_short_weights(proof: Proof) -> Proof | None:
+    """The same bound from decimals, in fractions.  They end at one place, or else each has as many digits."""
+    for digits in EXACT_DIGITS:
+        last_place = Fraction(10) ** (math.floor(math.log10(_largest(proof))) + 1 - digits)
+        at_one_place = [[round(c / last_place) * last_place for c in function] for function in proof.weights]
+        each_alone = [[rounded(c, digits) for c in function] for function in proof.weights]
+        for weights in (at_one_place, each_alone):
+            short = _with_cancelling_values(replace(proof, weights=weights))
+            if short.holds:
+                return short
+    return None
+
+
+def _with_cancelling_values(proof: Proof) -> Proof:
+    """The largest multipliers that charge nothing make up for a change of the weights.  A long proof does so itself."""
+    if isinstance(proof, LongProof):
+        return proof
+    of_forms = [*itertools.chain(*proof.weights), ONE]
+    multipliers = []
+    for inequality, named in zip(proof.program.inequalities, proof.multipliers, strict=True):
+        numbers = [*of_forms, *named.values()]
+        rows = [row for row, one in enumerate(inequality.conditions, len(of_forms)) if not one.letter]
+        rows.sort(key=lambda row: -abs(numbers[row]))
+        left_over = len(rows)
+        system = []
+        for equation in inequality.equations:
+            entries = {k: equation.get(row, ZERO) for k, row in enumerate(rows)}
+            entries[left_over] = sum((c * numbers[row] for row, c in equation.items()), ZERO)
+            system.append({k: c for k, c in entries.items() if c})
+        for pivot, reduced in echelon(system).items():
+            if pivot != left_over:
+                numbers[rows[pivot]] -= reduced.get(left_over, ZERO)
+        multipliers.append(dict(zip(named, numbers[len(of_forms) :], strict=True)))
+    return replace(proof, multipliers=multipliers)

@@ -389,7 +389,9 @@ TABLE = (
         Written.TEXT,
         Sentence(
             "every message arrives once, after any delay up to tau that is equal for all workers; "
-            "the delays of a round may depend on all that happened before it"
+            "the delays of a round may depend on all that happened before it",
+            r"every message arrives once, after any delay up to $\tau$ that is equal for all workers; "
+            "the delays of a round may depend on all that happened before it",
         ),
         _picked("delay"),
         field="any_delays",

@@ -1,0 +1,161 @@
+"""The proof of a theorem for all parameters on its page: the lemmas, V in letters, and the inequality of one round.
+
+The weights of V are exact.  Each is a monomial in the letters, times a polynomial in ratios between 0 and 1.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import sympy as sp
+
+from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._prove_theorem.charts import Chart, Cut
+from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, LetterProof
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, Sym, expression_of, fraction, laurent, monomial
+from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, substituted, symbol
+from verify_rates.theory.lyapunov._state_theorem.bound import of_local_steps
+from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.lyapunov._state_theorem.wording import Wording
+from verify_rates.theory.lyapunov.readable._lemmas import lemmas_of
+from verify_rates.theory.lyapunov.readable._lyapunov import Lyapunov
+from verify_rates.theory.lyapunov.readable._weights import NamedWeights
+from verify_rates.theory.symbolic.assumptions._sentences import listed
+from verify_rates.theory.typeset import _page
+from verify_rates.theory.typeset.setting import Setting
+from verify_rates.theory.typeset.sums import times
+from verify_rates.theory.typeset.text import Block, Environment, Paragraph
+
+MOST_TERMS = 24  # of all functions
+SHORT_DIGITS = 8  # a number with more gets a name
+
+
+class _Letters:
+    """Writes the functions on a chart in the letters of the theorem, at L = 1."""
+
+    def __init__(self, chart: Chart, sketch: Sketch, wording: Wording) -> None:
+        self.chart = chart
+        self.every_H = wording.said.every_H
+        self.share = wording.share_of_steps
+        self.variables = [symbol(STEP_SIZE), *(sketch.in_sizes(one.variable) for one in chart.parameters)]
+        first = next((k for k, cut in enumerate(chart.cuts) if 0 in cut), len(chart.cuts))
+        self._cut(chart.cuts[:first])
+        self.variables[0] /= expression_of(replace(chart, cuts=chart.cuts[:first]).limit, self.variables)
+        self._cut(chart.cuts[first:])
+        self.ratios = [rf"\lambda_{k}" for k in range(chart.count)]
+        self.named = NamedWeights(self.ratios)
+
+    def _cut(self, cuts: Sequence[Cut]) -> None:
+        for i, j in cuts:
+            self.variables[i] /= self.variables[j]
+
+    def _monomial(self, value: Scalar) -> Monomial:
+        (term,) = monomials_of(expression_of(value, self.variables), self.chart.parameters)
+        return of_local_steps(term, self.every_H.count, self.share) if self.every_H else term
+
+    def exactly(self, value: Scalar, scale: Monomial = ONE) -> str:
+        if not isinstance(value, Sym) or len(value.top) == len(value.bottom) == 1:
+            return (self._monomial(value) * scale).latex()
+        expression = expression_of(value, self.variables)
+        if self.every_H:
+            changes = {STEP_SIZE: symbol(STEP_SIZE) * symbol(self.every_H.count), self.share or "": 1 - 1 / symbol("H")}
+            expression = substituted(expression, changes)
+        expression = sp.factor(expression * scale.expression)
+        text = sp.latex(expression, symbol_names={s: in_latex(s.name) for s in expression.free_symbols})
+        return f"({text})" if expression.is_Add else text
+
+    def weight(self, value: Scalar) -> str:
+        if not value:
+            return "0"
+        terms = laurent(value, self.chart.count)
+        if len(terms) == 1:
+            term = self._monomial(value)
+            return term.latex(as_decimal=term.is_decimal(SHORT_DIGITS))
+        least = tuple(map(min, zip(*terms, strict=True)))
+        common = self._monomial(monomial(least))
+        polynomial = {_less(exponents, least): fraction(c) * common.size for exponents, c in terms.items()}
+        name = self.named.name(polynomial)
+        return name if common**1 == ONE else times(name, (common**1).latex())
+
+    def rows(self, more: Sequence[int]) -> list[str]:
+        """Those that define the weights, the ratios that these read, and some more ratios."""
+        used = sorted({*self.named.used, *more})
+        variables = (monomial(tuple(int(j == k) for j in range(self.chart.count))) for k in used)
+        ratios = [f"{self.ratios[k]} = {self.exactly(one)}" for k, one in zip(used, variables, strict=True)]
+        return [*self.named.rows, *["&" + r", \qquad ".join(ratios)] * bool(ratios)]
+
+    def of_place(self, value: Scalar, place: int) -> str:
+        """The proof counts some fields in multiples of H."""
+        return self.exactly(value, factor(self.every_H.count, -self.every_H.powers[place]) if self.every_H else ONE)
+
+
+def _less(exponents: Sequence[int], least: Sequence[int]) -> tuple[int, ...]:
+    return tuple(a - b for a, b in zip(exponents, least, strict=True))
+
+
+def _at_unit_smoothness(terms: Sequence[Monomial]) -> str:
+    return " + ".join((term * factor("L", -term.power("L"))).latex(as_decimal=True) for term in terms)
+
+
+def _charges_above(own: ChartProof) -> bool:
+    above = own.proof.program.inequalities[0]
+    return any(one.letter and own.proof.multipliers[0][one.name] for one in above.conditions)
+
+
+def _not_negative(limits: Sequence[str]) -> list[Block]:
+    return [Paragraph(f"The constants below are not negative, with {listed([f'${one}$' for one in limits])}.")]
+
+
+def _descent(wording: Wording, own: ChartProof, letters: _Letters) -> tuple[_page.Descent, list[Block]]:
+    """Where the bound is split among several constants, they get names."""
+    bound, said = wording.bound, wording.said
+    start, floor = map(_at_unit_smoothness, (bound.start, bound.floor))
+    has_slack = _charges_above(own)
+    if bound.progress is None:
+        descent = _page.Descent(start, floor, first=said.first_rounds)
+        if not has_slack:
+            return descent, []
+        return descent._replace(start="A", slack="B_0"), _not_negative([rf"A + B_0 \le {start}"])
+    descent = _page.Descent(
+        start,
+        cost=_at_unit_smoothness([term * bound.progress for term in bound.floor]),
+        factor=f"1 - {bound.progress.latex()}",
+        lag=said.lag if isinstance(said.lag, int) else bound.first_in_latex,
+        first=said.first_rounds,
+    )
+    _, *faster = own.proof.program.shape.factors
+    if not (faster or has_slack):
+        return descent, []
+    parts = ["B_0"] * has_slack + [r"B/(1 - \rho)"] + [r"B'/(1 - \rho')"] * len(faster)
+    limits = [" + ".join(["A", "A'"][: 1 + len(faster)]) + rf" \le {start}"]
+    limits += [rf"{' + '.join(parts)} \le {floor}"] * bool(floor)
+    second = [_page.Faster(f"1 - {letters.exactly(1 - r)}", "A'", "B'" * bool(floor)) for r in faster]
+    descent = descent._replace(
+        start="A", cost="B" * bool(floor), slack="B_0" * has_slack, faster=next(iter(second), None)
+    )
+    return descent, _not_negative(limits)
+
+
+def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Environment:
+    """On the first of the charts that cover the region."""
+    setting = Setting(wording.statement, parameters=wording.open_hypers)
+    own = proof.charts[0]
+    letters = _Letters(own.chart, sketch, wording)
+    program = own.proof.program
+    weights = [list(map(letters.weight, function)) for function in own.proof.weights]
+    lyapunov = Lyapunov(
+        setting, program.round, program.pairs, weights, letters.exactly, letters.of_place, most_terms=MOST_TERMS
+    )
+    opening = "By scaling the functions, assume $L = 1$."
+    smaller = sorted({k for cut in own.cuts for k in cut})
+    definition = lyapunov.in_words()
+    if lyapunov.whole_rows and letters.named.fit:
+        definition = lyapunov.blocks(letters.rows(smaller))
+        part = listed([rf"${letters.ratios[k]} \le 1$" for k in sorted({*smaller, *letters.named.used})])
+        opening += f" Here is the part of the region where {part}; the others have their own weights." * bool(smaller)
+    elif smaller:
+        opening += f" The region is cut into {len(proof.charts)} parts with their own weights."
+    lemmas = lemmas_of(program.round, is_mean=wording.bound.progress is None)
+    descent, limits = _descent(wording, own, letters)
+    return _page.proof(setting, [Paragraph(opening), *lemmas, *definition, *limits], descent)

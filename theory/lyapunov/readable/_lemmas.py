@@ -1,0 +1,75 @@
+"""The lemmas by which a proof covers every number H of local steps, or every delay tau, as a page states them.
+
+The checker tests their hypotheses, in ``steps/summed.py`` and ``steps/queues.py``.
+"""
+
+from __future__ import annotations
+
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import Word
+from verify_rates.theory.typeset.text import Block, NewParagraph
+
+LEFT_OVER = "Z"  # the part of V that holds what the lemma on delays leaves over
+POINTS = r"Let $x_j$, $j < H$, be a worker's points in a round, and $G_j$ its gradients there, with their noise. "
+SIZE = r"T(v, b) = \mathbb E\|v + b\,\nabla f_i(x_J)\|^2 + b^2 \sigma^2/"
+EQUAL_WEIGHTS = (
+    rf"Lemma (local steps). {POINTS}Let $J$ be uniform below $H$. The mean of the $G_j$ is "
+    r"$\mathbb E_J \nabla f_i(x_J)$ plus a noise with mean $0$ and variance at most $\sigma^2/H$. "
+    r"If $v$ is known at the start of the round, and $d_j = \frac1H \sum_{l<j} a_{jl}\,(v + b\,G_l)$ with numbers "
+    r"$|a_{jl}| \le 1$, then $\mathbb E\|d_J\|^2 \le (1 - \frac1H)\,T(v, b)$ and $\mathbb E\|d_H\|^2 \le 2\,T(v, b)$, "
+    rf"where ${SIZE}H$. "
+)
+DRIFT = "The drift $x_J - x_0$ is such a $d_J$. "
+MOMENTUM = (
+    r"One field $m$ fades by a factor $r$ in each local step, so that $m_H = r^H m_0 + d_H$. "
+    r"The drift $x_J - x_0$ is the sum of two such $d_J$ and of a multiple of $(1 - r^J)\,m_0$. "
+)
+PROXIMAL = (
+    rf"Lemma (local steps). {POINTS}A local step keeps the share $r$ of the point, so step $j$ has the weight "
+    r"$r^{H-1-j}$. Let $W$ be the sum of the weights, and let $J$ follow them. The weighted mean of the $G_j$ is "
+    r"$\mathbb E_J \nabla f_i(x_J)$ plus a noise with mean $0$ and variance at most $\sigma^2/W$. "
+    r"If $x_j - x_0 = \frac1W \sum_{l<j} r^{j-1-l}\,(v + b\,G_l)$, where $v$ is known at the start of the round, then "
+    rf"$(1 - 8\,b^2 L^2)\,\mathbb E\|x_J - x_0\|^2 \le 2\,T(v, b)$, where ${SIZE}W$. "
+)
+ONE_STEP = "So a round is one step along that mean, and the lemma joins the assumptions' inequalities."
+IN_FLIGHT = (
+    r"Lemma (delays). Write the message of round $k$ as $\phi_k + \xi_k + \pi_k - \pi_{k+1}$, where $\xi_k$ are "
+    r"its fresh draws, and $\pi$ is @p. Then the sum $S_k$ of the messages in flight has "
+    r"$S_k + \pi_k = \sum_j \phi_j + \sum_j \xi_j + \pi_{k-\tau}$, over @j. "
+    r"Summed over all $k < K$@weights, the expected squares of these three parts are at most "
+    r"$@kappa\tau^2\,\mathbb E\|\phi_k\|^2$, $@kappa\tau\,\mathbb E\|\xi_k\|^2$ and $@kappa\mathbb E\|\pi_k\|^2$, "
+    r"and that of the arrival is at most @arrival that of the message. "
+    r"The same sums bound $\mathbb E\|S_K + \pi_K\|^2$. "
+    rf"Let ${LEFT_OVER}$ add up what these inequalities leave over, with the certificate's multipliers@discount. "
+    rf"Then ${LEFT_OVER}_0 = 0$ and $\mathbb E\,{LEFT_OVER}_k \ge 0$."
+)
+
+
+def _of_local_steps(scripted: ScriptedRound) -> str:
+    calls = [call for step in scripted.all_steps for call in step.calls if call.drift]
+    if any(call.drift and call.drift.loop for call in calls):
+        return PROXIMAL + ONE_STEP
+    return EQUAL_WEIGHTS + (MOMENTUM if Word.LOCAL_REST in scripted.words else DRIFT) + ONE_STEP
+
+
+def _of_delays(is_mean: bool, may_vary: bool) -> str:
+    kappa = "" if is_mean else r"\frac43"
+    pieces = {
+        "@p": "$0$" if may_vary else "a combination of the fields that starts at $0$, such as an error memory",
+        "@j": r"the rounds $k - \tau \le j < k$" + " whose message is late" * may_vary,
+        "@weights": "" if is_mean else r" with the weights $\rho^{-k}$, where $\tau (1 - \rho) \le \frac14$",
+        "@kappa": kappa and rf"{kappa}\,",
+        "@arrival": rf"${kappa}(\tau + 1)$ times" if may_vary else kappa and f"${kappa}$ times",
+        "@discount": "" if is_mean else r", and let it fade by $\rho$ in each round",
+    }
+    text = IN_FLIGHT
+    for place, piece in pieces.items():
+        text = text.replace(place, piece)
+    return text.replace("  ", " ")
+
+
+def lemmas_of(scripted: ScriptedRound, is_mean: bool) -> list[Block]:
+    """Those that the proof about this round uses."""
+    texts = [_of_local_steps(scripted)] if scripted.setting.summed is not None else []
+    texts += [_of_delays(is_mean, scripted.setting.any_delays)] if scripted.keeps_sums else []
+    return list(map(NewParagraph, texts))
