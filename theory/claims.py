@@ -18,6 +18,14 @@ from verify_rates.solvers.specs import option, split_spec
 from verify_rates.solvers.sums import SMOOTH_CONVEX, Written, is_sum, objective_of
 from verify_rates.support.later import later
 from verify_rates.support.views import Typeset
+from verify_rates.theory.letters._own import (
+    OwnLetters,
+    Texts,
+    own_constants,
+    require_meanings,
+    translated,
+    with_our_keys,
+)
 from verify_rates.theory.sources import Erratum, Reading, Source
 from verify_rates.theory.sums import classes_of, letters_in_sum
 from verify_rates.theory.symbolic.assumptions.classes import class_names
@@ -26,6 +34,7 @@ if TYPE_CHECKING:
     from verify_rates.solvers.method import Method
 
 with later():
+    from verify_rates.solvers.method import get_method
     from verify_rates.theory import papers as folder
 
 KINDS = ("bound", "identity", "iff", "table", "property")
@@ -203,6 +212,9 @@ class Claim(Typeset):
         the check uses symbols.
     source : a text, or a :class:`~verify_rates.theory.sources.Source`, which also sets ``provenance``.
     erratum : for a statement that fails as its source prints it: what that amounts to, the repair, and the premises.
+    letters : what the paper's letters are in ours, such as ``{"T": "N", "tau": "H", "sigma": "sqrt(sigma2)"}``.
+        The other fields may use them, and ``lets`` may define the paper's constants.  The claim then holds its formulas
+        in our letters, and a report shows them as they were typed.
     """
 
     id: str
@@ -232,6 +244,7 @@ class Claim(Typeset):
     printed: str = ""
     covers: str = ""
     erratum: Erratum | None = None
+    letters: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def cited(self) -> Source:
@@ -317,6 +330,24 @@ class Claim(Typeset):
             )
         if not self.source:
             raise UsageError(f"claim {self.id}: give its source (paper and theorem, or 'derived').")
+        try:
+            self._put_into_our_letters()
+        except UsageError as mistake:
+            raise UsageError(f"claim {self.id}: {mistake}") from None
+
+    def _put_into_our_letters(self) -> None:
+        if isinstance(self.letters, OwnLetters) or self.check or not isinstance(self.lets, Mapping):
+            return
+        require_meanings(self.letters)
+        typed = Texts(self.bound, self.lets, self.when)
+        if not (self.letters or own_constants(typed, {})):
+            return
+        own = translated(typed, self.letters, get_method(self.method).hyper._fields if self.method else ())
+        fields = {"letters": own, "domain": with_our_keys(self.domain, own), **own.ours._asdict()}
+        for name in ("grid", "runs"):
+            fields[name] = tuple(with_our_keys(point, own) for point in getattr(self, name))
+        for name, value in fields.items():
+            object.__setattr__(self, name, value)
 
 
 def _has_text(run: object) -> bool:

@@ -6,12 +6,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 import numpy as np
 
 from verify_rates.checks.attacks.attack_arenas import Arena, arenas
 from verify_rates.checks.attacks.attack_domain import Range
-from verify_rates.checks.base.verdicts import State, Verdict, outcome, shown
+from verify_rates.checks.attacks.attack_terms import testable_faces
+from verify_rates.checks.attacks.chosen import on_faces
+from verify_rates.checks.base.records import Values
+from verify_rates.checks.base.verdicts import Check, State, Verdict, no_evidence, outcome, shown
+from verify_rates.checks.evidence import SUITES, evidence
 from verify_rates.checks.processes import optional
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
@@ -91,23 +96,25 @@ class Case:
     claim: str
     by: str
     values: Mapping[str, object]
-    arena: Arena = field(repr=False)
+    arena: Arena | _FarCorners = field(repr=False)
     point: dict[str, object] = field(repr=False)
 
     def __repr__(self) -> str:
-        return f"<{self.claim} at {shown(self.values)}, by {self.by}>"
+        return f"<{self.claim} at {shown(self.values) or 'its far corners'}, by {self.by}>"
 
 
 def cases(claim: str | Claim) -> st.SearchStrategy[Case]:
     """Points that meet the conditions of a claim, or of the catalogue's claim with that id.
 
-    They are those that an attack searches.
+    They are those that an attack searches.  The first case is the search of the far corners and of each source of
+    error, with which ``check`` tests a claim that lists no points.
     """
     if isinstance(claim, str):
         claim = claims()[found(claim, claims(), "claim")]
     name = claim.id
     ways = arenas(claim)
-    if not ways:
+    corners = _FarCorners(claim)
+    if not (ways or corners.applies):
         raise UsageError(f"claim {name} has no parameter that could vary; give it a bound, or a domain.")
 
     def within(arena: Arena) -> st.SearchStrategy[Case]:
@@ -116,7 +123,33 @@ def cases(claim: str | Claim) -> st.SearchStrategy[Case]:
         points = drawn.map(lambda point: domain.admitted(point, np.random.default_rng(0))).filter(domain.has)
         return points.map(lambda point: Case(name, arena.name, domain.actual(point), arena, point))
 
-    return st.one_of([within(arena) for arena in ways])
+    first = [st.just(Case(name, corners.name, {}, corners, {}))] * corners.applies
+    return st.one_of([*first, *map(within, ways)])
+
+
+class _FarCorners:
+    """One case that is a search itself.  It runs once."""
+
+    name = "a search on parabolas"
+
+    def __init__(self, claim: Claim) -> None:
+        self.claim = claim
+
+    @property
+    def applies(self) -> bool:
+        claim = self.claim
+        return not (claim.check or claim.not_checkable or claim.free) and bool(testable_faces(claim))
+
+    @cached_property
+    def _check(self) -> Check:
+        claim = self.claim
+        checks = evidence(claim, SUITES["quick"]) if claim.unknown_constants else on_faces(claim, 0)
+        return next(iter(checks), no_evidence(self.name, claim, {}, State.NOT_APPLICABLE, "no point was admitted"))
+
+    def scout(self, point: Values) -> Check:
+        return self._check
+
+    confirm = scout
 
 
 def _values(values: Range) -> st.SearchStrategy[object]:
@@ -134,7 +167,7 @@ def assert_holds(case: Case) -> None:
         check = case.arena.confirm(case.point)
     if outcome(check) is Verdict.REFUTED:
         against = "" if check.bound is None else f": {check.lower:.6g} against the bound {check.bound:.6g}"
-        raise AssertionError(f"claim {case.claim} fails at {shown(case.values)}, by {case.by}{against}.")
+        raise AssertionError(f"claim {case.claim} fails at {shown(case.values) or check.where}, by {case.by}{against}.")
     if check.state is State.BROKEN:
         raise UsageError(f"claim {case.claim} cannot be checked as it is written: {check.reason}")
     hypothesis.assume(check.state is State.OK and outcome(check) is not Verdict.INCONCLUSIVE)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import math
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 import mpmath
@@ -70,9 +70,25 @@ def parse_condition(text: str) -> Any:
     >>> parse_condition("0 < gamma <= 1/L")
     gamma <= 1/L
     """
-    node = _tree(text)
+    return _condition(_tree(text), text)
+
+
+def _condition(node: ast.expr, text: str) -> sp.Basic:
     parts = node.values if isinstance(node, ast.BoolOp) and isinstance(node.op, ast.And) else [node]
     return sp.And(*(_comparison(part, text) for part in parts))
+
+
+class _Own(ast.Name):
+    """A letter of a paper, which means nothing here."""
+
+
+def _as_typed(text: str, own: Collection[str]) -> sp.Basic:
+    """A formula or a condition that may have these letters too.  It serves only to be typeset."""
+    root = _tree(text)
+    for node in ast.walk(root):
+        if isinstance(node, ast.Name) and node.id in own:
+            node.__class__ = _Own
+    return _condition(root, text) if isinstance(root, (ast.Compare, ast.BoolOp)) else _convert(root, text, 0)
 
 
 def _tree(text: str) -> ast.expr:
@@ -216,6 +232,7 @@ def _call(node: ast.Call, text: str, depth: int) -> sp.Expr:
 _RULES: dict[type, Callable[[Any, str, int], sp.Expr]] = {
     ast.Constant: _constant,
     ast.Name: _name,
+    _Own: lambda node, text, depth: sp.Symbol(node.id),
     ast.UnaryOp: _unary,
     ast.BinOp: _binary,
     ast.Call: _call,

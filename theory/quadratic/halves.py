@@ -66,6 +66,7 @@ class _Halves(MeasureWorld):
 
     reading = "exact moments"
     gradients = 0
+    has_drawn_workers = False
 
     def __init__(self, moments: HalvesMoments, script: tuple[bool, ...] = (), noisy: bool = True) -> None:
         super().__init__(lam=moments.curvatures, noisy=noisy)
@@ -109,16 +110,23 @@ class _Halves(MeasureWorld):
 
         A half's mean gets 1/size of its variance, the deviation the rest.
         """
-        self.calls += 1
-        if self.calls > MAX_DRAWS:
-            raise TooLarge(f"a step has more than {MAX_DRAWS} draws")
-        name = f"draw {self.calls}"
         if shared:
+            name = self._new_draw()
             self.means[name] = self._column(variances[0])
             return Form({name: 1})
         shares = [variance / size for variance, size in zip(variances, self.problem.sizes, strict=True)]
-        self.means |= {(name, half): self._column(share) for half, share in enumerate(shares)}
-        self.deviations[name] = np.array([self._column(rest) for rest in variances - shares])
+        return self._with_variances(np.array(shares), variances - shares)
+
+    def _new_draw(self) -> str:
+        self.calls += 1
+        if self.calls > MAX_DRAWS:
+            raise TooLarge(f"a step has more than {MAX_DRAWS} draws")
+        return f"draw {self.calls}"
+
+    def _with_variances(self, of_means: np.ndarray, of_deviations: np.ndarray) -> Form:
+        name = self._new_draw()
+        self.means |= {(name, half): self._column(variance) for half, variance in enumerate(of_means)}
+        self.deviations[name] = np.array([self._column(variance) for variance in of_deviations])
         return self.moments.of_each_worker(name)
 
     def _with_noise(self, *gradients: Form) -> tuple[Form, ...]:
@@ -140,24 +148,63 @@ class _Halves(MeasureWorld):
         return self._with_noise(self.full_grad(x), self.full_grad(y))
 
     def mean(self, v):
+        run = self.moments.run
+        if not (self.noisy and run.sampled_means):
+            return self._average(v)
+        share = self.number(run.sampled) / self.problem.n
+        scatter = self.sample(v - self.spread(self._average(v)), share)
+        return self._average(v) + self._average(scatter) * (1 / share)
+
+    def _average(self, v: Form) -> Form:
         weights = self.moments.weights
         return Form({name: weights @ c if isinstance(c, np.ndarray) else c for name, c in v.mean.items()})
 
     def consensus(self, x):
-        return x if x.dev is None else self.mean(x)
+        return x if x.dev is None else self._average(x)
 
     def gossip(self, v):
         mixing = self.number(self.problem.mixing)
-        return v * mixing + self.spread(self.mean(v)) * (1 - mixing)
+        return v * mixing + self.spread(self._average(v)) * (1 - mixing)
+
+    def sample(self, v, p):
+        if p >= 1:
+            return v
+        if self.has_drawn_workers:
+            raise Unsupported("exact moments of a step that uses its sample twice")
+        self.has_drawn_workers = True
+        return self._of_fixed_size(v) if self.moments.run.sampled else self._tossed(p, v, v * 0)
+
+    def _of_fixed_size(self, v: Form) -> Form:
+        """v on the drawn workers.  Two of them take part with the covariance ``-p (1 - p)/(n - 1)``.
+
+        So the second moments are those of independent coins with n/(n - 1) times the variance, less that covariance
+        times the second moments of v.  Those of the halves' means are split into a common part and one for each half.
+        """
+        n = self.problem.n
+        p = self.number(self.moments.run.sampled) / n
+        covariance = p * (1 - p) / (n - 1)
+        mean, deviation = self.rows(v)
+        of_means, of_deviations = self.product(mean, mean), self.product(deviation, deviation)
+        common = self.product(mean[:1], mean[-1:])
+        sizes = np.array(self.problem.sizes, self.moments.dtype)[:, None]
+        of_coins = (of_means + of_deviations) * (covariance * n)
+        shares = of_coins / sizes
+        own = self._with_variances(
+            shares - (of_means - common) * covariance, of_coins - shares - of_deviations * covariance
+        )
+        return v * p + own + self.spread(self._draw(common * -covariance, shared=True))
 
     def each(self, p, a, b):
+        return b + self.sample(a - b, p) if self.moments.run.sampled else self._tossed(p, a, b)
+
+    def _tossed(self, p: Number, a: Form, b: Form) -> Form:
         if p >= 1:
             return a
         p, change = self.number(p), a - b
         return b + change * p + self._draw(self.square(change) * (p * (1 - p)), shared=a.dev is None)
 
     def compress(self, v):
-        message = self.each(self.problem.sent, v * self.number(self.problem.scale), v * 0)
+        message = self._tossed(self.problem.sent, v * self.number(self.problem.scale), v * 0)
         return message + Form({OFFSET: self.number(self.problem.bias)}, {}) if self.problem.bias else message
 
     def chance(self, p):

@@ -252,6 +252,8 @@ class Run:
     take : as in a claim.
     initial : the measure whose value at the start is V0, or None.
     delta : what the step function reads as the compressor's contraction.
+    sampled : the workers that every step draws, if they are not all.
+    sampled_means : ``mean`` runs over the drawn workers.  Otherwise ``sample`` and ``each`` see them.
     """
 
     method: Method
@@ -262,6 +264,8 @@ class Run:
     take: str = "last"
     initial: Measure | None = None
     delta: float = 1.0
+    sampled: int | None = None
+    sampled_means: bool = False
 
     @property
     def step(self) -> Callable[..., Fields]:
@@ -317,6 +321,8 @@ class _Trials(World):
         self.trials = trials
         self.rng = rng
         self.exact = False
+        self.sampled, self.sampled_means = run.sampled, run.sampled_means
+        self.taking_part: np.ndarray | None = None  # in this step
         self.weights = np.repeat(np.divide(problem.sizes, rows) / problem.n, rows)
         self.curvatures = np.repeat([problem.high, problem.low][: len(rows)], rows)[:, None]
         self.offsets = np.repeat(problem.offsets(), rows)[:, None]
@@ -358,21 +364,36 @@ class _Trials(World):
         return self.full_grad(x) + noise, self.full_grad(y) + noise
 
     def mean(self, v):
-        return self.weights @ v
+        if self.exact or not self.sampled_means:
+            return self.weights @ v
+        share = self.sampled / self.problem.n
+        return self.weights @ self.sample(v, share) / share
+
+    def sample(self, v, p):
+        if p >= 1:
+            return 1 * v
+        if self.taking_part is None:
+            lots = self._generator().random(self.shape)
+            last = np.partition(lots, self.sampled - 1, axis=0)[self.sampled - 1] if self.sampled else p
+            self.taking_part = lots <= last
+        return np.where(self.taking_part, v, 0.0)
 
     def spread(self, v):
         return np.repeat(v[None], len(self.weights), axis=0)
 
     def gossip(self, v):
-        return self.problem.mixing * v + (1 - self.problem.mixing) * self.mean(v)
+        return self.problem.mixing * v + (1 - self.problem.mixing) * self.consensus(v)
 
     def each(self, p, a, b):
+        return b + self.sample(a - b, p) if self.sampled else self._tossed(p, a, b)
+
+    def _tossed(self, p, a, b):
         return 1 * a if p >= 1 else np.where(self._generator().random(a.shape) < p, a, b)
 
     def compress(self, v):
         problem = self.problem
         scaled = v + (problem.scale - 1) * np.minimum(v, 0.0) if problem.one_sided else problem.scale * v
-        message = scaled if problem.sent == 1 else self.each(problem.sent, scaled, 0.0)
+        message = scaled if problem.sent == 1 else self._tossed(problem.sent, scaled, 0.0)
         return message + problem.bias if problem.bias else message
 
     def chance(self, p):
@@ -387,7 +408,7 @@ class _Trials(World):
         return (np.concatenate([q[1:], v[None]]), q[0]) if len(q) else (q, 1 * v)
 
     def consensus(self, x):
-        return x if x.ndim == 1 else self.mean(x)
+        return x if x.ndim == 1 else self.weights @ x
 
     def optimum(self):
         return np.zeros(self.trials)
@@ -526,6 +547,7 @@ def _measured(run: Run, world: _Trials) -> tuple[np.ndarray, float | None, float
                 along.append(measured(state))
             elif run.take == "run":
                 states.append(state)
+            world.taking_part = None
             state = step(state, world, at(run.hyper, t), t)
         if run.take == "mean":
             return total[None] / run.steps, V0, world.reach

@@ -19,8 +19,10 @@ from verify_rates.theory.claims import COVERS, Claim, claims
 
 with later():  # a stored result needs none of these
     from verify_rates.checks._by_theorem.scope import Source, kept_of, scope_of
+    from verify_rates.checks._missing_assumption import missing_assumption
     from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, with_chosen_letters
     from verify_rates.checks.attacks.orders import check_order
+    from verify_rates.checks.base._ties import require_ties
     from verify_rates.checks.base.points import check_names, check_points
     from verify_rates.checks.by_runs.moments import check_moments
     from verify_rates.checks.by_runs.runs import check_run, may_be_negative, with_data
@@ -49,7 +51,16 @@ def examined(claim: Claim, settings: Json) -> Result:
         with blamed():
             checks = evidence(claim, SUITES[settings["suite"]], settings["seed"], settings["data"])
     result = _for_all_parameters(_told(Result(claim, judge(claim, checks), checks, "")), settings["suite"])
-    return replace(result, seconds=time.perf_counter() - began)
+    return replace(result, question=_question(result, settings), seconds=time.perf_counter() - began)
+
+
+def _question(result: Result, settings: Json) -> str:
+    """Only a claim without listed points gets one.  Its check can follow an added assumption."""
+    claim, witness = result.claim, result.witness
+    if not witness or claim.check or claim.grid or claim.runs or claim.families or claim.expect == "fails":
+        return ""
+    with blamed():
+        return missing_assumption(claim, witness, lambda other: evidence(other, SUITES["quick"], settings["seed"]))
 
 
 def _told(result: Result) -> Result:
@@ -88,6 +99,8 @@ def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None 
     if claim.check:
         return [check_formula(claim, point) for point in claim.grid]
     check_points(claim)
+    if claim.chooses_points or claim.unknown_constants:
+        require_ties(claim)
     if claim.unknown_constants:
         return check_order(claim, seed, lambda with_constants: evidence(with_constants, suite, seed, data))
     if claim.chooses_points and claim.runs:
@@ -119,6 +132,8 @@ def _message(result: Result) -> str:
         return f"{verdict.sentence} at {refutation.where} ({kinds}; {refutation.message or refutation.kind})"
     closest = max(counted, key=_closeness)
     sentence = verdict.sentence + result.horizon + result.condition
+    if result.claim.chooses_points:  # the notes on its points follow
+        closest = replace(closest, message=closest.message.partition("; ")[0])
     passed = f"{sentence} ({kinds}; closest: {closest.message or closest.kind})"
     return "; ".join(filter(None, (passed, result.loose, COVERS.get(result.claim.covers))))
 

@@ -29,7 +29,7 @@ with later():
     from verify_rates.checks import pipeline
     from verify_rates.checks.base.verdicts import Verdict
     from verify_rates.checks.pipeline import select
-    from verify_rates.checks.reports import store, witness
+    from verify_rates.checks.reports import notes, store, witness
     from verify_rates.checks.reports.junit import save
     from verify_rates.checks.reports.result import Result
     from verify_rates.checks.reports.store import write_atomically
@@ -145,10 +145,14 @@ def _checked(globs: Sequence[str], strict: bool, **settings: Any) -> Any:
 
 
 def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
+    is_short = json_out != "-" and len(report) <= notes.MOST_EXPLAINED
+    first = report._answers() if is_short and any(map(notes.is_searched, report)) else []
     if json_out == "-":
         click.echo(report.dumps(), nl=False)
     elif len(report):
         click.echo(answer_first(report.summary()))
+        for line in first:
+            click.echo(in_shell(line))
         print_table(report.table(shutil.get_terminal_size().columns if sys.stdout.isatty() else None))
         click.echo("measured/bound is the largest ratio found; * marks a bound that is claimed to be exact.")
         for verdict in dict.fromkeys(r.verdict for r in report.results):
@@ -157,7 +161,7 @@ def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
             click.echo(in_shell(line))
         if len(report) > SCREEN_ROWS:
             click.echo(report.summary())
-    for line in report.remarks():
+    for line in report._troubles() if first else report.remarks():
         say(line)
     if report.interrupted:
         say("verify-rates: interrupted; what is finished is kept, and the same command goes on from there.")

@@ -13,7 +13,7 @@ from verify_rates.checks.reports.report import SYMBOLS, checked_by, shown, tight
 from verify_rates.checks.reports.result import Result
 from verify_rates.pages.evidence import assumptions
 from verify_rates.pages.methods import code_of, rule_of
-from verify_rates.pages.words import as_written, formula_rows
+from verify_rates.pages.words import as_typed, as_written, formula_rows
 from verify_rates.solvers.method import Method
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.symbolic.assumptions.statement import Statement
@@ -124,7 +124,7 @@ def _points(instance: Instance) -> str:
 def _about(claim: Claim) -> dict[str, str]:
     return {
         "method": claim.method,
-        "conditions": " and ".join(claim.when),
+        "conditions": " and ".join(as_typed(claim).when),
         "assumptions": claim.bound and assumptions(claim.setting),
         "source": claim.source
         if claim.provenance in ("paper", claim.source)

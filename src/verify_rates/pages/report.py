@@ -27,7 +27,7 @@ from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks.base.verdicts import shown as point
 from verify_rates.checks.by_runs.parabolas import shorter_runs
 from verify_rates.checks.by_runs.runs import measure_from, problem_of
-from verify_rates.checks.reports.notes import decisive, needs_remark
+from verify_rates.checks.reports.notes import answer, headline, is_searched, log_of, needs_remark
 from verify_rates.checks.reports.report import (
     HTML_COLOURS,
     SYMBOLS,
@@ -46,13 +46,13 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.pages import mathml
 from verify_rates.pages.evidence import assumptions, refuting
 from verify_rates.pages.methods import code_of, rule_of
-from verify_rates.pages.words import formula_rows, letters_used, tex
+from verify_rates.pages.words import as_typed, formula_rows, letters_as_typed, tex, typeset
 from verify_rates.plots.canvas import new_figure
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method, methods
 from verify_rates.support.plain import no_formula
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, claims
-from verify_rates.theory.letters.symbols import parse, parse_condition
+from verify_rates.theory.letters.symbols import parse
 from verify_rates.theory.symbolic.vectors.hints import in_shell
 from verify_rates.theory.worst_case.instances.instance import Instance
 
@@ -102,14 +102,17 @@ def _notes(report: Report) -> Iterator[str]:
     """The verdicts that need action, in one sentence each."""
     if report.interrupted:
         yield "The check was interrupted."
-    for r in sorted(filter(needs_remark, report.results), key=_rank):
-        yield f"{r.claim.id}: {verdict_words(r)}{surprise(r)}; {decisive(r).partition('; ')[0]}."
+    for r in sorted(report.results, key=_rank):
+        is_answered = is_searched(r) and len(report) <= OPEN
+        if is_answered or needs_remark(r):
+            found = answer(r) if is_answered else f"{headline(r)}."
+            yield f"{r.claim.id}: {verdict_words(r)}{surprise(r)}; {found}"
     yield from replace(report, results=[]).remarks()
 
 
 def _scope(report: Report) -> list[str]:
     """How far the verdicts reach, without the findings that stand in the claims' own sections."""
-    findings = {f"{r.claim.id}: {r.message}." for r in report.results}
+    findings = set(map(log_of, report.results))
     return [line for line in report.scope() if line not in findings]
 
 
@@ -145,16 +148,19 @@ def _claim(r: Result, files: str, unfolded: bool) -> str:
     facts = {
         "Source": source(r),
         "The source says": c.printed,
-        "Finding": _finding(r),
+        "Finding": headline(r) if is_searched(r) else _finding(r),
+        "Question": r.question,
         "For the source": amounts_to(r),
         "Premises that the witness meets": "; ".join(premises_met(r)),
         "Proof": r.proof,
         "Measured/bound": r.tightness and math.isfinite(r.tightness) and tightness(r),
-        "Scope": not (r.attack or r.proof or c.covers or witness or c.not_checkable)
+        "Scope": not (r.attack or r.proof or c.covers or witness or c.not_checkable or is_searched(r))
         and "the listed points only; the domain was not attacked",
     }
     parts = [_counterexample(r, witness, files)] if witness else []
     parts += [_theorem(c), _algorithm(c, unfolded), "<h3>Evidence</h3>", _facts(facts)]
+    if is_searched(r):
+        parts.append(f"<details><summary>The log of the search</summary><p>{escape(_finding(r))}</p></details>")
     if r.attack:
         fronts = [(f.arena, f.domain, f.points, f.undecided, f.ratio or None, point(f.at)) for f in r.attack.fronts]
         parts += ["<h3>Attack</h3>", _table(("by", "domain", "points", "undecided", "largest ratio", "at"), fronts)]
@@ -187,9 +193,10 @@ def _theorem(claim: Claim) -> str:
         return ""
     rows = formula_rows(claim)
     measure = getattr(claim.measure, "__name__", claim.measure)
-    as_typed = f"{measure} ({claim.take}) of {claim.method} {claim.relation} {claim.bound}"
-    conditions = _conditions(claim) if rows else escape(" and ".join(claim.when))
-    letters = letters_used([claim]) if rows else []
+    typed = as_typed(claim)
+    inequality = f"{measure} ({claim.take}) of {claim.method} {claim.relation} {typed.bound}"
+    conditions = _conditions(claim) if rows else escape(" and ".join(typed.when))
+    letters = letters_as_typed(claim) if rows else []
     meanings = [f"{mathml.inline(letter)}: {escape(meaning)}" for letter, meaning in letters]
     if rows and r"\bar x" in rows[0]:
         meanings.insert(0, mathml.inline(r"\bar x") + ": the workers' mean model")
@@ -197,19 +204,19 @@ def _theorem(claim: Claim) -> str:
         "Conditions": conditions,
         "Assumptions": escape(assumptions(claim.setting)),
         "Letters": "; ".join(meanings),
-        "As typed": f"<code>{escape('; '.join(filter(None, [as_typed, point(claim.lets)])))}</code>",
+        "As typed": f"<code>{escape('; '.join(filter(None, [inequality, point(typed.lets)])))}</code>",
     }
     return f"<h3>Bound</h3>{mathml.aligned(rows) if rows else ''}{_definitions(facts)}"
 
 
 def _conditions(claim: Claim) -> str:
-    typeset = []
-    for condition in claim.when:
+    conditions = []
+    for condition in as_typed(claim).when:
         try:
-            typeset.append(mathml.inline(tex(parse_condition(condition))))
+            conditions.append(mathml.inline(typeset(claim, condition)))
         except UsageError:
-            typeset.append(escape(condition))
-    return " and ".join(typeset)
+            conditions.append(escape(condition))
+    return " and ".join(conditions)
 
 
 def _algorithm(claim: Claim, unfolded: bool) -> str:

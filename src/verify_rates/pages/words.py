@@ -13,8 +13,9 @@ import sympy as sp
 
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import CONTRACTION, Claim
+from verify_rates.theory.letters._own import OwnLetters, Texts
 from verify_rates.theory.letters.functions import NamedSequence
-from verify_rates.theory.letters.symbols import parse
+from verify_rates.theory.letters.symbols import _as_typed, parse
 from verify_rates.theory.letters.table import LETTERS
 
 DIGITS = 4  # significant digits of a number on a page
@@ -198,12 +199,58 @@ def formula_rows(claim: Claim) -> list[str]:
         return []
     relation = {"<=": r"\le", ">=": r"\ge", "==": "="}[claim.relation]
     left = r"\text{factor per round}" if claim.measure == CONTRACTION else measured(claim)
+    bound, lets, _ = as_typed(claim)
+    left = re.sub(r"(?:(?<=[_ <.])|(?<=frac1))N\b", lambda _: _steps_in(claim), left)
     try:
-        rows = [f"{left} &{relation} {tex(parse(claim.bound))}"]
-        rows += [f"{_named(name)} &= {tex(parse(text))}" for name, text in claim.lets.items() if name != text]
+        rows = [f"{left} &{relation} {typeset(claim, bound)}"]
+        rows += [f"{_named(name)} &= {typeset(claim, text)}" for name, text in lets.items() if name != text]
     except UsageError:
         return []
     return rows
+
+
+def _own_letters(claim: Claim) -> OwnLetters | None:
+    """None if the claim was typed in our letters, or has been changed since."""
+    own = claim.letters
+    return own if isinstance(own, OwnLetters) and own.ours == (claim.bound, claim.lets, claim.when) else None
+
+
+def as_typed(claim: Claim) -> Texts:
+    """The claim's formulas in the letters of its paper."""
+    own = _own_letters(claim)
+    return Texts(claim.bound, claim.lets, claim.when) if own is None else own.typed
+
+
+def typeset(claim: Claim, text: str) -> str:
+    """One of those formulas as TeX."""
+    own = _own_letters(claim)
+    return tex(_as_typed(text, () if own is None else {*own, *own.typed.lets}))
+
+
+def _steps_in(claim: Claim) -> str:
+    """The paper's letter for the number of steps."""
+    own = _own_letters(claim) or {}
+    names = [_named(name) for name, meaning in own.items() if meaning.strip() == "N"]
+    if names or "N" in own:
+        return "{" + next(iter(names), r"N_{\mathrm{steps}}") + "}"
+    return "N"
+
+
+def letters_as_typed(claim: Claim) -> list[tuple[str, str]]:
+    """The letters of those formulas with their meanings."""
+    own = _own_letters(claim)
+    if own is None:
+        return letters_used([claim])
+    rows = []
+    for name in dict.fromkeys([*own, *sorted(own.typed.names & LETTERS.keys() - own.typed.lets.keys())]):
+        ours = own.get(name, name).strip()
+        meaning = _meaning(ours) if ours in LETTERS else ours
+        rows.append((_named(name), f"{meaning} ({ours})" if ours in LETTERS and ours != name else meaning))
+    return rows
+
+
+def _meaning(letter: str) -> str:
+    return "steps" if letter == "N" else LETTERS[letter].meaning
 
 
 def letters_used(claims: list[Claim]) -> list[tuple[str, str]]:
@@ -215,9 +262,7 @@ def letters_used(claims: list[Claim]) -> list[tuple[str, str]]:
         defined = {k for k in claim.lets if k not in ("gamma", "eta")}
         letters |= {s.name for expr in exprs for s in expr.free_symbols} - defined
         sequences |= {f.func.__name__: f for expr in exprs for f in expr.atoms(NamedSequence)}
-    known = [
-        (_named(k), {"N": "steps"}.get(k, letter.meaning)) for k, letter in LETTERS.items() if k in letters and k != "t"
-    ]
+    known = [(_named(k), _meaning(k)) for k in LETTERS if k in letters and k != "t"]
     return known + [
         (sp.latex(f.func), (inspect.getdoc(f.func) or "").rstrip(".")) for _, f in sorted(sequences.items())
     ]

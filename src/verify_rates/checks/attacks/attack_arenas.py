@@ -12,6 +12,7 @@ from typing import Protocol, get_type_hints
 import numpy as np
 
 from verify_rates.checks.attacks.attack_domain import CASE, COUNT, FREE, NATURAL, START, Domain, Range, declared, only
+from verify_rates.checks.base._ties import require_ties
 from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
 from verify_rates.checks.base.ignored import LIMITS, ignored
 from verify_rates.checks.base.points import UNLIKE
@@ -82,6 +83,7 @@ def arenas(claim: Claim) -> list[Arena]:
         return []
     if claim.check:
         return [Formula(claim)] if claim.domain or any("seed" in point for point in claim.grid) else []
+    require_ties(claim)
     free = _free(claim)
     has_runs = claim.relation == "<=" and (claim.runs or (claim.setting.noise and not claim.grid) or _runnable(claim))
     limited_graphs = "rho" in free and SPREAD & free  # without noise, no worst case keeps to these letters
@@ -146,6 +148,7 @@ def _free(claim: Claim) -> set[str]:
     listed = {name for point in (*claim.grid, *claim.runs) for name in point} or {"N"}
     standard = listed.union(claim.domain) & {*NATURAL, "eta", "alpha"}
     names = {*_letters(claim), *standard, *get_method(claim.method).hyper._fields, "L"}
+    names |= {"n"} if "sampled" in names.union(claim.lets) else set()
     return names - {*claim.lets, *START, "t"}
 
 

@@ -88,7 +88,7 @@ AXES = {
     "knee": Axis(1e-2, 0.3, 100),  # in units of the distance that noise puts between the workers in a round
     "gamma": Axis(1e-5, 1, 100, unit=-1),
     "c": Axis(1e-5, 1, 100),
-    "n": Axis(1, 1, 10**6, Scale.WHOLE),
+    **dict.fromkeys(("n", "sampled"), Axis(1, 1, 10**6, Scale.WHOLE)),
     "H": Axis(1, 1, 10**4, Scale.WHOLE),
     **dict.fromkeys(("N", "T", "R"), Axis(1, 1, 10**12, Scale.WHOLE)),
     "tau": Axis(0, 0, 12, Scale.WHOLE),

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 import numpy as np
 
+from verify_rates.checks.base._ties import impossible
 from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
 from verify_rates.checks.base.arithmetic import tree as tree
 from verify_rates.checks.base.arithmetic import value as value
@@ -221,6 +222,8 @@ class Domain:
                 values[name] = formula(text)(values | {"t": 0})
                 if name in LETTERS and "positive" in LETTERS[name].assume and values[name] <= 0:
                     return False
+        if not self.claim.check and impossible(values):
+            return False
         if self.claim.bound and names_in(self.claim.bound) <= {*values, *START}:
             formula(self.claim.bound)(dict.fromkeys(START, 1.0) | values)  # a bound that divides by zero says nothing
         return all(formula(text)(values) for text in self.when if names_in(text) <= values.keys())

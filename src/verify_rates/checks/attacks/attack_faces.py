@@ -11,6 +11,7 @@ from typing import NamedTuple, get_type_hints
 from verify_rates.checks.attacks.attack_arenas import NO_LIMIT, SPREAD, has_heavy_tails, possible_draws
 from verify_rates.checks.attacks.attack_axes import AXES, Axis, Scale, axis_of
 from verify_rates.checks.attacks.summands import least_constant, spelt_out, terms_of
+from verify_rates.checks.base._ties import impossible
 from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
 from verify_rates.checks.base.ignored import free_names, letters_of
 from verify_rates.checks.base.meanings import without_start
@@ -158,12 +159,15 @@ class Face:
         if claim.setting.noise:
             derived.add("sigma")
         of_the_shape = {Shape.COMMON: set(), Shape.HALVES: {"ratio"}, Shape.KINK: {"knee"}}[self.shape]
+        of_the_shape |= {"sampled"} & {*claim.domain}.union(*claim.grid, *claim.runs) - derived
         return self._of_the_problem() | of_the_shape | ({*self.used, *self.method.hyper._fields, "N"} - derived)
 
     def _ties(self, free: set[str]) -> dict[str, str]:
         """The letters that a definition or an equality ties to others."""
         definitions = [(name, text) for name, text in self.claim.lets.items() if name in self._of_the_problem()]
         equalities = [text.split(" == ") for text in self.conditions if " == " in text]
+        if self.shape is Shape.KINK:  # the estimate for a crowd draws no sample
+            equalities.insert(0, ["sampled", "n"])
         return {name: text for name, text in (*definitions, *equalities) if name in free and names_in(text) <= free}
 
     def _choices(self, free: set[str]) -> dict[str, list[float]]:
@@ -288,7 +292,7 @@ class Face:
         return values
 
     def _admits(self, problem: Parabolas, values: Numbers) -> bool:
-        is_problem = (problem.n > 1 or problem.alike) and problem.low <= problem.high
+        is_problem = (problem.n > 1 or problem.alike) and problem.low <= problem.high and not impossible(values)
         is_run = values.get("gamma", 1) > 0 and values["N"] >= 1 and values["N"] % 1 == 0
         return is_problem and is_run and all(formula(text)(values) for text in self.conditions)
 
@@ -320,12 +324,14 @@ class Face:
 
     def measured(self, run: Run) -> Expected:
         """An estimate of the expected measure.  Exact moments take the run to stay inside the problem's box."""
-        long_delay = getattr(run.hyper, "tau", 0) >= LONG_DELAY and not run.problem.is_random
+        long_delay = getattr(run.hyper, "tau", 0) >= LONG_DELAY and not (run.problem.is_random or run.sampled)
         if run.steps > (min(self.most_steps, self.most_delayed_steps) if long_delay else self.most_steps):
             return Expected(math.nan, None, math.inf)
         expected = self._stepped(run) if self.stepwise or long_delay else self._from_moments(run)
         if not self.confined:
             return expected
+        if run.sampled:  # its radius is not known
+            return Expected(math.nan, None, math.inf)
         self.work += RADIUS_WORK * run.steps
         return expected._replace(reach=radius_of(run))
 
@@ -416,7 +422,8 @@ class Face:
 
     def is_random(self, case: Case) -> bool:
         """Whether the run may draw.  A method's coins are taken to fall on heads if p = 1."""
-        return case.problem.is_random or bool(self.coins and case.values.get("p") != 1)
+        is_sampled = case.values.get("sampled", math.inf) < case.problem.n
+        return case.problem.is_random or is_sampled or bool(self.coins and case.values.get("p") != 1)
 
     def needs_sample(self, point: Numbers) -> bool:
         """Whether the full check has to take the steps one by one."""

@@ -23,7 +23,6 @@ from verify_rates.checks.attacks.attack_terms import (
     take_turn,
     testable_faces,
 )
-from verify_rates.checks.base.arithmetic import names_in
 from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import PART, Check, State, Verdict, outcome
@@ -43,7 +42,6 @@ from verify_rates.theory.claims import CONTRACTION, RECIPE_KEYS, Claim, Point
 
 KIND = "terms"
 SMALLEST_STEP = 1e-6  # in units of 1/L
-COUNTS = {"T": "N", "R": "N/H", "B": "1", "m": "1"}  # letters that no run knows, with a usual definition
 USUAL = {
     **dict.fromkeys(("L", "c", "omega", "sigma2", "zeta2_star", "zeta2_sup", "Delta2", "G2"), 1.0),
     **dict.fromkeys(("gamma", "beta", "delta", "p", "rho"), 0.5),
@@ -84,7 +82,6 @@ def _grid(claim: Claim, seed: int) -> list[Point]:
 
 def at_chosen_points(claim: Claim, seed: int) -> list[Check]:
     """A few worst cases, and one search of each face of the claim."""
-    _require_tied_counts(claim)
     has_start = not letters_in_texts(claim).isdisjoint(START)
     every_start = has_start or claim.initial == "none" or claim.measure == CONTRACTION
     if has_errors(claim) or not every_start:  # a few small worst cases say little about noise and many workers
@@ -95,24 +92,15 @@ def at_chosen_points(claim: Claim, seed: int) -> list[Check]:
     checks = [_as_part_if_undecided(check) for check in checks if check.state is State.OK]
     if any(outcome(check) is Verdict.REFUTED for check in checks):
         return checks
-    return checks + _on_faces(claim, seed)
-
-
-def _require_tied_counts(claim: Claim) -> None:
-    tied = {name for text in (*claim.when, *claim.lets.values()) for name in names_in(text)}
-    tied.update(claim.lets, get_method(claim.method).hyper._fields)
-    if loose := sorted(letters_in_texts(claim).intersection(COUNTS) - tied):
-        example = {loose[0]: COUNTS[loose[0]]}
-        raise UsageError(
-            f"claim {claim.id}: nothing ties {loose[0]} to the run, whose steps are N; define it, as in lets={example}."
-        )
+    return checks + on_faces(claim, seed)
 
 
 def _as_part_if_undecided(check: Check) -> Check:
     return replace(check, kind=PART, proves=False) if outcome(check) is Verdict.INCONCLUSIVE else check
 
 
-def _on_faces(claim: Claim, seed: int) -> list[Check]:
+def on_faces(claim: Claim, seed: int) -> list[Check]:
+    """The far corners, and then each source of error."""
     faces = testable_faces(claim)
     stability = tested_stability(faces, seed)
     if stability.refutation:

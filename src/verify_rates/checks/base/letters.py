@@ -79,7 +79,8 @@ def sample_of(claim: Claim, values: Point) -> dict[str, int]:
     """The argument ``sampled`` of runs and worst cases, if the claim has that letter and its method has not."""
     if values.get("sampled") is None or "sampled" in get_method(claim.method).hyper._fields:
         return {}
-    return {"sampled": whole(claim, values["sampled"], "sampled", 1)}
+    size = whole(claim, values["sampled"], "sampled", 1)
+    return {} if size == values.get("n") == 1 else {"sampled": size}
 
 
 def hyper_of(claim: Claim, values: Point) -> Values:

@@ -11,6 +11,7 @@ from dataclasses import replace
 
 import numpy as np
 
+from verify_rates.checks.base._ties import impossible
 from verify_rates.checks.base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks.base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
 from verify_rates.checks.base.meanings import keep_defaults, without_start
@@ -22,6 +23,7 @@ from verify_rates.checks.by_runs.membership import other_letter
 from verify_rates.checks.by_runs.runs import SIGNED, lowered, ratio_text
 from verify_rates.checks.by_runs.signs import never_negative
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._sampling import samples_means
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
@@ -84,8 +86,11 @@ def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: 
         letters = {name: values[name] for name in letters_in(measure)}
         return functools.partial(get_measure(measure), **letters) if letters else get_measure(measure)
 
+    method = get_method(claim.method)
+    size = sample_of(claim, values).get("sampled", problem.n)
+    sampled = size if size < problem.n else None
     return Run(
-        method=get_method(claim.method),
+        method=method,
         hyper=hyper,
         problem=problem,
         steps=int(values["N"]),
@@ -93,6 +98,8 @@ def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: 
         take=claim.take,
         initial=with_letters(claim.initial) if start else None,
         delta=values.get("delta", math.nan) if claim.setting.compressor else 1.0,
+        sampled=sampled,
+        sampled_means=bool(sampled) and samples_means(method, hyper, size, problem.n),
     )
 
 
@@ -123,8 +130,8 @@ def _values(claim: Claim, problem: Parabolas, point: Point) -> Numbers:
         raise TooLarge(f"a schedule has more than {MAX_SCHEDULE} steps")
     finite = {name: value for name, value in actual.items() if math.isfinite(value)}
     values = define(claim, finite | dict(point))
-    if sample_of(claim, values):
-        raise NotApplicable("the claim samples its workers, and here all take part")
+    if reason := impossible(values):
+        raise NotApplicable(reason)
     assumed = letters_of(claim) - free_names(claim)
     for name in sorted(assumed.intersection(UPPER_BOUNDS, actual, values)):
         if actual[name] > values[name] * (1 + RTOL_RUN):
@@ -140,6 +147,8 @@ def _require_run(claim: Claim, run: Run) -> None:
     words = check_kinds(run.method, run.hyper, min(run.steps, MAX_READINGS), symbols=True)
     if "gossip" in words and "rho" not in letters_of(claim) - free_names(claim):
         raise NotApplicable("the claim does not say by rho which graphs it covers")
+    if math.isfinite(run.problem.radius) and run.sampled:
+        raise NotApplicable("it is not known how far a run with sampled workers gets, and G2 holds within a radius")
     if math.isfinite(run.problem.radius) and not radius_of(run) <= run.problem.radius:
         raise NotApplicable(f"the run may leave the radius {run.problem.radius:g}, within which G2 holds")
 
@@ -170,7 +179,7 @@ def check_parabolas(
     parameters = where | {"method": claim.method, "hyper": hyper, "steps": steps}
     blank = Check(KIND, parameters, None, math.nan, math.nan, rtol=RTOL_SDP)
     long_schedule = run.constant_hyper != run.hyper and steps > MAX_READINGS
-    long_delay = getattr(run.hyper, "tau", 0) >= LONG_DELAY and not problem.is_random
+    long_delay = getattr(run.hyper, "tau", 0) >= LONG_DELAY and not (problem.is_random or run.sampled)
     if problem.linear and claim.take != "run" and not (long_schedule or long_delay):
         check = _exact(claim, run, values, blank)
     elif trials is None:

@@ -30,6 +30,7 @@ from verify_rates.checks.base.letters import (
     words_with,
 )
 from verify_rates.checks.base.letters import bound_at as bound_at
+from verify_rates.checks.base.letters import words_of as words_of
 from verify_rates.checks.base.meanings import keep_defaults, without_start
 from verify_rates.checks.base.points import steps_of
 from verify_rates.checks.base.records import Arguments, Measure, Values

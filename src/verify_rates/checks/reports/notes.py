@@ -44,17 +44,54 @@ def on_answers(results: Sequence[Result]) -> Iterator[str]:
         yield f"Also {proved[0].proof}: {_ids(proved)}."
     for scope in dict.fromkeys(result.scope for result in results if result.scope):
         yield f"Certified {scope}: {_ids([result for result in results if result.scope == scope])}."
-    for result in results:
-        has_answer = result.claim.unknown_constants or result.claim.chooses_points
-        if has_answer and not needs_remark(result):
-            yield f"{result.claim.id}: {result.message}."
+    yield from (log_of(result) for result in results if is_searched(result))
+
+
+def is_searched(result: Result) -> bool:
+    """Whether the check has looked for its own points, so that its message is the log of a search."""
+    return bool(result.claim.unknown_constants or result.claim.chooses_points)
+
+
+def log_of(result: Result) -> str:
+    return f"The search of {result.claim.id}: {result.message}."
+
+
+def headline(result: Result) -> str:
+    """What decides a verdict, in one clause with its number."""
+    first = _first_clause(decisive(result))
+    if result.verdict not in PASSES or not is_searched(result):
+        return first
+    if result.scope:
+        return f"proved {result.scope}"
+    if result.claim.unknown_constants:
+        return first.partition(", as at ")[0]
+    ratios = [result.tightness or 0.0, *(check.lower for check in result.checks if check.bound is None)]
+    return f"no counterexample was found, and the left side reached {max(ratios):.3g} times the bound"
+
+
+def _first_clause(text: str) -> str:
+    """Up to the first semicolon outside of brackets.
+
+    >>> _first_clause("a run (one; two); more")
+    'a run (one; two)'
+    """
+    ends = (found.start() for found in re.finditer("; ", text))
+    return next((text[:end] for end in ends if text.count("(", 0, end) <= text.count(")", 0, end)), text)
+
+
+def answer(result: Result) -> str:
+    """At most three parts: what decides the verdict, the counterexample, and the assumption that the claim may lack."""
+    return " ".join(filter(None, (f"{headline(result)}.", result.counterexample, result.question)))
 
 
 def decisive(result: Result) -> str:
     """What decides a verdict, with the number first."""
     check = result.refutation
-    if result.claim.unknown_constants or check is None or not check.bound or check.relation != "<=":
+    if result.claim.unknown_constants or check is None or check.bound is None or check.relation != "<=":
         return result.message or result.verdict.sentence
+    if not check.bound:
+        sides = f"the left side is {check.lower:.3g} where the bound is 0; " * is_searched(result)
+        return sides + result.message
     ratio = check.lower / check.bound
     if not 1 < ratio < math.inf:
         return result.message
@@ -89,8 +126,8 @@ def on_coverage(results: Sequence[Result], attacked: bool) -> Iterator[str]:
 
 
 def _at_listed_points_only(result: Result) -> bool:
-    is_searched = result.claim.unknown_constants or (result.attack and result.attack.points)
-    return not (result.proof or result.scope or result.claim.covers or is_searched)
+    is_attacked = result.attack and result.attack.points
+    return not (result.proof or result.scope or result.claim.covers or is_attacked or is_searched(result))
 
 
 def on_open_step_sizes(results: Sequence[Result]) -> Iterator[str]:

@@ -200,11 +200,15 @@ class Report:
 
     def remarks(self) -> list[str]:
         """A sentence for every claim that is not as expected or inconclusive; then mistakes, warnings and errors."""
-        lines = [
-            f"{result.claim.id}: {verdict_words(result)}; {notes.finding(result)}"
-            for result in filter(notes.needs_remark, self)
-        ]
-        lines += [f"{wrong['claim']} cannot be checked as it is written: {wrong['message']}" for wrong in self.mistakes]
+        return [*map(_answer, filter(notes.needs_remark, self)), *self._troubles()]
+
+    def _answers(self) -> list[str]:
+        """What comes before the table.  A short report answers each claim that was searched."""
+        is_short = len(self) <= notes.MOST_EXPLAINED
+        return [_answer(r) for r in self if notes.needs_remark(r) or (is_short and notes.is_searched(r))]
+
+    def _troubles(self) -> list[str]:
+        lines = [f"{wrong['claim']} cannot be checked as it is written: {wrong['message']}" for wrong in self.mistakes]
         lines += [f"warning: {warning}" for warning in self.warnings]
         for error in self.errors:
             lines.append(f"internal error in {error.get('claim', 'the run')}: {error.get('message', '')}")
@@ -288,18 +292,25 @@ class Report:
         with console.capture() as capture:
             console.print(self.table())
         table = "\n".join(line.rstrip() for line in capture.get().splitlines())
-        return "\n".join([answer_first(self.summary()), *self.remarks(), table, *self._sentences()])
+        return "\n".join([answer_first(self.summary()), *self._answers(), *self._troubles(), table, *self._sentences()])
 
     def _repr_pretty_(self, printer: Printer, cycle: bool) -> None:
         printer.text(str(self))
 
     def _repr_html_(self) -> str:
         answer = f"<p><b>{html.escape(self.summary())}</b></p>"
-        answer += "".join(f"<p>{html.escape(remark)}</p>" for remark in self.remarks())
+        answer += "".join(f"<p>{html.escape(remark)}</p>" for remark in (*self._answers(), *self._troubles()))
         head = "".join(f"<th style='text-align:left'>{html.escape(name)}</th>" for name in COLUMNS)
         body = "".join(map(_html_row, self._rows()))
-        sentences = "".join(f"<p>{html.escape(sentence)}</p>" for sentence in self._sentences())
+        logs = [notes.log_of(result) for result in self if notes.is_searched(result)]
+        sentences = "".join(f"<p>{html.escape(line)}</p>" for line in self._sentences() if line not in logs)
+        sentences += "".join(f"<details><summary>The search</summary>{html.escape(log)}</details>" for log in logs)
         return f"{answer}<table><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>{sentences}"
+
+
+def _answer(result: Result) -> str:
+    found = notes.answer(result) if notes.is_searched(result) else notes.finding(result)
+    return f"{result.claim.id}: {verdict_words(result)}; {found}"
 
 
 def _named(ids: list[str]) -> str:

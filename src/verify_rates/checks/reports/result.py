@@ -35,6 +35,7 @@ class Result(Typeset):
     attack: Attack | None = None  # the search of the claim's whole domain, where one was asked for
     scope: str = ""  # of a proof that goes beyond the checked points, such as "for all parameters at H = 2, 4 and 8"
     certificates: Mapping[str, Json] = field(default_factory=dict, repr=False)  # of that proof, by their parts
+    question: str = ""  # whether the source makes an assumption with which a refuted claim survives
 
     @property
     def tightness(self) -> float | None:
@@ -150,6 +151,7 @@ class Result(Typeset):
             "message": self.message,
             "proof": self.proof,
             "scope": self.scope,
+            "question": self.question,
             "seconds": round(self.seconds, 3),
             "cached": self.cached,
             "checks": [check.to_json() for check in self.checks],

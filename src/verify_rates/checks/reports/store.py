@@ -111,4 +111,5 @@ def from_json(claim: Claim, data: Point) -> Result:
         raise ValueError("another claim's result")
     checks = [check_from(entry) for entry in data["checks"]]
     result = Result(claim, Verdict(data["verdict"]), checks, data["message"], float(data["seconds"]))
-    return replace(result, scope=data.get("scope", ""), certificates=data.get("certificates", {}))
+    result = replace(result, scope=data.get("scope", ""), question=data.get("question", ""))
+    return replace(result, certificates=data.get("certificates", {}))

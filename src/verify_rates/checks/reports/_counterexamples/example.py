@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from verify_rates.solvers.method import Method
@@ -33,6 +33,7 @@ class Example:
     hyper : each hyper-parameter as a number, or as a list with a number for every step.
     delta : what a measure reads as the compressor's contraction.
     text : writes the problem for a script that calls these words.  Raises Unsupported.
+    renamed : the words of the step that the script calls by another name.
     """
 
     problem: str
@@ -43,3 +44,4 @@ class Example:
     measure: Measure
     delta: float
     text: Callable[[set[str]], ProblemText]
+    renamed: Mapping[str, str] = field(default_factory=dict)

@@ -7,7 +7,7 @@ from functools import partial
 
 from verify_rates.checks.by_runs.parabolas import run_of_witness
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
-from verify_rates.checks.reports._counterexamples.words import DRAWN, defined
+from verify_rates.checks.reports._counterexamples.words import DRAW_WORKERS, DRAWN, defined
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import at
 from verify_rates.theory.claims import Claim, Point
@@ -38,12 +38,30 @@ def full_grad(x):
 def gap(x):
     return CURVATURE.mean() * x**2 / 2"""
 
+FIXED_SAMPLE = f"""\
+SAMPLED = {{size}}  # workers, drawn without replacement
+
+
+def {DRAW_WORKERS}():
+    global TAKING_PART
+    TAKING_PART = rng.random((N_WORKERS, COPIES)).argsort(axis=0) < SAMPLED
+
+
+def sample(v, p):
+    return np.where(TAKING_PART, v, 0)"""
+OF_A_SAMPLE = {
+    "each": "def each(p, a, b):\n    return np.where(TAKING_PART, a, b)",
+    "mean_of_sample": "def mean_of_sample(v):\n    return np.sum(np.where(TAKING_PART, v, 0), axis=0) / SAMPLED",
+}
+
 
 def on_parabolas(claim: Claim, witness: Point) -> Example:
     run = run_of_witness(claim, witness)
     hyper = {name: _listed(run, name) for name in run.hyper._fields}
     text = partial(_text, run)
-    return Example(run.problem.in_words(), run.method, hyper, run.steps, run.take, run.measure, run.delta, text)
+    words = run.problem.in_words() + f"; each round draws {run.sampled} of them" * bool(run.sampled)
+    renamed = {"mean": "mean_of_sample"} if run.sampled_means else {}
+    return Example(words, run.method, hyper, run.steps, run.take, run.measure, run.delta, text, renamed)
 
 
 def _listed(run: Run, name: str) -> float | list[float]:
@@ -58,7 +76,11 @@ def _text(run: Run, words: set[str]) -> ProblemText:
         "gossip": f"def gossip(v):\n    return {problem.mixing!r} * v + {1 - problem.mixing!r} * v.mean(axis=0)",
         "compress": _compressor(problem),
     }
-    if unknown := words - {*own, *DRAWN, "full_grad", "gap"}:
+    drawn = DRAWN
+    if run.sampled:
+        drawn = DRAWN | OF_A_SAMPLE | {"sample": FIXED_SAMPLE.format(size=run.sampled)}
+        words = words | {"sample"}
+    if unknown := words - {*own, *drawn, "full_grad", "gap"}:
         raise Unsupported(f"a script on parabolas with the word {min(unknown)}")
     runs, copies = _sample(run, words)
     halves = list(problem.sizes)
@@ -77,7 +99,7 @@ def _text(run: Run, words: set[str]) -> ProblemText:
         constants.append(f"BOX, OUTSIDE = {box}, {problem.outside!r}  # beyond |x| = BOX it is OUTSIDE")
     signs = f"{math.sqrt(problem.sigma2)!r} * rng.choice([-1, 1], (N_WORKERS, COPIES))"
     noise = f"def noise():\n    return {signs if problem.sigma2 else 0}"
-    functions = [PLAIN_FUNCTIONS if is_plain else FUNCTIONS, noise, *defined(own | DRAWN, words)]
+    functions = [PLAIN_FUNCTIONS if is_plain else FUNCTIONS, noise, *defined(own | drawn, words)]
     return ProblemText("\n\n\n".join(["\n".join(constants), *functions]), runs)
 
 
@@ -85,7 +107,7 @@ def _sample(run: Run, words: set[str]) -> tuple[int, int]:
     """The number of runs one after another, and side by side."""
     if "chance" in words:
         return int(min(max(COIN_STEPS // run.steps, LEAST_RUNS), COIN_RUNS)), 1
-    if run.problem.is_random or "each" in words:
+    if run.problem.is_random or words & {"each", "sample"}:
         return 1, int(min(max(MOST_NUMBERS // (run.steps * run.problem.n), LEAST_RUNS), MOST_COPIES))
     return 1, 1
 

@@ -89,8 +89,17 @@ def in_words(claim: Claim, witness: Json) -> str:
     return (
         f"Take {example.problem}. Run {example.method.name}{hyper and ' with '}{hyper}. "
         f"After {example.steps:,} step{'s' * (example.steps > 1)} the left side is {value}{sample}, "
-        f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}."
+        f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}"
+        f"{_in_own_letters(claim, {**witness['point'], **example.hyper, 'N': example.steps})}."
     )
+
+
+def _in_own_letters(claim: Claim, values: Json) -> str:
+    """The values of the letters that the paper names differently."""
+    values = {**values.get("problem", {}), **values}
+    ours = {name: meaning.strip() for name, meaning in claim.letters.items()}
+    known = [f"{name} = {_shown(values[letter])}" for name, letter in ours.items() if letter in values]
+    return f" (in the paper's letters, {', '.join(known)})" if known else ""
 
 
 def _shown(value: float | list[float]) -> str:
@@ -117,7 +126,8 @@ def script_of(claim: Claim, witness: Json) -> str:
     """
     example = example_of(claim, witness)
     steps, measures = _graphs(example)
-    words = words_in(steps) | {"full_grad" if word == "grad" else word for word in words_in(measures)}
+    words = {example.renamed.get(word, word) for word in words_in(steps)}
+    words |= {"full_grad" if word == "grad" else word for word in words_in(measures)}
     problem = example.text(words - COMMON.keys())
     workers = witness["point"].get("problem", {}).get("n", 1)
     steps_in_all = example.steps * max(problem.runs, 1)
@@ -173,7 +183,7 @@ def _method(example: Example, steps: Sequence[Graph], measures: Sequence[Graph])
     return [
         f"State = namedtuple({'State'!r}, {names})",
         f"def hyper(t):\n    return SimpleNamespace({', '.join(values)})",
-        function_text("def step(s, h, t):", steps, fields, state, {}),
+        function_text("def step(s, h, t):", steps, fields, state, example.renamed),
         function_text("def measure(s, h):", measures, measured, "{}", {"grad": "full_grad"}),
     ]
 

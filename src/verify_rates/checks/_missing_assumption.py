@@ -1,0 +1,73 @@
+"""The least added assumption with which a refuted claim survives.  A paper may state it in its prose."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from typing import NamedTuple
+
+from verify_rates.checks.base.records import Json
+from verify_rates.checks.base.verdicts import PASSES, Check, judge
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers.method import get_method
+from verify_rates.theory.claims import Claim
+from verify_rates.theory.letters._own import WHOLE_ROUNDS
+from verify_rates.theory.quadratic.parabolas import Parabolas
+from verify_rates.theory.worst_case.instances.instance import Instance
+
+
+class Added(NamedTuple):
+    """An assumption in words, as it is typed, and the claim with it."""
+
+    words: str
+    typed: str
+    claim: Claim
+
+
+def missing_assumption(claim: Claim, witness: Json, evidence: Callable[[Claim], list[Check]]) -> str:
+    """A sentence with a question; empty if the claim is refuted with each assumption that the witness violates."""
+    for words, typed, narrower in _violated(claim, witness):
+        try:
+            survives = judge(narrower, evidence(narrower)) in PASSES
+        except (Unsupported, UsageError):
+            continue
+        if survives:
+            return f"With {words} ({typed}) no counterexample was found: does the source assume that?"
+    return ""
+
+
+def _violated(claim: Claim, witness: Json) -> Iterator[Added]:
+    """The mildest first."""
+    point, problem = witness["point"], _problem_of(witness)
+
+    def with_condition(words: str, condition: str) -> Added:
+        return Added(words, condition, replace(claim, when=(*claim.when, condition)))
+
+    has_rounds = "H" in get_method(claim.method).hyper._fields and {"H", "N"} <= point.keys()
+    if has_rounds and point["N"] % point["H"]:
+        yield with_condition("whole rounds", WHOLE_ROUNDS)
+    if problem.minimisers_differ and claim.setting.functions == "smooth_strongly_convex":
+        shared = replace(claim, setting=replace(claim.setting, shared_minimiser=True))
+        yield Added("a minimiser that all workers share", "shared_minimiser=True", shared)
+    if problem.functions_differ:
+        yield with_condition("identical functions", "zeta2_sup == 0")
+    if point.get("sampled", problem.n) < problem.n:
+        yield with_condition("all workers in every round", "sampled == n")
+
+
+class _Workers(NamedTuple):
+    n: int
+    functions_differ: bool
+    minimisers_differ: bool
+
+
+def _problem_of(witness: Json) -> _Workers:
+    """Where the witness does not show that the workers are alike, they may differ."""
+    point = witness["point"]
+    if witness["kind"] == "parabolas":
+        problem = Parabolas.from_dict(point["problem"])
+        return _Workers(problem.n, not problem.alike, bool(problem.zeta2_star))
+    n = point.get("problem", point).get("n", 2)
+    instance = witness.get("instance")
+    may_differ = n != 1 and (not instance or Instance.from_dict(instance).dimension[1] > 0)
+    return _Workers(n, may_differ, may_differ and point.get("zeta2_star") != 0)

@@ -1,0 +1,117 @@
+"""A theorem in its paper's own letters and constants, and the same in ours."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Collection, Mapping
+from typing import NamedTuple, TypeVar
+
+from verify_rates.errors import UsageError
+from verify_rates.theory.letters._meanings import LETTERS
+
+NAME = re.compile(r"(?<![\w.])[A-Za-z]\w*+(?!\s*\()")  # of a letter, and not of a function
+MAX_CHARS = 2000  # of a text with its constants written out
+ROUNDS, WHOLE_ROUNDS = "N/H", "N == H*ceiling(N/H)"
+
+Value = TypeVar("Value")
+
+
+class Texts(NamedTuple):
+    """The formulas of a claim."""
+
+    bound: str
+    lets: Mapping[str, str]
+    when: tuple[str, ...]
+
+    @property
+    def names(self) -> set[str]:
+        """The letters that they read."""
+        texts = (self.bound, *self.lets.values(), *self.when)
+        return {name for text in texts if isinstance(text, str) for name in NAME.findall(text)}
+
+
+class OwnLetters(dict[str, str]):
+    """A paper's letters with their meanings, after a claim's formulas were put into ours."""
+
+    typed: Texts
+    ours: Texts
+
+
+def own_constants(texts: Texts, letters: Mapping[str, str]) -> set[str]:
+    """The definitions that are used, and that do not define the standard letter of their name."""
+    taken = {name for meaning in letters.values() for name in NAME.findall(meaning)}
+    used = texts.names & texts.lets.keys() - letters.keys()
+    return {name for name in used if name not in LETTERS or name in taken}
+
+
+def require_meanings(letters: object) -> None:
+    """UsageError unless each letter has a formula."""
+    advice = "letters says what the paper's letters are in ours, as in letters={'T': 'N', 'sigma': 'sqrt(sigma2)'}"
+    if not isinstance(letters, Mapping):
+        raise UsageError(f"{advice}.")
+    for name, meaning in letters.items():
+        if not (isinstance(name, str) and NAME.fullmatch(name) and _is_formula(meaning)):
+            raise UsageError(f"{advice}; {str(name)[:40]!r}: {str(meaning)[:40]!r} is no such pair.")
+
+
+def _is_formula(text: object) -> bool:
+    """It is only read here.  The parser of bounds decides what it may contain."""
+    if not isinstance(text, str) or len(text) > MAX_CHARS:
+        return False
+    try:
+        ast.parse(text.strip(), mode="eval")
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return False
+    return True
+
+
+def translated(typed: Texts, letters: Mapping[str, str], of_method: Collection[str]) -> OwnLetters:
+    """All letters are replaced at once, and the paper's constants are written out.
+
+    ``of_method`` are the hyper-parameters, whose definitions stay.
+    """
+    meanings = {name: meaning.strip() for name, meaning in letters.items()}
+    constants = own_constants(typed, letters)
+    lets = {}
+    for name, text in typed.lets.items():
+        if later := sorted(constants.intersection(NAME.findall(str(text))) - meanings.keys()):
+            raise UsageError(f"the definition of {name} uses {later[0]}; define {later[0]} before it.")
+        if name in constants and not _is_formula(text):
+            raise UsageError(f"the definition of {name} is a formula as text, not {str(text)[:40]!r}.")
+        lets[name] = _written_out(text, meanings)
+        if name in constants:
+            meanings[name] = lets[name]
+    kept = constants.intersection(of_method) - LETTERS.keys()
+    lets = {name: text for name, text in lets.items() if name not in constants - kept}
+    when = [_written_out(text, meanings) for text in typed.when]
+    if ROUNDS in (meaning.replace(" ", "") for meaning in letters.values()):
+        when.append(WHOLE_ROUNDS)
+    own = OwnLetters(letters)
+    own.typed = typed
+    own.ours = Texts(_written_out(typed.bound, meanings), with_our_keys(lets, letters), tuple(when))
+    return own
+
+
+def _written_out(text: str, meanings: Mapping[str, str]) -> str:
+    def meaning(found: re.Match[str]) -> str:
+        own = meanings.get(found[0], found[0])
+        return own if own.isidentifier() else f"({own})"
+
+    written = NAME.sub(meaning, text) if isinstance(text, str) else text
+    if len(str(written)) > MAX_CHARS:
+        raise UsageError(f"{text[:40]!r} has more than {MAX_CHARS} characters with its constants written out.")
+    return written
+
+
+def with_our_keys(values: Mapping[str, Value], letters: Mapping[str, str]) -> dict[str, Value]:
+    """Definitions, a point or a domain, with each of the paper's letters under our name."""
+    renamed: dict[str, Value] = {}
+    for name, value in values.items():
+        ours = letters.get(name, name).strip() if name in letters else name
+        if name in letters and not ours.isidentifier():
+            raise UsageError(f"{name} stands for {ours}, so it cannot be set; set the letters of {ours}.")
+        if ours in renamed:
+            raise UsageError(f"{ours} is set twice, also as {name}; keep one of them.")
+        renamed[ours] = value
+    return renamed
