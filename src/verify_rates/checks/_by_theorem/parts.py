@@ -36,7 +36,6 @@ from verify_rates.theory.symbolic._scripts.random_round import Letter
 Terms = Mapping[Letter, sp.Expr]
 NEVER_HALVED = ("n", "sampled", "mu", "half_H")
 SUMMED = "summed"  # among the values, if a round of H steps counts as one step: 1 - 1/H
-SOME_DELAY = sp.Integer(2)
 HALF = sp.Rational(1, 2)
 
 
@@ -76,8 +75,6 @@ class Part:
         """This bound for the claim's method and problems."""
         step_size = self.values.get(STEP_SIZE) or bound.limits[0]
         values = {name: value for name, value in self.values.items() if name != SUMMED} | {STEP_SIZE: step_size}
-        if sp.Tuple(values.get("tau", 0)).free_symbols:  # the question needs a whole number in its place
-            values["tau"] = SOME_DELAY
         question = question_for(self.claim.method, self.assumed, values, self.parameters)
         return RateStatement(
             question.assuming(summed=Fraction(1)) if SUMMED in self.values else question,
