@@ -1,4 +1,10 @@
-"""The one door of the search: which theorems are tried, in which order, and with how much of the time."""
+"""The one door of the search: which theorems are tried, in which order, and with how much of the time.
+
+1. A theorem for every H, if the method has local steps.  Otherwise, or if none is found, one at the given H.
+2. In either, as many numbers as possible become letters (``widest.py``); tau is one of them.
+3. The limit of the step becomes a minimum of several, if that is proved (``sharper.py``).
+4. If H or tau has stayed a number, the same theorem at other values of it.
+"""
 
 from __future__ import annotations
 
@@ -8,25 +14,38 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.lyapunov._find_theorem.every_h import for_every_H
+from verify_rates.theory.lyapunov._find_theorem.every_h import summed_sketch, with_drift
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import at_several, integer_of, within_reach
 from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, best_finding
+from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._find_theorem.widest import Attempts
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
 from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.solution import one_thread
 
+SHARE_OF_EVERY_H = 0.7  # of the time; the rest is for the theorem at one H
+
 
 class Found(NamedTuple):
-    """A theorem or a conjecture.  If H or tau stays a number, ``several`` has the theorems by its value."""
+    """A theorem or a conjecture.
+
+    Attributes
+    ----------
+    several : if H or tau stays a number, the theorems by its value.
+    kept : why each of these numbers has not become a letter.
+    conjecture : one with more letters than the theorem.
+    """
 
     finding: Finding
     several: Mapping[int, Finding]
+    kept: Mapping[str, str] = {}
+    conjecture: Finding | None = None
 
 
 def _unit_question(question: Question) -> Question:
@@ -60,13 +79,32 @@ def search(question: Question, take: Take, one_matrix: bool, seconds: float) -> 
 
 
 def _best(sketch: Sketch, clock: Clock) -> Found:
-    name = integer_of(sketch.question)
-    if name == "H":
-        with suppress(NoProof, Unsupported):
-            if (finding := for_every_H(sketch, clock)).certificate:
-                return Found(sharper(finding, clock), {})
-    finding = best_finding(sketch, clock)
-    if not finding.certificate:
-        return Found(finding, {})
-    several = dict(at_several(finding, name, clock)) if name and name not in finding.sketch.values else {}
-    return Found(sharper(finding, clock), dict(sorted(several.items())))
+    if integer_of(sketch.question) != "H":
+        return _improved(Attempts(sketch), clock)
+    try:
+        summed = Attempts(summed_sketch(sketch))
+    except Unsupported as refusal:
+        why = str(refusal).removesuffix(RateKind.EVERY_H.instead).strip()
+    else:
+        with suppress(NoProof):
+            found = _improved(summed, clock, SHARE_OF_EVERY_H)
+            if found.finding.certificate:
+                return found._replace(finding=with_drift(found.finding, clock))
+        why = summed.last_failure
+    found = _improved(Attempts(sketch), clock)
+    return found._replace(kept={"H": why, **found.kept})
+
+
+def _improved(attempts: Attempts, clock: Clock, share: float = 1.0) -> Found:
+    """The first theorem must come within this share of the time.  The rest makes it sharper and wider."""
+    first = clock.part(share)
+    finding = attempts.best(first)
+    best = sharper(finding, clock) if finding.certificate else finding
+    if wider := attempts.wider(finding, clock if finding.certificate else first):
+        finding, best = wider, sharper(wider, clock)
+    if not best.certificate:
+        return Found(best, {}, attempts.kept(best))
+    name = integer_of(attempts.first.question)
+    is_number = name and name not in finding.sketch.values and attempts.first.question.setting.summed is None
+    several = dict(sorted(at_several(finding, name, clock))) if name and is_number else {}
+    return Found(best, several, attempts.kept(best), attempts.conjecture_beyond(best))

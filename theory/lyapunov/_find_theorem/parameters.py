@@ -23,6 +23,7 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
     Range,
     substituted,
 )
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import MIXINGS, Word
 from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
@@ -34,12 +35,14 @@ OF_THE_SETTING = (*CONSTANTS, *OF_THE_DOWNLINK)
 SHARE_OF_STEPS = "share_of_steps"  # at least 1 - 1/H
 # A theorem uses these names, so such a hyper-parameter stays.
 RESERVED = (*FIRST, *LAST, "t", "s", "W", SHARE_OF_STEPS, *OF_THE_SETTING)
+TOO_MANY = "the search had no time for so many parameters at once"
 TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
 
 
 class Freed(enum.IntEnum):
     """The last numbers that become parameters."""
 
+    NOTHING = enum.auto()
     CONSTANTS = enum.auto()
     FURTHER_CONSTANTS = enum.auto()
     HYPERS = enum.auto()
@@ -141,13 +144,17 @@ def free_hypers(sketch: Sketch) -> dict[str, Fraction]:
     return {name: value for name, value in question.hyper._asdict().items() if name in read and 0 < value < 1}
 
 
-def _first_viable(candidates: Iterable[Sketch]) -> Sketch | None:
-    """The first whose newest parameter has proofs at both ends of its range."""
+def _first_viable(sketch: Sketch, name: str, candidates: Iterable[Sketch]) -> Sketch:
+    """The first whose newest parameter has proofs at both ends of its range.  Otherwise it keeps its number."""
+    reasons = []
     for candidate in candidates:
-        with suppress(NoProof, Unsupported):
-            Steps(candidate).require_ends(candidate.own[-1].name)
+        try:
+            Steps(candidate).require_ends(name)
+        except (NoProof, Unsupported) as why:
+            reasons.append(str(why).removesuffix(RateKind.EVERY_TAU.instead).strip())
+        else:
             return candidate
-    return None
+    return sketch.keeping(name, reasons[0])
 
 
 def _with_ties(sketch: Sketch, constant: Constant, hypers: dict[str, Fraction]) -> Iterator[Sketch]:
@@ -167,18 +174,21 @@ def freedoms(sketch: Sketch) -> list[Freed]:
     return [Freed.HYPERS, *[Freed.FURTHER_CONSTANTS] * has_further, Freed.CONSTANTS]
 
 
-def with_parameters(sketch: Sketch, freed: Freed = Freed.HYPERS) -> Sketch:
+def with_parameters(sketch: Sketch, freed: Freed = Freed.HYPERS, most: int = MAX_OWN) -> Sketch:
     """The constants of the compressor and of the network come first, and the hyper-parameters last."""
     hypers = free_hypers(sketch)
-    for constant in _constants(sketch):
+    for constant in _constants(sketch) if freed >= Freed.CONSTANTS else ():
         candidates = _with_ties(sketch, constant, hypers)
-        sketch = (_first_viable(candidates) or sketch) if hypers else next(candidates)
+        sketch = _first_viable(sketch, constant.parameter.name, candidates) if hypers else next(candidates)
     for constant in _further_constants(sketch) if freed >= Freed.FURTHER_CONSTANTS else ():
-        if len(sketch.own) < MAX_OWN:
-            others = {name: value for name, value in hypers.items() if name not in constant.values}
-            sketch = _first_viable(_with_ties(sketch, constant, others)) or sketch
+        name = constant.parameter.name
+        others = {other: value for other, value in hypers.items() if other not in constant.values}
+        has_room = len(sketch.own) < most
+        candidates = _with_ties(sketch, constant, others)
+        sketch = _first_viable(sketch, name, candidates) if has_room else sketch.keeping(name, TOO_MANY)
     for name in hypers if freed is Freed.HYPERS else ():
-        if name not in sketch.values and len(sketch.own) < MAX_OWN:
-            parameters = (Parameter(name, kind) for kind in (Range.SHARE, Range.COMPLEMENT))
-            sketch = _first_viable(sketch.with_parameter(one, {name: one.symbol}) for one in parameters) or sketch
+        if name not in sketch.values:
+            parameters = [Parameter(name, kind) for kind in (Range.SHARE, Range.COMPLEMENT)]
+            ranges = [sketch.with_parameter(one, {name: one.symbol}) for one in parameters]
+            sketch = _first_viable(sketch, name, ranges) if len(sketch.own) < most else sketch.keeping(name, TOO_MANY)
     return sketch

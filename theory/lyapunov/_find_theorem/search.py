@@ -2,32 +2,27 @@
 
 from __future__ import annotations
 
-import itertools
 import logging
 import time
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._writers.theorems import Data, Refused, certificate_of
+from verify_rates.proofs_check._writers.theorems import Data, Refused, certificate_of, is_weighted
 from verify_rates.support._progress import doing
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._find_theorem.floor_law import Term, conjecture, floor_terms
-from verify_rates.theory.lyapunov._find_theorem.parameters import freedoms, with_parameters
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw, Steps
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.prover import ladder
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint, RateStatement
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic._scripts.script import Word
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 
 DIVISORS = (1, 2, 4, 8)  # of the conjectured limit
-SHARE_OF_PROOF = 0.6  # of the time that is left; another sketch may need the rest
+SHARE_OF_PROOF = 0.5  # of the time that is left; another sketch may need the rest
 CHECKED = "the independent checker accepted its certificate, in exact arithmetic"
 _log = logging.getLogger(__name__)
 
@@ -50,6 +45,15 @@ class Clock:
         part = Clock(min(self.left, share * self.seconds))
         part._whole = self._whole
         return part
+
+    def share_of_rest(self, share: float) -> Clock:
+        """For a part that gets this share of the time that is left."""
+        return self.part(share * self.left / self.seconds if self.seconds else 0)
+
+    @property
+    def gave_up(self) -> str:
+        """The reason, once the time is over."""
+        return f"the search gave up after {self._whole.seconds:g} s"
 
     def report(self, what: str) -> None:
         """For the progress bar."""
@@ -97,67 +101,29 @@ def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Fi
     return finding._replace(why=f"it was fitted to solves at numbers; {why}")
 
 
+def with_floor(sketch: Sketch, law: StepLaw, clock: Clock, like: Finding | None = None) -> Finding:
+    """The conjecture for the steps of this law.  NoProof or OutOfTime if there is none."""
+    _log.debug("%s", law)
+    clock.report("fitting the floor")
+    limits = (law.limit(sketch),)
+    sketch = with_roots(sketch, limits)
+    with time_limit(clock.left):
+        terms = floor_terms(sketch, law, like.terms if like else None)
+    return Finding(sketch, law, terms, conjecture(sketch, limits, terms), "")
+
+
 def finding_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Finding:
     """With the parameters of this sketch.  NoProof or OutOfTime if there is not even a conjecture."""
     _log.debug("in %s", [one.name for one in sketch.scaled])
+    clock.report("searching for the longest step")
     with time_limit(clock.left):
-        clock.report("searching for the longest step")
         law = Steps(sketch, like=like.law if like else None).law()
-        limits = (law.limit(sketch),)
-        sketch = with_roots(sketch, limits)
-        _log.debug("%s", law)
-        clock.report("fitting the floor")
-        terms = floor_terms(sketch, law, like.terms if like else None)
-    return decided(Finding(sketch, law, terms, conjecture(sketch, limits, terms), ""), clock)
+    return decided(with_floor(sketch, law, clock, like), clock)
 
 
-def _variants(sketch: Sketch) -> Iterator[Sketch]:
-    """The quickest first.  A method such as EF21 makes its progress in the gap, and not in the distance."""
-    question = sketch.question
-    mixes = Word.GOSSIP in ScriptedRound(question).words and not question.setting.consensus
-    for one_matrix in sorted({sketch.one_matrix, mixes}):
-        own = replace(sketch, one_matrix=one_matrix)
-        yield own
-        if sketch.take is Take.LAST:
-            measure = "function_gap" if question.measure == "distance" else question.measure
-            yield replace(own, question=replace(question, measure=measure), scales_mu=True)
-    setting = question.setting
-    if setting.consensus and setting.mixing and max(map(abs, setting.mixing)) <= 1:  # their symmetry may be in the way
-        yield replace(sketch, question=question.assuming(mixing=None))
-
-
-def _findings(first: Sketch, clock: Clock) -> Iterator[Finding | NoProof]:
-    """If the hyper-parameters stand in the way, they keep their numbers, and then further constants do."""
-    tried = []
-    for variant, freed in itertools.product(_variants(first), freedoms(first)):
-        try:
-            with time_limit(clock.left):
-                clock.report("choosing the parameters")
-                sketch = with_parameters(variant, freed)
-            if sketch not in tried:
-                tried.append(sketch)
-                yield finding_for(sketch, clock)
-        except NoProof as why:
-            _log.debug("%s", why)
-            yield why
-        except Unsupported as why:
-            yield NoProof(f"not supported: {why}")
-
-
-def best_finding(first: Sketch, clock: Clock) -> Finding:
-    """The first theorem, or else the first conjecture.  NoProof if there is neither."""
-    failures = []
-    conjectures = []
+def counts_weights(sketch: Sketch) -> bool:
+    """Whether the sum W of the local steps' weights stands for H.  Unsupported unless that scales away."""
     try:
-        for outcome in _findings(first, clock):
-            if isinstance(outcome, NoProof):
-                failures.append(outcome)
-            elif outcome.certificate:
-                return outcome
-            else:
-                conjectures.append(outcome)
-    except OutOfTime:
-        failures.insert(0, NoProof(f"the search gave up after {clock.seconds:g} s"))
-    if not conjectures:
-        raise failures[0]
-    return conjectures[0]
+        return is_weighted(sketch.unbounded)
+    except Refused as why:
+        raise RateKind.EVERY_H.refusal("this step", str(why).rstrip(".")) from None

@@ -50,10 +50,15 @@ class Sketch:
     one_matrix: bool = False
     scales_mu: bool = False
     roots: frozenset[str] = frozenset()
+    kept: Mapping[str, str] = field(default_factory=dict, compare=False)  # why these numbers are no parameters
 
     def with_parameter(self, parameter: Parameter, values: Values) -> Sketch:
         """One more, and what depends on it."""
         return replace(self, own=(*self.own, parameter), values={**self.values, **values})
+
+    def keeping(self, name: str, why: str) -> Sketch:
+        """This number stays, for this reason."""
+        return replace(self, kept={name: why, **self.kept})
 
     def with_roots(self, names: Iterable[str]) -> Sketch:
         """The variables of these parameters are the square roots of their shares."""
@@ -118,10 +123,15 @@ class Sketch:
             return statement
         return replace(statement, factor=1 - self.pace * MU / 2, lag=self.round.delay)
 
+    @property
+    def unbounded(self) -> RateStatement:
+        """The method and its problems, for all gamma <= 1 and without a bound."""
+        return self._bare((sp.S.One,))
+
     @cached_property
     def _chart(self) -> Chart:
         """Its first variable is the step size."""
-        return Chart(self._bare((sp.S.One,)))
+        return Chart(self.unbounded)
 
     @property
     def round(self) -> ScriptedRound:

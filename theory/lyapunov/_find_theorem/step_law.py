@@ -29,6 +29,7 @@ BELOW_TRIVIAL = sp.Rational(1, 2)  # the floor over G2, which bounds the squared
 FIRST_PACES = (sp.Rational(1, 16), sp.Rational(1, 256))  # one of them must have a proof at moderate parameters
 HETEROGENEITY = (Letter.ZETA2_STAR, Letter.ZETA2_SUP)
 NEAR, FAR = 4, 8  # the depths between which a slope is taken; a variable is 2^-depth
+VERY_FAR = 16  # where a root is tested
 LESS_FAR = 6  # if the solver fails at the far depth
 TOP = Fraction(15, 16)  # a variable at the depth 0
 CLOSED_END = Fraction(255, 256)
@@ -170,6 +171,18 @@ class Steps:
         deep = _point([(NEAR + 2) * (other == name) for other in self.names])
         self._below(top - 2 * NEAR, top - 3 * (NEAR + 2), deep)
 
+    def _root_is_too_little(self, variable: int, halves: int) -> bool:
+        """Whether a root gives way to the next whole power further out, as in ``min(1, u)``, for moderate u."""
+        if halves % 2 == 0:
+            return False
+        axis = [int(k == variable) for k in range(len(self.names))]
+        near = self.longest([NEAR * k for k in axis])
+        for depth in range(FAR, VERY_FAR + 1, 2):
+            point = _point([depth * k for k in axis])
+            if not self.works(near - (halves + 1) / 2 * (depth - NEAR) - 1, point):
+                return False  # doubles fail here
+        return not self.works(near - halves / 2 * (VERY_FAR - NEAR) - COLLAPSE, point)
+
     def law(self) -> StepLaw:
         """One monomial.  Where several parameters are small at once, the first of them pays for any loss."""
         count = len(self.names)
@@ -179,6 +192,7 @@ class Steps:
             expected = sum(itertools.compress(halves, ray)) / 2
             if sum(ray) == 1 or not self.works(top - expected * NEAR - COLLAPSE, _point([NEAR * k for k in ray])):
                 halves[ray.index(1)] += max(0, in_halves(self.slope(ray) - expected))
+        halves = [half + self._root_is_too_little(k, half) for k, half in enumerate(halves)]
         rooms = {
             depths: step - sum(half * math.log2(u) for half, u in zip(halves, _point(depths), strict=True)) / 2
             for depths, step in self._longest.items()

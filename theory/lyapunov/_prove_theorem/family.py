@@ -257,7 +257,12 @@ class Family:
         point = [fmpq(k, 16) for k in itertools.islice(itertools.cycle(MODERATE), self.count)]
         for _ in range(MAX_REDUCTIONS):
             first = self.centre(point, relaxed=RELAXED)
-            second = self.centre(point, first, RELAXED / 16)
+            try:
+                second = self.centre(point, first, RELAXED / 16)
+            except NoProofAtPoint:
+                if self._straighten([first]):  # what vanishes may be no row yet, and doubles cannot tell it from 0
+                    continue
+                raise
             vanishing = [
                 (piece, column)
                 for piece, old, new in zip(self.live, first.diagonals(), second.diagonals(), strict=True)

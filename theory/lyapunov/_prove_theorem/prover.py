@@ -31,6 +31,7 @@ from verify_rates.theory.worst_case.solution import one_thread
 MAX_SECONDS = 60.0  # of CPU time
 MAX_NEEDED_CUTS = 4  # in a row, for the limits of the step size
 MAX_FURTHER_CUTS = 2  # in a row, for sizes that are no monomials
+MAX_FAILURES = 2  # of the polynomials of one form, at ever shorter steps
 TRIAL_DEPTH = 8  # a form must have a proof where all variables are 2^-depth
 DIFFERENT_SLOPES = 0.5
 CONSTANT_DIGITS = 2
@@ -112,24 +113,34 @@ def _leanest(chart: Chart, form: Form) -> Family:
     return family
 
 
+def _at_divisor(statement: RateStatement, shortest: Sequence[Family], divisors: Sequence[int], k: int) -> list[Family]:
+    """The families for the limit over one of the divisors.  NoProofAtPoint unless its corners have proofs."""
+    families = list(shortest)
+    if k < len(divisors) - 1:
+        own = statement.shortened(divisors[k])
+        families = [Family(System(replace(one.system.chart, statement=own), one.system.form)) for one in shortest]
+    for family in families:
+        family.try_corners(BEYOND if len(divisors) > 1 else NEARLY_LONGEST)
+    return families
+
+
 def _attempt(statement: RateStatement, form: Form, divisors: Sequence[int]) -> list[ChartProof]:
-    """With the longest step that has a proof of this form."""
+    """With the longest step that has a proof of this form.  Polynomials that fail twice will fail again."""
     whole = Chart(statement.shortened(divisors[-1]), rounded=bool(statement.constants))
     shortest = [_leanest(chart, form) for chart in _resolved(whole)]
     reasons = []
-    for divisor in divisors:
+    failures = 0
+    for k, divisor in enumerate(divisors):
+        families: list[Family] = []
         try:
-            families = shortest
-            if divisor != divisors[-1]:
-                own = statement.shortened(divisor)
-                systems = (System(replace(one.system.chart, statement=own), one.system.form) for one in shortest)
-                families = list(map(Family, systems))
-            for family in families:
-                family.try_corners(BEYOND if len(divisors) > 1 else NEARLY_LONGEST)
+            families = _at_divisor(statement, shortest, divisors, k)
             return [proof for family in families for proof in _covered(family, MAX_FURTHER_CUTS)]
         except NoProof as why:
             _log.debug("the step over %d: %s", divisor, why)
             reasons.append(why)
+        failures += bool(families)
+        if failures == MAX_FAILURES:
+            break
     raise _furthest(reasons)
 
 

@@ -14,6 +14,7 @@ from verify_rates.theory.formulas.formula import Standing
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import integer_of
 from verify_rates.theory.lyapunov._find_theorem.order import Found, search
 from verify_rates.theory.lyapunov._find_theorem.search import Data, Finding
+from verify_rates.theory.lyapunov._find_theorem.sketch import SHARE
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
@@ -127,6 +128,7 @@ class RateFormula:
         notes = []
         if stated.certificate and not stated.said.every_H:
             notes += remarks(found.finding.statement, stated.bound)
+        notes += _kept_numbers(found)
         if len(found.several) > 1:
             values = listed(list(map(str, found.several)))
             notes += [f"proved at {integer_of(found.finding.sketch.question)} = {values}, each with its own constants"]
@@ -170,6 +172,18 @@ class RateFormula:
 
     def _repr_markdown_(self) -> str | None:
         return self.latex(proof=False).markdown if self.ok else None
+
+
+def _kept_numbers(found: Found) -> list[str]:
+    """What has kept numbers from becoming letters, and a conjecture in which they are."""
+    by_reason: dict[str, list[str]] = {}
+    for name, why in found.kept.items():
+        by_reason.setdefault(why.rstrip("."), []).append("the sample's share" if name == SHARE else name)
+    notes = [f"no letter for {listed(names)}: {why}" for why, names in by_reason.items()]
+    wider = formula_from(Found(found.conjecture, {})) if found.conjecture else None
+    if wider and wider.ok:
+        notes.append(f"conjectured for all {', '.join(wider.region)}: {wider.inequality}")
+    return notes
 
 
 def _law_line(name: str, law: LetterBound) -> str:

@@ -13,6 +13,7 @@ from typing import NamedTuple, Protocol
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.kinds import every_word
 from verify_rates.solvers.measures import MEASURES
+from verify_rates.solvers.traced.graph import Graph
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
@@ -176,6 +177,15 @@ FEATURES = (
         words=STATING,
     ),
 )
+
+
+def in_line(graph: Graph, node: int | None) -> str:
+    """Where the step has a node, or else first uses it, as a part of a sentence.  Empty if that is not known."""
+    if node is None:
+        return ""
+    users = [i for i, later in enumerate(graph.nodes) if node in later.args]
+    line = graph.lines.get(node)
+    return f" ({line})" if line else in_line(graph, min(users, default=None))
 
 
 def require_covered(kind: RateKind, question: Question, take: str | None = None) -> None:

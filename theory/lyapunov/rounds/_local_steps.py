@@ -18,17 +18,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 from fractions import Fraction
 
-from verify_rates.errors import Unsupported
 from verify_rates.theory.symbolic._scripts.script import Call, Drift, Script, Word, combined
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, Vec
 
-REFUSAL = "one step for a whole round, since"
 Term = tuple[Fraction, Coefficients]  # c, and v + b g as a combination of the fields and the gradient
 
 
-def _require(condition: bool, otherwise: str) -> None:
+class InTheWay(Exception):
+    """A step is no local step of this kind.  ``field`` is the place of the one that shows it, or else None."""
+
+    def __init__(self, what: str, field: int | None = None) -> None:
+        super().__init__(what)
+        self.field = field
+
+
+def _require(condition: bool, otherwise: str, register: int = 0) -> None:
     if not condition:
-        raise Unsupported(f"{REFUSAL} {otherwise}")
+        raise InTheWay(otherwise, register - 1 if register else None)
 
 
 def _sum(*terms: tuple[Fraction | int, Coefficients]) -> Coefficients:
@@ -45,14 +51,14 @@ class LocalSteps:
         self.gradient = len(local.vectors) + 1  # its register
         rows = dict(enumerate(local.vectors, 1))
         self.shared = {k for k, row in rows.items() if row.sides == ({k: 1}, {})}
-        for v in (call.argument, *local.vectors):
-            _require(0 not in v.mean and v.dev == self._own(v.mean).dev, "a local step communicates")
+        for k, v in enumerate((call.argument, *local.vectors)):
+            _require(0 not in v.mean and v.dev == self._own(v.mean).dev, "a local step that communicates", k)
         self.point = call.argument.mean
         self.moving = {k: row.mean for k, row in rows.items() if row.mean != {k: 1}}
         self.fading = self._fading()
         self.fade = self.moving[self.fading].get(self.fading, ZERO) if self.fading else ZERO
         if isinstance(self.fade, Fraction | int):  # in letters, the checker sees to it
-            _require(0 <= self.fade <= 1, "a field must fade by a factor from 0 to 1")
+            _require(0 <= self.fade <= 1, "a field that fades by a factor outside [0, 1]", self.fading)
         self.is_weighted = list(self.moving) == [self.fading]
         self.twins = self._twins(last, start)
         self.ends: dict[int, Coefficients] = {}  # of the moving fields, after the H steps
@@ -65,11 +71,12 @@ class LocalSteps:
     def _fading(self) -> int:
         """Its register, or 0."""
         fading = [k for k, row in self.moving.items() if row.get(k) != 1]
-        takes_gradient = all(self.gradient in self.moving[k] for k in fading)
-        _require(len(fading) <= 1 and takes_gradient, "one field may fade, and it must take the gradient")
+        for k in fading:
+            _require(k == fading[0], "a second field that fades in a local step", k)
+            _require(self.gradient in self.moving[k], "a field that fades, and takes no gradient", k)
         for k, row in self.moving.items():
             others = row.keys() & self.moving.keys() - {k, *fading}
-            _require(not others, "a local step adds up a field that moves and does not fade")
+            _require(not others, "a local step that adds up a field which moves and does not fade", k)
         return fading[0] if fading else 0
 
     def _twins(self, last: Script, start: Sequence[int]) -> dict[int, int]:
@@ -124,8 +131,12 @@ class LocalSteps:
 
         It must read that step's state and gradient only through one more local step.
         """
-        _require(self.shared.isdisjoint(v.dev), "a local step communicates")
+        _require(self.shared.isdisjoint(v.dev), "a local step that communicates")
         return Vec(self._side_after(v.mean, 0), self._side_after(v.dev, 1), v.shared)
+
+    def call_after(self, call: Call) -> Call:
+        """The same for the arguments of a later call."""
+        return call._replace(argument=self.after(call.argument), more=tuple(map(self.after, call.more)))
 
     def _side_after(self, row: Coefficients, side: int) -> Coefficients:
         ended: Coefficients = {}
@@ -134,7 +145,9 @@ class LocalSteps:
             multiple = row.get(shown_by, ZERO) / self.moving[k][shown_by]
             row = _sum((1, row), (-multiple, self._own(self.moving[k]).sides[side]))
             ended = _sum((1, ended), (multiple, self._own(self.ends[k]).sides[side]))
-        _require(row.keys().isdisjoint({*self.moving, self.gradient}), "the last step does not begin with a local step")
+        _require(
+            row.keys().isdisjoint({*self.moving, self.gradient}), "a last step that does not begin with a local step"
+        )
         shift = len(self.calls) - 1
         shifted = {k + shift * (k > self.gradient): c for k, c in row.items()}
         return _sum((1, shifted), (1, ended))

@@ -1,0 +1,134 @@
+"""The theorem with the most parameters that is proved in time.
+
+First come sketches with ever fewer parameters, until one has a theorem.  The last keeps all numbers but gamma, L, mu,
+the noise and n.  The time that is then left widens that theorem again: by a conjecture that had failed, now for
+shorter steps, or by a third parameter.
+
+For example, the conjecture ``gamma <= delta/tau`` may have no proof.  A theorem in delta at tau = 2 follows, and then
+perhaps one in both letters for ``gamma <= delta^2/tau``.
+"""
+
+from __future__ import annotations
+
+import itertools
+import logging
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.lyapunov._find_theorem.parameters import MAX_OWN, TOO_MANY, Freed, freedoms, with_parameters
+from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, finding_for, with_floor
+from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.symbolic._scripts.script import Word
+
+MOST_AT_FIRST = 2  # parameters besides the step size, mu and n; each further one costs about ten times the time
+SHARE_OF_SKETCH = 0.8  # of the time that is left
+_log = logging.getLogger(__name__)
+
+
+def _variants(sketch: Sketch) -> Iterator[Sketch]:
+    """The quickest first.  A method such as EF21 makes its progress in the gap, and not in the distance."""
+    question = sketch.question
+    mixes = Word.GOSSIP in ScriptedRound(question).words and not question.setting.consensus
+    for one_matrix in sorted({sketch.one_matrix, mixes}):
+        own = replace(sketch, one_matrix=one_matrix)
+        yield own
+        if sketch.take is Take.LAST:
+            measure = "function_gap" if question.measure == "distance" else question.measure
+            yield replace(own, question=replace(question, measure=measure), scales_mu=True)
+    setting = question.setting
+    if setting.consensus and setting.mixing and max(map(abs, setting.mixing)) <= 1:  # their symmetry may be in the way
+        yield replace(sketch, question=question.assuming(mixing=None))
+
+
+def _shorter(law: StepLaw) -> Iterator[StepLaw]:
+    """With the next whole power of one parameter.  A root comes first, since it is often measured too small."""
+    for name in sorted(law.exponents, key=lambda name: law.exponents[name].q == 1):
+        yield replace(law, exponents={**law.exponents, name: sp.floor(law.exponents[name]) + 1})
+
+
+@dataclass
+class Attempts:
+    """What has been tried for one question, and why it failed."""
+
+    first: Sketch
+    tried: list[Sketch] = field(default_factory=list)
+    conjectures: list[Finding] = field(default_factory=list)
+    failures: list[str] = field(default_factory=list)
+    reasons: dict[str, str] = field(default_factory=dict)  # the latest failure with each parameter
+    last_failure: str = "no time was left"
+    _proved: tuple[Sketch, Freed] | None = None
+
+    def _failed(self, sketch: Sketch, why: str) -> None:
+        _log.debug("%s", why)
+        self.last_failure = why
+        self.reasons |= dict.fromkeys((one.name for one in sketch.own), why)
+        self.reasons = {**sketch.kept, **self.reasons}
+
+    def _theorem(self, variant: Sketch, freed: Freed, most: int, clock: Clock) -> Finding | None:
+        sketch = variant
+        try:
+            clock.report("choosing the parameters")
+            with time_limit(clock.left):
+                sketch = with_parameters(variant, freed, most)
+            if sketch in self.tried:
+                return None
+            self.tried.append(sketch)
+            finding = finding_for(sketch, clock)
+        except OutOfTime:
+            self.failures.insert(0, clock.gave_up)
+            self._failed(sketch, clock.gave_up)
+            return None
+        except (NoProof, Unsupported) as why:
+            self.failures.append(str(why) if isinstance(why, NoProof) else f"not supported: {why}")
+            self._failed(sketch, str(why))
+            return None
+        if finding.certificate:
+            self._proved = variant, freed
+            return finding
+        self.conjectures.append(finding)
+        self._failed(sketch, finding.why.partition("; ")[2])
+        return None
+
+    def best(self, clock: Clock) -> Finding:
+        """The first theorem, or else the first conjecture.  NoProof if there is neither."""
+        variants = list(_variants(self.first))
+        stages = [*itertools.product(variants, freedoms(self.first)), *itertools.product(variants, [Freed.NOTHING])]
+        for number, (variant, freed) in enumerate(stages, 1):
+            share = SHARE_OF_SKETCH if number < len(stages) else 1
+            if clock.left and (theorem := self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(share))):
+                return theorem
+        if not self.conjectures:
+            raise NoProof(next(iter(self.failures), clock.gave_up))
+        return self.conjectures[0]
+
+    def conjecture_beyond(self, theorem: Finding) -> Finding | None:
+        """The first with more parameters."""
+        return next((one for one in self.conjectures if len(one.sketch.own) > len(theorem.sketch.own)), None)
+
+    def wider(self, finding: Finding, clock: Clock) -> Finding | None:
+        """A theorem with more parameters than this one, or in place of this conjecture."""
+        conjecture = self.conjecture_beyond(finding) if finding.certificate else finding
+        if conjecture:
+            for law in _shorter(conjecture.law):
+                with suppress(NoProof, OutOfTime, Unsupported):
+                    shorter = decided(with_floor(conjecture.sketch, law, clock), clock)
+                    if shorter.certificate:
+                        return shorter
+        elif self._proved and TOO_MANY in finding.sketch.kept.values():
+            return self._theorem(*self._proved, MAX_OWN, clock)
+        return None
+
+    def kept(self, finding: Finding) -> dict[str, str]:
+        """Why each of the numbers that were tried as parameters has stayed."""
+        sketch = finding.sketch
+        letters = {*sketch.values, *(one.name for one in sketch.own)}
+        return {name: why for name, why in {**sketch.kept, **self.reasons}.items() if name not in letters}
