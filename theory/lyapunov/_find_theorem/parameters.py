@@ -177,6 +177,7 @@ def freedoms(sketch: Sketch) -> list[Freed]:
 def with_parameters(sketch: Sketch, freed: Freed = Freed.HYPERS, most: int = MAX_OWN) -> Sketch:
     """The constants of the compressor and of the network come first, and the hyper-parameters last."""
     hypers = free_hypers(sketch)
+    most = min(most, MAX_OWN)
     for constant in _constants(sketch) if freed >= Freed.CONSTANTS else ():
         candidates = _with_ties(sketch, constant, hypers)
         sketch = _first_viable(sketch, constant.parameter.name, candidates) if hypers else next(candidates)
