@@ -72,6 +72,13 @@ def test_the_best_settings_keep_their_promise_and_no_neighbour_is_faster(method,
             assert law.promise(other, 0.05).steps * network.seconds_per_step(method, law.sent(other)) >= best.seconds
 
 
+@pytest.mark.slow
+def test_the_latency_within_a_node_does_not_count_as_a_transfer():
+    nodes = "hierarchical(per_node=2, local_latency=5us, local_bandwidth=450GB/s)"
+    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK, collective=nodes))
+    assert 0.04 < seconds.costs["T_bw"] < 0.04 * 4 * 2
+
+
 def test_a_promise_far_out():
     law = Law.from_text("gd", "(1 - gamma*mu)**k*D + gamma*sigma2/mu", "1/L")
     promise = law.promise({"L": 1, "mu": 1e-6, "D": 1, "sigma2": 1e6}, eps=1e-3)

@@ -22,7 +22,7 @@ from verify_rates.theory.letters.units import bits_per_second, seconds
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.timeline._in_letters import TimeLineInLetters
 from verify_rates.theory.timeline._lettered_round import LEAST
-from verify_rates.theory.timeline.exchange import table
+from verify_rates.theory.timeline.exchange import MOST_IN_FORMULA, table
 from verify_rates.theory.typeset.text import Latex
 
 INSTANT = 1e30  # bit/s
@@ -90,7 +90,9 @@ class InSeconds(Plain):
             return network.seconds_per_step(self.law.method, least | self.law.message(share))
 
         steps = np.asarray(self.law.steps_per_round(least)).item()
-        sending = max(of_step(idle.replace(latency=0), share) / (share if is_shrinking else 1) for share in shares)
+        near, instant = idle.replace(latency=0), idle.replace(latency=0, bandwidth=INSTANT)  # a node keeps its links
+        transfers = {share: of_step(near, share) - of_step(instant, share) for share in shares}
+        sending = max(time / (share if is_shrinking else 1) for share, time in transfers.items())
         compute = self.line.question.costs
         return {
             COSTS["compute"]: float(max(compute.compute) + compute.encode),
@@ -141,10 +143,14 @@ class InSeconds(Plain):
     def best(self, values: Mapping[str, float], eps: float, choices: Choices | None = None) -> Best:
         """The least seconds at these constants.  ``choices`` lists the values that a setting may take."""
         choices = {**self._usual_choices, **(choices or {})}
+        if "delta" in self.law.settings and "delta" not in choices and self.network.has_many_transfers:
+            raise Unsupported(
+                f"the best delta with a collective of over {MOST_IN_FORMULA} transfers; ask for fewer workers"
+            )
         best = least_seconds(self.law, self.network, values, eps, choices)
         if math.isinf(best.seconds):
             return best
-        doubled = {name: self.network.replace(**changed) for name, changed in _doubled(self.network.given).items()}
+        doubled = {name: self.network.replace(**changed) for name, changed in _doubled(self.network).items()}
         slower = {name: least_seconds(self.law, one, values, eps, choices) for name, one in doubled.items()}
         return best._replace(regime=max(slower, key=lambda name: slower[name].seconds))
 
@@ -219,8 +225,9 @@ def _kind_of(name: str) -> sp.Symbol:
     return symbol(next((COSTS[kind] for start, kind in kinds.items() if name.startswith(start)), name))
 
 
-def _doubled(given: Mapping[str, object]) -> dict[str, dict[str, object]]:
+def _doubled(network: Network) -> dict[str, dict[str, object]]:
     """The arguments of a network with which each cost is twice as large."""
+    given = network.given
     times = given["compute"] if isinstance(given["compute"], list | tuple) else [given["compute"]]
     compute = [2 * seconds(time, "compute") for time in times]
     return {

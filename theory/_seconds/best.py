@@ -71,7 +71,7 @@ def _promised(
     law: Law, constants: tuple[tuple[str, float], ...], eps: float, axes: tuple[tuple[str, tuple[float, ...]], ...]
 ) -> tuple[np.ndarray, np.ndarray]:
     """The step sizes and the rounds on a grid.  They serve every network."""
-    return law.fewest_rounds(dict(constants) | _grid(dict(axes)), eps)
+    return law.fewest_rounds({**dict(constants), **_grid(dict(axes))}, eps)
 
 
 def _grid(axes: Axes) -> dict[str, np.ndarray]:
@@ -88,4 +88,5 @@ def _on_grid(law: Law, network: Network, constants: tuple[tuple[str, float], ...
     seconds = np.asarray(steps * paces)
     place = np.unravel_index(np.argmax(seconds <= seconds.min() * (1 + TIE)), seconds.shape)
     settings = {name: axis[i] for (name, axis), i in zip(axes.items(), place, strict=True)}
-    return Best(float(seconds[place]), settings, *(float(one[place]) for one in (gammas, rounds, steps, paces)))
+    gamma, needed, made, pace = (float(one[place]) for one in (gammas, rounds, steps, paces))
+    return Best(float(seconds[place]), settings, gamma, needed, made, pace)

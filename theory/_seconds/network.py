@@ -16,6 +16,7 @@ from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.timeline._in_letters import SHARE, TimeLineInLetters, entries_of, in_letters
 from verify_rates.theory.timeline._lettered_round import BASE, LetteredRound, lettered_round
 from verify_rates.theory.timeline.coins import expected_time
+from verify_rates.theory.timeline.exchange import too_long
 from verify_rates.theory.timeline.line import timeline
 from verify_rates.theory.timeline.question import Question, asked
 
@@ -52,6 +53,12 @@ class Network:
         """Of a message with one entry."""
         return 1 / entries_of(self.given["size"])
 
+    @property
+    def has_many_transfers(self) -> bool:
+        """Whether its collective takes seconds to time, for each size of a message."""
+        carried = asked("gd", **self.given).carried
+        return carried is not None and too_long(carried.transfers)
+
     def seconds_per_step(self, method: str | Method, settings: Mapping[str, ArrayLike]) -> Any:
         """What ``timeline`` says, or ``expected_time`` for a method with coins.
 
@@ -63,7 +70,7 @@ class Network:
         names = [name for name in BASE if name in hyper]
         counts = dict(zip(names, np.broadcast_arrays(*(hyper.pop(name) for name in names)), strict=True))
         seconds = _Paced(method, self._sending(settings), self._rounds).at(hyper, counts)
-        return seconds if np.ndim(seconds) else float(seconds)
+        return seconds if np.ndim(seconds) else np.asarray(seconds).item()
 
     def has_letters(self, method: Method, hyper: Mapping[str, float], letters: Sequence[str]) -> bool:
         """Whether one reading of the step serves all values of these letters."""

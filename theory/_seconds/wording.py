@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from fractions import Fraction
 from functools import cached_property
 
 from verify_rates.theory._seconds.monomials import ONE, bounds_on, needed
@@ -184,8 +183,8 @@ class Wording:
                 yield f"{label} &" + r",\quad ".join(term.latex() for term in terms[first : first + TERMS_IN_A_ROW])
 
 
-def _simplest(term: Monomial) -> tuple[int, Fraction | int, str]:
-    return len(term.powers), sum(map(abs, term.powers.values())), term.text()
+def _simplest(term: Monomial) -> tuple[int, float, str]:
+    return len(term.powers), sum(abs(float(power)) for power in term.powers.values()), term.text()
 
 
 def _written(term: Monomial, latex: bool) -> str:

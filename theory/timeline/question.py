@@ -571,7 +571,7 @@ def _message(
     if dense / model_bits != int(dense / model_bits):
         raise UsageError(
             f"size must be a multiple of {model_bits // 8} bytes (one number) where a compressor counts the bits, "
-            f"not {dense / 8:g} bytes."
+            f"not {float(dense / 8):g} bytes."
         )
     d = int(dense / model_bits)
     chosen = get_compressor(compressor, d)

@@ -181,8 +181,7 @@ def hyper(pairs: Iterable[str] | Mapping[str, Any], known: Mapping[str, Any] | N
     for key, text in (pairs if isinstance(pairs, Mapping) else split(pairs)).items():
         if isinstance(text, (list, tuple)):
             text = [number(v, letters, key) if isinstance(v, str) else v for v in text]
-        is_read = isinstance(text, str) and not isinstance(text, _Letter)
-        found[key] = value(text, letters, key) if is_read else text
+        found[key] = value(text, letters, key) if isinstance(text, str) and not isinstance(text, _Letter) else text
         if _is_number(found[key]):
             letters[key] = found[key]
     return found

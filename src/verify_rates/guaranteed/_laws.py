@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 from verify_rates.errors import Unsupported, found
 from verify_rates.solvers.method import Method, get_method
@@ -17,7 +18,7 @@ from verify_rates.theory.timeline.tasks.periods import constants, words_used
 
 ASKED = {"gamma": 0.005, "H": 2, "tau": 2}  # the search begins with a rate at these numbers
 OF_VARIANTS = {"delays", "sampled"}  # assumptions about runs with further options
-OF_WORDS = {"compress": {"compressor": {"delta": 0.5}}, "gossip": {"mixing": 0.5}}
+OF_WORDS: dict[str, dict[str, object]] = {"compress": {"compressor": {"delta": 0.5}}, "gossip": {"mixing": 0.5}}
 
 
 def law_for(
@@ -64,7 +65,7 @@ def _searched(method: Method, kind: str, fixed: Mapping[str, float], seconds: fl
     if "gamma" not in method.hyper._fields:
         raise Unsupported(f"a theorem in letters needs a step size gamma, and {method.name} has none")
     hyper = {name: value for name, value in ASKED.items() if name in method.hyper._fields} | dict(fixed)
-    problem = {"n": 4, "sigma2": 1, **CLASSES[kind]}
+    problem: dict[str, Any] = {"n": 4, "sigma2": 1, **CLASSES[kind]}
     for word in words_used(method, constants(method, hyper)):
         problem |= OF_WORDS.get(word, {})
     at_numbers = rate(method, hyper, **problem)

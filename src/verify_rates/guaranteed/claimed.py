@@ -99,7 +99,8 @@ def _bound(claim: Claim, setup: Setup, letters: dict[str, float | None], V0: flo
     values = {**letters, **setup.hyper, "N": N, "V0": V0}
     values = define(claim, values | _multiple(claim, setup, values))
     for name, of_run in setup.hyper.items():
-        if isinstance(values[name], list) or not np.allclose(values[name], of_run, rtol=SAME_RTOL, atol=0):
+        claimed = values[name]
+        if claimed is None or isinstance(claimed, list) or not np.allclose(claimed, of_run, rtol=SAME_RTOL, atol=0):
             raise NotApplicable(f"the claim sets {name} = {claim.lets.get(name)}, and the run has another value")
     if why := other_constant(claim.setting, setup.problem, values) or other_letter(claim, {}, letters, values):
         raise NotApplicable(why)

@@ -15,7 +15,7 @@ from verify_rates.theory.lyapunov._state_theorem.accepted import Refused
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem, theorem_of
 
 FOLDER = Path(__file__).parent
-CLASSES = {  # by the kind; the numbers are those of a question that leads to its theorem
+CLASSES: dict[str, dict[str, object]] = {  # by the kind; the numbers are those of a question that leads to its theorem
     "nonconvex": {"functions": "smooth", "zeta2_sup": 1},
     "strong": {"mu": 0.1, "zeta2_star": 1},
 }

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from verify_rates.cli.common.measured import Measured, network
+from verify_rates.cli.common.waiting import doing
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
 
@@ -64,4 +65,8 @@ def in_seconds(formula: RateFormula, answer: Rate, given: Mapping[str, Any]) -> 
     if isinstance(asked.get("mixing"), list | tuple):
         values["s"] = max(map(abs, asked["mixing"]))
     has_all = set(seconds.law.letters) <= values.keys()
-    return replace(seconds, values=values, eps=asked.get("target")) if has_all else seconds
+    if has_all and "target" in asked:
+        seconds = replace(seconds, values=values, eps=asked["target"])
+        doing("searching for the best settings")
+        seconds.to_dict()  # it refuses now, before anything is printed
+    return seconds
