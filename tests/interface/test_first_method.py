@@ -410,8 +410,16 @@ def test_tune_takes_the_options_of_worst_case():
     assert worst - tune <= writing_files | for_a_paper | {"accuracy"}
 
 
+def test_the_help_of_rate_has_its_main_options_in_groups_and_one_flag_shows_all():
+    short, text = run("rate --help").stdout, run("rate --help-all").stdout
+    assert "The problem:" in short and "--sigma2" in short and "--solver" not in short
+    assert all(f"  {option.opts[0]}" in text for option in main.commands["rate"].params if "-" in option.opts[0])
+
+
 def test_help_says_where_to_begin_and_where_the_letters_are():
-    text = run("--help").stdout
+    short, text = run("--help").stdout, run("--help-all").stdout
+    assert short.split("Main commands:")[1].split()[0] == "compare" and "More on networks:" not in short
+    assert all(name in short for name in main.commands)
     assert all(part in text for part in ("Main commands:", "More on networks:", "new my_method.py", "list letters"))
     assert all(f"    {name} " in text for name in main.commands) and "..." not in text.split("Commands:")[1]
     assert "smoothness" in run("show L").stdout and "zeta2_star" in run("list letters").stdout

@@ -17,6 +17,7 @@ import click
 
 from verify_rates import __version__
 from verify_rates.arguments.userfile import loaded
+from verify_rates.cli.common._help import HELP_ALL, shows_all
 from verify_rates.cli.common.options import Output
 from verify_rates.cli.common.output import _answer_after_files, say
 from verify_rates.cli.common.waiting import waiting
@@ -148,12 +149,17 @@ class Front(click.Group):
         sections = {title: [name for name in names if name in self.commands] for title, names in SECTIONS.items()}
         sections["Look things up"] += sorted(set(self.commands).difference(*sections.values()))
         width = max(map(len, self.commands))
+        _, *more, _ = sections
+        hidden = [] if shows_all(ctx) else [name for title in more for name in sections.pop(title)]
         with formatter.section("Commands"):
             for title, names in sections.items():
                 with formatter.section(title):
                     formatter.write_dl(
                         [(name.ljust(width), self.commands[name].get_short_help_str(limit=200)) for name in names]
                     )
+            if hidden:
+                formatter.write_paragraph()
+                formatter.write_text(f"--help-all also explains {', '.join(hidden)}.")
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
@@ -203,6 +209,7 @@ class Front(click.Group):
 
 @click.group(cls=Front, epilog=EXIT_CODES, invoke_without_command=True, context_settings=_CONTEXT)
 @click.version_option(__version__, message="verify-rates %(version)s")
+@HELP_ALL
 @click.pass_context
 def main(ctx: click.Context) -> int | None:
     """Check the convergence rates that papers claim for distributed optimisation,
