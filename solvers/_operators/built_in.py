@@ -36,7 +36,8 @@ QUINTIC_LOSS = Fraction(25, 10**5)
 QUINTIC_TINY = Fraction(1, 10**7)  # is added to the length by which its argument is divided
 ROOT_DIGITS = 20
 CUTS = tuple(Fraction(k, 8) for k in range(1, 8))  # each gives one bound on the bias of clipping
-TANGENTS = tuple(Fraction(k, 4) for k in range(1, 5))  # each gives one bound on Adam's quotient
+# Each gives one bound on Adam's quotient.  The least one, t, leaves a floor of t/2 times the noise.
+TANGENTS = (*(Fraction(k, 4) for k in range(1, 5)), *(Fraction(1, 2**k) for k in range(3, 7)))
 _Vector = TypeVar("_Vector")
 
 

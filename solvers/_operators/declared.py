@@ -204,8 +204,7 @@ class BuiltIn(Operator):
         return ()
 
 
-@lru_cache(maxsize=256)
-def own_fields(operator: type[Operator]) -> tuple[Field[object], ...]:
+def _own_fields(operator: type[Operator]) -> tuple[Field[object], ...]:
     """The fields from which every reading builds the operator again."""
     own = tuple(one for one in fields(operator) if one.init and one.name not in TOOL_FIELDS)
     parameters = inspect.signature(operator.__init__).parameters.values()
@@ -213,6 +212,9 @@ def own_fields(operator: type[Operator]) -> tuple[Field[object], ...]:
     for name in sorted(taken - {"self", *TOOL_FIELDS, *(one.name for one in own)}):
         raise _no_field(operator, name)
     return own
+
+
+own_fields: Callable[[type[Operator]], tuple[Field[object], ...]] = lru_cache(maxsize=256)(_own_fields)
 
 
 def _no_field(operator: type[Operator], name: str) -> UsageError:

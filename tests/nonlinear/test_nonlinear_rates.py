@@ -435,7 +435,7 @@ def test_an_eps_inside_the_correction_counts_as_in_the_first_step():
         case("Adagrad", adam_with(plain, squares=lambda w, s, g, t: s.v + vr.times(w, g, g)), "running mean"),
         case("mixed", adam_with(plain, squares=lambda w, s, g, t: g + 0.9 * s.v + vr.times(w, g, g)), "running mean"),
         case("no root", adam_with(lambda w, m, v, a, b: vr.divide(w, m, 0 * vr.sqrt(w, v) + 1)), "multiplied by 0"),
-        case("Yogi", "fedyogi", "running mean"),
+        case("Yogi", "fedyogi", "sign of the squares"),
         case("averaged squares", "mt_dao", "mean of the squares"),
     ],
 )
@@ -475,3 +475,15 @@ def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, correcte
         assert abs(u).max() <= quotient.most
         assert (u * m >= abs(m) * (1 - 1e-9) - float(quotient.bend) * z - abs(a - m) - 1e-3).all()
     assert corrected or abs(u[-1]) > 0.95 * quotient.most
+
+
+@SLOW
+@pytest.mark.parametrize(
+    ("gamma", "beta", "corrected", "floor"),
+    [(1e-5, 0.999, 0, 0.197), (1e-7, 0.9999, 0, 0.105), (1e-7, 0.9999, 1, 0.514)],
+)
+def test_the_floor_of_adam_falls_as_its_memories_grow_unless_it_is_corrected(gamma, beta, corrected, floor):
+    hyper = {"gamma": gamma, "beta": beta, "theta": beta, "corrected": corrected}
+    answer = rate("adam", hyper, d=1, rounds=None, **ONE)
+    assert answer.floor == pytest.approx(floor, rel=0.02)
+    assert "for every k >= 1" in confirm_rate(certificate_of(answer), "adam")

@@ -28,6 +28,7 @@ from verify_rates.proofs_check.checker import _need
 
 BEND = Fraction(3003, 10000)
 CORRECTED_BEND = Fraction(1, 2)
+TANGENTS = (*(Fraction(k, 4) for k in range(1, 5)), *(Fraction(1, 2**k) for k in range(3, 7)))  # any in [0, 1] hold
 QUINTIC = (Fraction("3.4445"), Fraction("-4.775"), Fraction("2.0315"))
 QUINTIC_MOST = Fraction("1.203")
 QUINTIC_LEAST = Fraction("0.68")
@@ -206,7 +207,7 @@ def _quotient(d: int, eps: Fraction, most: Fraction, is_corrected: bool) -> Know
         if is_corrected:
             return inequalities
         inequalities.append(_at_most(d, *of_both))
-        for t in (Fraction(k, 4) for k in range(1, 5)):
+        for t in TANGENTS:
             errors: list[Term] = [(t * t, of_both[0], lag), (t * t, of_both[1], z)]
             inequalities.append((t * t * d * eps, [(1, m, a.u), (t * t - 2 * t, m, a.best), *errors]))
         return inequalities
