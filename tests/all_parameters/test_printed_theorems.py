@@ -202,6 +202,12 @@ class WithGradient(NamedTuple):
     g: vr.Shared
 
 
+class WithMomentum(NamedTuple):
+    x: vr.Shared
+    old: vr.Shared
+    v: vr.Shared
+
+
 class StepSize(NamedTuple):
     gamma: float
 
@@ -279,15 +285,16 @@ def test_a_false_conjecture_is_not_shown(monkeypatch):
 
 
 def with_a_pair(s, w, h, t):
-    new, old = vr.grad_pair(w, s.x, s.g)
-    return WithGradient(x=s.x - h.gamma * vr.mean(w, new - old + vr.full_grad(w, s.g)), g=s.x)
+    new, old = vr.grad_pair(w, s.x, s.old)
+    v = vr.mean(w, new) + 0.5 * (s.v - vr.mean(w, old))
+    return WithMomentum(x=s.x - h.gamma * v, old=s.x, v=v)
 
 
 def at_the_server(s, w, h, t):
     return Model(x=s.x - h.gamma * vr.compress(w, vr.mean(w, vr.grad(w, s.x))))
 
 
-PAIR = Method("mine", with_a_pair, WithGradient, StepSize, start=("x", "g"))
+PAIR = Method("mine", with_a_pair, WithMomentum, StepSize, start=("x", "old"))
 SERVER = Method("mine", at_the_server, Model, StepSize)
 STRONG = {"functions": "smooth_strongly_convex", "zeta2_sup": None, "mu": 0.1}
 TWO_VALUES = {  # the method, and two questions
@@ -300,7 +307,7 @@ TWO_VALUES = {  # the method, and two questions
     "omega": ("cgd", {"omega": 1}, {"omega": 3}),
     "downlink": (SERVER, *({"compressor": {"uplink": {"delta": 1}, "downlink": {"omega": c}}} for c in (1, 2))),
     "sigma2": ("gd", {"sigma2": 1}, {"sigma2": 30}),
-    "L_sample": (PAIR, {"L_sample": 2}, {"L": 3, "L_sample": 6}),  # it stays a multiple of L
+    "L_sample": (PAIR, {"L_sample": 2, "n": 1}, {"L": 3, "L_sample": 6, "n": 1}),  # it stays a multiple of L
     "G2": ("ef_sgd", *({"delta": 0.5, "zeta2_sup": None, "G2": c} for c in (1, 5))),
     "zeta2_sup": ("gossip_sgd", *({"mixing": 0.5, "zeta2_sup": c} for c in (1, 0.2))),
     "zeta2_star": ("cgd", *(STRONG | {"omega": 1, "zeta2_star": c} for c in (1, 4))),

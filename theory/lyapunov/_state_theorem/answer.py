@@ -125,7 +125,7 @@ class RateFormula:
     def _notes(self) -> list[str]:
         stated, found = self._required, self.found
         assert found is not None
-        notes = []
+        notes: list[str] = []
         if stated.certificate and not stated.said.every_H:
             notes += remarks(found.finding.statement, stated.bound)
         notes += _kept_numbers(found)

@@ -85,5 +85,5 @@ def statement_of(question: Question, take: str) -> dict[str, object]:
     if callable(question.measure) and MEASURES.get(name, question.measure) is not question.measure:
         statement["measure"] = f"your {name}"  # it must not be printed as ours
     statement |= told_by_words(question.setting, every_word(question.method, question.hyper))
-    steps = question.steps if question.setting.summed is None else question.hyper.H
+    steps = question.steps if question.setting.summed is None else question.hyper._asdict()["H"]
     return statement | {"take": str(take), Key.STEPS_PER_ROUND: steps}
