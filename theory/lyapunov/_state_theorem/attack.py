@@ -12,7 +12,7 @@ import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 import numpy as np
@@ -73,7 +73,7 @@ class Attack:
     def _size(self) -> str | None:
         return self.printed.says("every step draws @ of the workers")
 
-    def _options(self, L: float) -> list[list[dict[str, float]]]:
+    def _options(self, L: float) -> list[Sequence[Point]]:
         """For each letter, its value in the middle, and then those at its ends."""
         ranges = [one for one in self.printed.conditions[:-1] if one.name not in ("n", self._size)]
         options = [[{one.name: value} for value in _values(one, L)] for one in ranges]
@@ -150,19 +150,22 @@ class Attack:
         numbers = {name: float(value_of(printed.hyper.get(name, name), point)) for name in method.hyper._fields}
         hyper = method.hyper(**{name: int(x) if x.is_integer() else x for name, x in numbers.items()})
         uplink = self._compressor("C", point)
-        shared = {
-            "steps": round(float(value_of(printed.steps, point))),
-            "first_rounds": max(1, int(printed.first)) if printed.first.isdecimal() else 1,
-            "uplink": uplink,
-            "downlink": self._compressor("C_down", point) if printed.says("C_down") else uplink,
-            "sampled": int(point[self._size]) if self._size else None,
-            "samples_means": bool(printed.says("its means are over them")),
-        }
+        instance = Instance(
+            method,
+            hyper,
+            steps=round(float(value_of(printed.steps, point))),
+            first_rounds=max(1, int(printed.first)) if printed.first.isdecimal() else 1,
+            curvatures=(),
+            uplink=uplink,
+            downlink=self._compressor("C_down", point) if printed.says("C_down") else uplink,
+            sampled=int(point[self._size]) if self._size else None,
+            samples_means=bool(printed.says("its means are over them")),
+        )
         coins = (True, False) if printed.says("coins may fall in any way") else (None,)
         others = zip(itertools.cycle(self._mixings(point)), itertools.cycle(coins))
         for (high, low), (mixing, heads) in zip(self._curvatures(point), others, strict=False):
             curvatures = (high,) * (n - n // 2) + (low,) * (n // 2)
-            yield Instance(method, hyper, curvatures=curvatures, mixing=mixing, heads=heads, **shared)
+            yield replace(instance, curvatures=curvatures, mixing=mixing, heads=heads)
 
     def _sources(self, instance: Instance) -> Iterator[tuple[Source, dict[str, float], float]]:
         """Each with the letters that say its size, and the factor of its squares."""

@@ -30,12 +30,12 @@ def by_arguments(problem: Mapping[str, object], read: Callable[[str], Value]) ->
             case "functions", _:
                 arguments[name] = entry
             case "picked", [*picked]:
-                arguments |= dict.fromkeys(picked, "any")
+                arguments |= dict.fromkeys(map(str, picked), "any")
             case "downlink", dict(constants):
                 arguments[name] = {field: read(text) for field, text in constants.items()}
-            case "consensus", [share, _]:  # it is that of a whole round
+            case "consensus", [str(share), _]:  # it is that of a whole round
                 arguments[name] = read(share)
-            case "mixing", [low, high]:
+            case "mixing", [str(low), str(high)]:
                 arguments[name] = read(low), read(high)
             case _, str(text) if name in CONSTANTS:
                 arguments[name] = read(text)
