@@ -17,6 +17,7 @@ from verify_rates import testing
 from verify_rates.checks.attacks.attack_arenas import Exact, arenas
 from verify_rates.checks.attacks.attack_faces import faces_of
 from verify_rates.checks.base._ties import require_ties
+from verify_rates.checks.by_runs.parabolas import check_parabolas
 from verify_rates.errors import UsageError
 from verify_rates.pages.words import formula_rows, letters_as_typed
 from verify_rates.solvers.measures import consensus_error, distance
@@ -114,6 +115,13 @@ def test_no_more_workers_are_drawn_than_there_are():
     assert [domain.has(usual | {"sampled": size}) for size in (2, 3)] == [True, False]
     face = faces_of(claim)[0]
     assert [bool(face.case(face.plain | {"n": 2, "sampled": size})) for size in (2, 3)] == [True, False]
+
+
+@pytest.mark.parametrize("n", [1, 2])
+def test_a_probability_that_is_not_the_share_of_the_sample_is_no_evidence(n):
+    point = {"L": 1, "mu": 1, "gamma": 0.5, "H": 1, "alpha": 1, "N": 2, "sampled": n, "p": 0.01}
+    with pytest.raises(UsageError, match="make it 1"):
+        check_parabolas(theorem(method="fedavg", setting=NOISY), Parabolas(n=n, sigma2=1), point)
 
 
 # --- sampled workers ---

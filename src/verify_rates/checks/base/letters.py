@@ -14,6 +14,7 @@ from verify_rates.checks.base.points import steps_of, whole
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import RTOL_RUN
 from verify_rates.errors import UsageError
+from verify_rates.solvers._sampling import samples_means
 from verify_rates.solvers._traits import Traits
 from verify_rates.solvers.kinds import check_kinds, words_that
 from verify_rates.solvers.method import get_method
@@ -80,7 +81,11 @@ def sample_of(claim: Claim, values: Point) -> dict[str, int]:
     if values.get("sampled") is None or "sampled" in get_method(claim.method).hyper._fields:
         return {}
     size = whole(claim, values["sampled"], "sampled", 1)
-    return {} if size == values.get("n") == 1 else {"sampled": size}
+    if size == values.get("n") == 1:  # nothing is drawn, but the step must fit such a sample
+        method = get_method(claim.method)
+        samples_means(method, method.hypers(**hyper_of(claim, values)), 1, 1)
+        return {}
+    return {"sampled": size}
 
 
 def hyper_of(claim: Claim, values: Point) -> Values:

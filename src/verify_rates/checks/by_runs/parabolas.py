@@ -87,8 +87,9 @@ def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: 
         return functools.partial(get_measure(measure), **letters) if letters else get_measure(measure)
 
     method = get_method(claim.method)
-    size = sample_of(claim, values).get("sampled", problem.n)
-    sampled = size if size < problem.n else None
+    size = sample_of(claim, values).get("sampled")
+    of_means = size is not None and samples_means(method, hyper, size, problem.n)
+    sampled = size if size != problem.n else None
     return Run(
         method=method,
         hyper=hyper,
@@ -99,7 +100,7 @@ def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: 
         initial=with_letters(claim.initial) if start else None,
         delta=values.get("delta", math.nan) if claim.setting.compressor else 1.0,
         sampled=sampled,
-        sampled_means=bool(sampled) and samples_means(method, hyper, size, problem.n),
+        sampled_means=of_means and sampled is not None,
     )
 
 
