@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import io
 import os
 import sys
 import tempfile
@@ -9,8 +11,10 @@ from pathlib import Path
 
 import nbclient
 import nbformat
+from PIL import Image
 
 CELL_SECONDS = 600
+PICTURE_COLOURS = 256
 
 
 def executed(path: Path, folder: Path) -> nbformat.NotebookNode:
@@ -25,8 +29,19 @@ def executed(path: Path, folder: Path) -> nbformat.NotebookNode:
     return client.execute(env=os.environ | {"VERIFY_RATES_PROGRESS": "0"})  # a bar depends on the machine's speed
 
 
+def with_small_pictures(notebook: nbformat.NotebookNode) -> nbformat.NotebookNode:
+    """A palette makes a stored picture about a third as large."""
+    outputs = (output for cell in notebook.cells for output in cell.get("outputs", ()))
+    for data in (output.data for output in outputs if "image/png" in output.get("data", ())):
+        picture = Image.open(io.BytesIO(base64.b64decode(data["image/png"]))).convert("RGB")
+        small = io.BytesIO()
+        picture.quantize(PICTURE_COLOURS).save(small, format="png", optimize=True)
+        data["image/png"] = base64.b64encode(small.getvalue()).decode()
+    return notebook
+
+
 if __name__ == "__main__":
     for notebook in map(Path, sys.argv[1:]):
         with tempfile.TemporaryDirectory() as empty_folder:
-            nbformat.write(executed(notebook, Path(empty_folder)), notebook)
+            nbformat.write(with_small_pictures(executed(notebook, Path(empty_folder))), notebook)
         print(f"Executed {notebook}.")
