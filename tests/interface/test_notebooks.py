@@ -37,7 +37,7 @@ FINDINGS = {
         r"certified +draft\.1\.mended",
         r"consistent +draft\.2\.mended",
     ),
-    "plan_training": (r"Best guarantee: \w+, H = 64", "3 workers in Ohio, Tokyo, Frankfurt"),
+    "plan_training": (r"Use diloco with H = 16, 8 bits, overlap", "3 workers in Ohio, Tokyo, Frankfurt"),
     "test_an_optimiser": (
         "differs from slowmo",
         "It conforms with alpha=0.7",
