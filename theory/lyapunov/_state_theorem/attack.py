@@ -99,7 +99,7 @@ class Attack:
 
     def _with_steps(self, point: Point) -> Iterator[Point]:
         """The longest step, and a short one."""
-        if fade := self.printed.says(" + r^(H-1) with r = @\n"):
+        if fade := self.printed.says("W = sum_{j<H} @^j\n"):
             point = {**point, "W": float(np.sum(value_of(fade, point) ** np.arange(point["H"])))}
         step_size = self.printed.conditions[-1]
         longest = float(value_of(str(step_size.high), point)) * (1 - NEAR_AN_END * (step_size.relations[-1] == "<"))

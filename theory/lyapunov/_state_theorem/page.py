@@ -17,7 +17,7 @@ def theorem_of_page(wording: Wording) -> Environment:
     setting = Setting(wording.statement, parameters=wording.open_hypers)
     ties = [f"{in_latex(name)} = {wording.written(tie, latex=True)}" for name, tie in wording.ties().items()]
     if wording.is_weighted:
-        ties += [rf"W = \sum_{{j<H}} r^j$ with $r = {wording.written(wording.fade, latex=True)}"]
+        ties += [rf"W = \sum_{{j<H}} {wording.fade_as_factor(latex=True)}^j"]
     *ranges, step = wording.conditions(latex=True)
     region = listed([f"${condition}$" for condition in (*ranges, *ties, step)])
     stated = _page.theorem(

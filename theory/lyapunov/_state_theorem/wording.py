@@ -128,6 +128,12 @@ class Wording:
         assert self.said.every_H is not None
         return self._region.formula(self.said.every_H.fade)
 
+    def fade_as_factor(self, latex: bool = False) -> str:
+        """r in print."""
+        text = self.written(self.fade, latex)
+        is_bracketed = text.startswith("(") and text.endswith(")") and text.count("(") == 1
+        return text if text.isalpha() or is_bracketed else f"({text})"
+
     def fade_at(self, values: Mapping[str, float]) -> float:
         """r at these values."""
         return sum(term.at(values) for term in self._region.terms(self.fade))
@@ -193,7 +199,7 @@ class Wording:
         statement = self.statement
         yield statement.data["method"] + (f" with {self.given_hypers}" if self.given_hypers else "")
         if self.is_weighted:
-            yield f"W = 1 + r + ... + r^(H-1) with r = {self.written(self.fade)}"
+            yield f"W = sum_{{j<H}} {self.fade_as_factor()}^j"
         if self.certificate is None:
             yield UNKNOWN_CONSTANTS
         counted = "steps" if self.steps == 1 else f"rounds of {self.steps} steps"
