@@ -14,6 +14,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov.answers import Status
 from verify_rates.theory.lyapunov.long.long_bounds import long_bounds
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
+from verify_rates.theory.lyapunov.long.long_round import ChainedRound
 from verify_rates.theory.lyapunov.proof.rate_choice import TUNING_ACCURACY, Bounds, Fastest, Goal, best_step_size
 from verify_rates.theory.lyapunov.proof.rate_program import ACCURACY, Take
 from verify_rates.theory.lyapunov.rate_answer import advice, rate_of, statement_of
@@ -30,6 +31,7 @@ from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, exact, typed
 from verify_rates.theory.worst_case.question import Question
 
 SHORT_ROUND = 8  # steps and items of a queue, up to which the search looks ahead by itself
+NEARLY_L = Fraction(999, 1000)  # of mu over L; a narrower class may leave no room to round a proof
 MIN_SIZE, MAX_SIZE = 1e-100, 1e100  # of D and of a target
 NONLINEAR_WORDS = frozenset({"sign", "clip", "rescale", "orthogonalise", "newton_schulz", "sqrt", "operate"})
 Hyper = dict[str, object]
@@ -93,6 +95,16 @@ def checked_question(
     return replace(question, measure=measure or _usual_measure(question)), taken
 
 
+def _needs_summed_round(question: Question, take: Take) -> bool:
+    """One step for a whole round is less tight than the other proofs, so it serves only where these end."""
+    if question.steps <= MAX_STEPS:
+        return False
+    if not question.setting.minimiser:
+        return take is not Take.LAST
+    has_queue = any(kind.is_queue for kind in question.method.kinds.values())
+    return has_queue and getattr(question.hyper, "tau", 0) > ChainedRound.max_delay
+
+
 @dataclass(frozen=True)
 class Job:
     """The checked arguments of :func:`rate`.  Tuning changes the step size.
@@ -119,7 +131,7 @@ class Job:
         takes_residual = take is Take.MEAN and question.setting.minimiser and not self.as_claimed
         if question.measure == RESIDUAL and not takes_residual:
             raise Unsupported("a rate of the residual is a mean over the rounds, for a class with minimisers")
-        if take is Take.MEAN and question.steps > MAX_STEPS and not question.setting.minimiser:
+        if _needs_summed_round(question, take):
             summed = ScriptedRound(summed_question(question, getattr(question.hyper, "H", 1)))
             return Bounds(summed, take, self.goal)
         may_chain = not (self.one_matrix or self.step_by_step) or question.steps > MAX_STEPS
@@ -158,6 +170,10 @@ class Job:
             yield replace(self, one_matrix=True)
         if self.ahead is None and scripted.period + scripted.tau <= SHORT_ROUND:
             yield replace(self, ahead=1)
+        setting = self.asked.setting
+        if setting.functions.takes_L and setting.mu > setting.L * NEARLY_L and not self.as_claimed:
+            wider = self.asked.assuming(mu=setting.L * NEARLY_L)  # it holds the given class
+            yield from replace(self, asked=wider).attempts(hyper)
 
     def _in_fractions(self, hyper: Hyper, factor: float | None) -> Rate:
         for job in self.attempts(hyper):
