@@ -31,6 +31,7 @@ from verify_rates.theory.symbolic._scripts.script import Word
 
 MOST_AT_FIRST = 2  # parameters besides the step size, mu and n; each further one costs about ten times the time
 SHARE_OF_SKETCH = 0.8  # of the time that is left
+SHARE_IN_RESERVE = 0.6  # once less of the time is left, the plainest theorem is sought before all others
 _log = logging.getLogger(__name__)
 
 
@@ -75,6 +76,8 @@ class Attempts:
 
     def _theorem(self, variant: Sketch, freed: Freed, most: int, clock: Clock) -> Finding | None:
         sketch = variant
+        if self.failures and not clock.left:
+            return None
         try:
             clock.report("choosing the parameters")
             with time_limit(clock.left):
@@ -98,17 +101,24 @@ class Attempts:
         self._failed(sketch, finding.why.partition("; ")[2])
         return None
 
+    def _plainest(self, clock: Clock) -> Finding | None:
+        """A theorem in which all further numbers stay."""
+        for variant in _variants(self.first):
+            if theorem := self._theorem(variant, Freed.NOTHING, 0, clock.share_of_rest(SHARE_OF_SKETCH)):
+                return theorem
+        return None
+
     def best(self, clock: Clock) -> Finding:
         """The first theorem, or else the first conjecture.  NoProof if there is neither."""
-        variants = list(_variants(self.first))
-        stages = [*itertools.product(variants, freedoms(self.first)), *itertools.product(variants, [Freed.NOTHING])]
-        for number, (variant, freed) in enumerate(stages, 1):
-            share = SHARE_OF_SKETCH if number < len(stages) else 1
-            if clock.left and (theorem := self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(share))):
+        plainest = None
+        for variant, freed in itertools.product(_variants(self.first), freedoms(self.first)):
+            if theorem := self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(SHARE_OF_SKETCH)):
                 return theorem
-        if not self.conjectures:
-            raise NoProof(next(iter(self.failures), clock.gave_up))
-        return self.conjectures[0]
+            if not plainest and clock.left < SHARE_IN_RESERVE * clock.seconds:
+                plainest = self._plainest(clock)
+        if best := plainest or self._plainest(clock) or next(iter(self.conjectures), None):
+            return best
+        raise NoProof(self.failures[0])
 
     def conjecture_beyond(self, theorem: Finding) -> Finding | None:
         """The first with more parameters."""
