@@ -95,8 +95,9 @@ def test_the_printed_weights_prove_the_inequalities(name):
     assert not replace(proof, weights=[[rounded(c, 3) for c in proof.weights[0]], *proof.weights[1:]]).holds
 
 
-def test_rounded_weights_are_called_so():
-    assert "no room for the exact weights, which the inequalities need" in answer("delayed").latex()
+def test_weights_that_do_not_fit_one_page_are_not_rounded():
+    page = answer("delayed").latex()
+    assert "The matrices and the weights stand in the certificate" in page and r"\approx" not in page
 
 
 @pytest.mark.parametrize("name", ["delayed", "long"])
@@ -134,10 +135,8 @@ TO_PYTHON = [
 ]
 
 
-def test_the_printed_functions_fall_on_a_run_that_is_written_by_hand(monkeypatch):
-    monkeypatch.setattr(_numbers, "MOST_EXACT_TERMS", 1000)
-    monkeypatch.setattr(_numbers, "LEAST_ROOM", 1000)
-    page = answer("delayed").latex()
+def test_the_printed_functions_fall_on_a_run_that_is_written_by_hand():
+    page = answer("delayed").latex(proof=True)
     program = re.sub(r"\n&\\q", r" \\q", plain("\n".join(page.blocks[1].blocks[1].rows)))
     for pattern, replacement in TO_PYTHON:
         program = re.sub(pattern, replacement, program)

@@ -20,7 +20,6 @@ from verify_rates.theory.typeset._page import SUPPLEMENT, expected, theorem
 from verify_rates.theory.typeset.setting import Setting
 from verify_rates.theory.typeset.text import Block, Display, Environment, Paragraph
 
-MOST_TERMS = 24  # of V and W
 Term = tuple[str, str, int]  # a number, the letter that it multiplies, and the power of 1/(k + shift)
 
 
@@ -54,10 +53,11 @@ def _definitions(setting: Setting, proof: ScheduleProof) -> list[Block]:
 
     weights = [list(map(weight, function.weights)) for function in proof.functions]
     pairs = proof.induction.program.pairs
-    lyapunov = Lyapunov(setting, scripted, pairs, weights, _in_u, names=("V", "W"), most_terms=MOST_TERMS)
+    lyapunov = Lyapunov(setting, scripted, pairs, weights, _in_u, names=("V", "W"))
     shift = numbers.exactly(scripted.shift)
     opening = Paragraph(rf"In round $k$, let $u = \frac{{{shift}}}{{k + {shift}}}$.")
-    return [opening, *(lyapunov.blocks(named.rows) if lyapunov.whole_rows and named.fit else lyapunov.in_words())]
+    whole = lyapunov.whole(named.rows) if named.fit else []
+    return [opening, *(whole or lyapunov.outline())]
 
 
 def _in_u(value: Scalar) -> str:

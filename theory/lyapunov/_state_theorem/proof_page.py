@@ -27,7 +27,6 @@ from verify_rates.theory.typeset.setting import Setting
 from verify_rates.theory.typeset.sums import times
 from verify_rates.theory.typeset.text import Block, Environment, Paragraph
 
-MOST_TERMS = 24  # of all functions
 SHORT_DIGITS = 8  # a number with more gets a name
 
 
@@ -144,18 +143,15 @@ def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Envir
     letters = _Letters(own.chart, sketch, wording)
     program = own.proof.program
     weights = [list(map(letters.weight, function)) for function in own.proof.weights]
-    lyapunov = Lyapunov(
-        setting, program.round, program.pairs, weights, letters.exactly, letters.of_place, most_terms=MOST_TERMS
-    )
+    lyapunov = Lyapunov(setting, program.round, program.pairs, weights, letters.exactly, letters.of_place)
     opening = "By scaling the functions, assume $L = 1$."
     smaller = sorted({k for cut in own.cuts for k in cut})
-    definition = lyapunov.in_words()
-    if lyapunov.whole_rows and letters.named.fit:
-        definition = lyapunov.blocks(letters.rows(smaller))
+    definition = lyapunov.whole(letters.rows(smaller)) if letters.named.fit else []
+    if definition:
         part = listed([rf"${letters.ratios[k]} \le 1$" for k in sorted({*smaller, *letters.named.used})])
         opening += f" Here is the part of the region where {part}; the others have their own weights." * bool(smaller)
     elif smaller:
         opening += f" The region is cut into {len(proof.charts)} parts with their own weights."
     lemmas = lemmas_of(program.round, is_mean=wording.bound.progress is None)
     descent, limits = _descent(wording, own, letters)
-    return _page.proof(setting, [Paragraph(opening), *lemmas, *definition, *limits], descent)
+    return _page.proof(setting, [Paragraph(opening), *lemmas, *(definition or lyapunov.outline()), *limits], descent)

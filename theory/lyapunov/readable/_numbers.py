@@ -17,21 +17,19 @@ from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov.long.long_program import LongProof
 from verify_rates.theory.lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory.lyapunov.readable._lemmas import lemmas_of
-from verify_rates.theory.lyapunov.readable._lyapunov import Lyapunov
+from verify_rates.theory.lyapunov.readable._lyapunov import MOST_ROWS, Lyapunov
 from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Name
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, echelon
 from verify_rates.theory.typeset import _page
 from verify_rates.theory.typeset.numbers import DIGITS, MAX_DECIMAL_DIGITS, exactly, rounded
 from verify_rates.theory.typeset.setting import Setting
 from verify_rates.theory.typeset.sums import times
-from verify_rates.theory.typeset.text import Environment
+from verify_rates.theory.typeset.text import Block, Environment
 from verify_rates.theory.typeset.theorems import Bound
 
 EXACT_DIGITS = (3, 6, 8, 10, 11, 12, 14)  # that are tried for the weights
-MOST_EXACT_TERMS = 24
+MOST_WEIGHTS = 150  # that are written out
 LEAST_ROOM = 4  # rows that V may take, however long the rule is
-WEIGHT_DIGITS = 3  # where the page has no room for those
-NEGLIGIBLE = Fraction(1, 10**6)  # a weight below this share of the largest is printed as 0
 
 
 class Cost(NamedTuple):
@@ -107,14 +105,8 @@ def printed_costs(proof: Proof, stated: Bound) -> Costs:
     raise Unsupported("a proof of this rate on one page; its certificate proves it")
 
 
-def _weight(number: Fraction, largest: Fraction) -> str:
-    if abs(number) <= NEGLIGIBLE * largest:
-        return "0"
-    return exactly(rounded(number, WEIGHT_DIGITS))
-
-
-def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound) -> Environment:
-    """The proof of the theorem that states these numbers."""
+def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound, one_page: bool) -> Environment:
+    """The proof of the theorem that states these numbers.  With ``one_page``, a long V stays in the certificate."""
     program, costs = proof.program, printed_costs(proof, stated)
     letter = _page.size_of_start(setting.statement)
 
@@ -134,20 +126,15 @@ def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound) -> Environme
         faster=_page.Faster(faster[0], starts[1], text(costs.descents[1])) if faster else None,
     )
     lemmas = lemmas_of(program.round, is_mean=program.shape.take is not Take.LAST)
-    return _page.proof(setting, [*lemmas, *_definition(setting, proof).blocks()], descent)
+    return _page.proof(setting, [*lemmas, *_definition(setting, proof, one_page)], descent)
 
 
-def _definition(setting: Setting, proof: Proof) -> Lyapunov:
-    """Exact, if that fits the page."""
-    program = proof.program
-    short = with_short_weights(proof) if sum(map(len, proof.weights)) <= 2 * MOST_EXACT_TERMS else None
-    if short:
-        texts = [list(map(exactly, function)) for function in short.weights]
-        exact = Lyapunov(setting, program.round, program.pairs, texts, most_terms=MOST_EXACT_TERMS)
-        if 0 < len(exact.whole_rows) <= max(exact.room, LEAST_ROOM):
-            return exact
-    texts = [[_weight(c, _largest(proof)) for c in function] for function in proof.weights]
-    return Lyapunov(setting, program.round, program.pairs, texts, is_rounded=True)
+def _definition(setting: Setting, proof: Proof, one_page: bool) -> list[Block]:
+    short = with_short_weights(proof) if sum(map(len, proof.weights)) <= MOST_WEIGHTS else None
+    texts = [list(map(exactly, function)) for function in (short or proof).weights]
+    lyapunov = Lyapunov(setting, proof.program.round, proof.program.pairs, texts)
+    most_rows = max(lyapunov.room, LEAST_ROOM) if one_page else MOST_ROWS
+    return (lyapunov.whole(most_rows=most_rows) if short else []) or lyapunov.outline()
 
 
 def _largest(proof: Proof) -> Fraction:
