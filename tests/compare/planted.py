@@ -105,3 +105,37 @@ FAULTS = {
     "code takes a tenth of the step": Planted("dd_ef_sgd", code=feedback(scale=0.1)),
     "code never averages": Planted("local_sgd", code=local(never_averages)),
 }
+
+
+def averages_a_little(s, w, h, t):
+    y = s.x - h.gamma * vr.grad(w, s.x)
+    if (t + 1) % h.H == 0:
+        y = 0.98 * y + 0.02 * vr.spread(w, vr.mean(w, y))
+    return Own(x=y)
+
+
+def decays(s, w, h, t):
+    y = s.x - h.gamma * (vr.grad(w, s.x) + 0.01 * s.x)
+    if (t + 1) % h.H == 0:
+        y = vr.spread(w, vr.mean(w, y))
+    return Own(x=y)
+
+
+def forgets_old_error(s, w, h, t):
+    g = vr.grad(w, s.x)
+    m = vr.compress(w, s.e + g)
+    q, arrived = vr.delay(w, s.q, vr.mean(w, m))
+    return Late(x=s.x - h.gamma * arrived, e=g - m, q=q)
+
+
+# These were written after the verdict's tests were fixed, and did not shape them.
+UNSEEN = {
+    "law with sqrt(mu L) for mu": Planted("local_sgd", [("gamma*H*mu/2", "gamma*H*sqrt(mu*L)/2")]),
+    "law with sigma2 without 1/delta": Planted("dd_ef_sgd", [("sigma2/(delta*mu)", "sigma2/mu")]),
+    "nonconvex law with H for H^2": Planted("local_sgd", [("H*(H - 1)*zeta2", "(H - 1)*zeta2")], convex=False),
+    "code averages by 2 %": Planted("local_sgd", code=local(averages_a_little)),
+    "code has a hidden weight decay": Planted("local_sgd", code=local(decays)),
+    "code leaves the old error out of the new one": Planted(
+        "dd_ef_sgd", code=Method("forgetful", forgets_old_error, Late, Lag)
+    ),
+}

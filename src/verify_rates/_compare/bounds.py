@@ -10,28 +10,33 @@ import sympy as sp
 
 from verify_rates._compare.question import Entry
 from verify_rates._compare.result import Statement
-from verify_rates._compare.runner import MEASURES, Promise, Runner, Settings, error_in_words, hyper_of
+from verify_rates._compare.runner import MEASURES, Promise, Runner, Settings, error_in_words, hyper_of, lag_of
 from verify_rates._compare.testbeds import Testbed
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.guaranteed._laws import law_for
-from verify_rates.guaranteed.assumptions import Unmet, class_of
+from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, class_of
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import Law
 from verify_rates.theory._seconds.network import Network
+from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.lyapunov.rate import rate
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
-BEYOND_LETTERS = {"topology": "a graph", "sampled": "sampled workers"}  # arguments of runs
-SHARPER = 5  # a rate at numbers needs about so many times fewer rounds than a theorem in letters
+UNDERSTOOD = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= omega"}
+TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no step size is searched
+BEYOND_LETTERS = {"topology": "gossip", "sampled": "sampled workers"}  # arguments of runs
+
 
 
 def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: float | None) -> Law:
     """The claim about the method, or its own theorem.  Unsupported says why there is none in letters."""
     for name in BEYOND_LETTERS.keys() & runs.keys():
-        raise Unsupported(f"a bound in letters is not compared for {BEYOND_LETTERS[name]}")
+        raise Unsupported(f"compare takes no bound in letters for {BEYOND_LETTERS[name]}")
+    if NONLINEAR_WORDS & entry.words and not entry.claim_on(bed):
+        raise Unsupported("a step with nonlinear words has no theorem in letters")
     if "L" not in bed.values or "sigma2" not in bed.values:
         raise Unsupported(f"{bed.problem.name} has no finite L or no bound on its noise")
     kind = "strong" if bed.convex else "nonconvex"
@@ -53,54 +58,52 @@ def statement_of(law: Law, network: Network) -> Statement:
         letters = [f"{name} = {value}" for name, value in in_seconds.abbreviations_in_latex.items() if name != "N"]
     except Unsupported:
         order, letters = "", []
-    (bound, limit), (bound_latex, limit_latex) = (_written(law, latex) for latex in (False, True))
+    bound, bound_latex = (_bound(law, latex) for latex in (False, True))
+    region, region_latex = (_region(law, latex) for latex in (False, True))
     quantity = error_in_words(law.measure, law.take)
-    conditions = [str(condition) for condition in law.conditions]
-    conditions += [f"{name} = {value}" for name, value in law.hyper.items()]
-    return Statement(quantity, bound, limit, conditions, str(in_seconds), bound_latex, limit_latex, order, letters)
+    return Statement(quantity, bound, region, str(in_seconds), bound_latex, region_latex, order, letters)
 
 
-def _written(law: Law, latex: bool) -> tuple[str, str]:
-    """The bound, and the limit of the step size."""
-    if law.theorem:
-        return " + ".join(law.theorem.bound.terms(latex)), law.theorem.bound.limit(latex)
-    names = {symbol(name): text for name, text in LATEX.items()}
-    write = partial(sp.latex, symbol_names=names) if latex else str
+def _written(formula: sp.Basic, latex: bool) -> str:
+    names = {letter: LATEX[str(letter)] for letter in formula.free_symbols if str(letter) in LATEX}
+    return sp.latex(formula, symbol_names=names) if latex else str(formula)
+
+
+def _bound(law: Law, latex: bool) -> str:
+    if law.theorem and law.bound == law.theorem.expression:
+        return " + ".join(law.theorem.bound.terms(latex))
     terms = sorted(sp.Add.make_args(law.bound), key=lambda term: (not term.has(symbol("k")), str(term)))
-    bound = " + ".join(map(write, terms))
-    if not law.has_constants:
-        bound = rf"O\Bigl({bound}\Bigr)" if latex else f"O({bound})"
-    return bound, write(law.limit)
+    bound = " + ".join(_written(term, latex) for term in terms)
+    if law.has_constants:
+        return bound
+    return rf"O\Bigl({bound}\Bigr)" if latex else f"O({bound})"
+
+
+def _region(law: Law, latex: bool) -> list[str]:
+    """The limit of the step size, and the conditions that do not go without saying."""
+    is_as_stated = law.theorem and law.limit == law.theorem.limit
+    limit = law.theorem.bound.limit(latex) if law.theorem and is_as_stated else _written(law.limit, latex)
+    conditions = [condition for condition in law.conditions if str(condition) not in UNDERSTOOD]
+    if law.first != 1:
+        conditions.append(sp.Ge(sp.Symbol("k"), law.first, evaluate=False))
+    conditions += [sp.Eq(sp.Symbol(name), value, evaluate=False) for name, value in law.hyper.items()]
+    texts = [f"{one.lhs} = {one.rhs}" if one.is_Equality and not latex else _written(one, latex) for one in conditions]
+    return [rf"\gamma \le {limit}" if latex else f"gamma <= {limit}", *texts]
 
 
 def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float, at: Promise | None) -> Promise:
-    """What ``rate`` proves at the testbed's numbers: at the step size of ``at``, or else at its best one."""
+    """What ``rate`` proves at the testbed's numbers: at its best step size, or made for the run ``at``."""
 
     def proved() -> list[float]:
-        hyper = hyper_of(settings) | ({"gamma": at.gamma} if at else {})
-        topology = runner.options.get("topology")
-        setup = Setup(
-            runner.method,
-            {"gamma": 0.1, **hyper},
-            bed.problem,
-            runner.compressor(bed, settings),
-            None if topology is None else get_topology(topology, bed.problem.n),
-            bed.start,
-            dict(runner.options),
-            frozenset(),
-        )
-        of_run = class_of(setup)
-        goal = {"rounds": max(1, round(at.steps / settings.get("H", 1) / SHARPER))} if at else {"target": eps}
+        hyper = hyper_of(settings)
+        gamma = at.gamma if at else TRIAL_STEP / (bed.values.get("L", 1.0) * lag_of(settings))
+        of_run = _class_of(runner, bed, settings, gamma)
         take = "last" if runner.take == "best" else runner.take
-        found = rate(
-            runner.method,
-            hyper,
-            measure=runner.measure,
-            take=take,
-            initial_value=of_run.start,
-            **goal,
-            **of_run.arguments,
-        )
+        asked = partial(rate, measure=runner.measure, take=take, initial_value=of_run.start, **of_run.arguments)
+        rounds = max(1, round(at.steps / settings.get("H", 1))) if at else None
+        found = asked(runner.method, hyper | {"gamma": gamma}, rounds=rounds)
+        if found.ok and at is None:
+            found = asked(runner.method, hyper, target=eps)
         if not found.ok or "D" in found.statement:
             return [math.nan, math.inf]
         return [float(found.hyper["gamma"]), found.rounds_to(eps, of_run.start) * found.steps_per_round]
@@ -109,3 +112,18 @@ def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float
         return Promise(*runner.kept.get(runner.key("rate", bed, settings, eps, at), proved))
     except (Unmet, UsageError) as why:
         raise Unsupported(str(why)) from None
+
+
+def _class_of(runner: Runner, bed: Testbed, settings: Settings, gamma: float) -> ClassOfRun:
+    topology = runner.options.get("topology")
+    setup = Setup(
+        method=runner.method,
+        hyper={**hyper_of(settings), "gamma": gamma},
+        problem=bed.problem,
+        compressor=runner.compressor(bed, settings),
+        topology=None if topology is None else get_topology(topology, bed.problem.n),
+        x0=bed.start,
+        options=dict(runner.options),
+        standard=frozenset(),
+    )
+    return class_of(setup)

@@ -11,10 +11,11 @@ from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, width
 from verify_rates.theory.typeset.text import Block, Display, Latex, NewParagraph, Paragraph, Verbatim, text_in_latex
 
 ASSUMED = (
-    r"Each of the $n$ workers has an $L$-smooth function, and gradients of variance at most $\sigma^2$. "
+    r"Each of the $n$ workers has an $L$-smooth function, which may be $\mu$-strongly convex. "
+    r"Its gradients are unbiased, with a variance of at most $\sigma^2$. "
     r"The workers' gradients differ from their mean by at most $\zeta^2$ in mean square, and by $\zeta_\star^2$ at the "
     r"minimiser. $D$ is the first squared distance, and $F_0$ the first gap. A round has $H$ steps, an average arrives "
-    r"$\tau$ rounds late, and a compressor keeps the share $\delta$."
+    r"$\tau$ rounds late, and a compressor has a squared relative error of at most $1 - \delta$."
 )
 COSTS = (
     r"Here $T_{\mathrm{comp}}$ is the time of a gradient. $T_{\mathrm{lat}}$ and $T_{\mathrm{bw}}$ are the latency and "
@@ -44,11 +45,8 @@ def _name(study: Study) -> str:
 def _bounds(functions: str, quantity: str, group: dict[str, Statement]) -> Iterator[Block]:
     yield NewParagraph(Verbatim(f"For {functions} functions, {quantity} after "), "$k$ rounds is at most")
     yield _display({name: statement.bound_latex for name, statement in group.items()})
-    yield Paragraph(r"in expectation, if the step size $\gamma$ is at most")
-    yield _display({name: statement.limit_latex for name, statement in group.items()})
-    for name, statement in group.items():
-        if statement.conditions:
-            yield Paragraph(Verbatim(f"The bound of {name} needs {', '.join(statement.conditions)}."))
+    yield Paragraph("in expectation, under these conditions:")
+    yield _display({name: r",\quad ".join(statement.region_latex) for name, statement in group.items()})
 
 
 def _seconds(group: dict[str, Statement]) -> Iterator[Block]:

@@ -109,11 +109,10 @@ class Statement:
 
     quantity: str
     bound: str
-    limit: str
-    conditions: list[str]
+    region: list[str]
     seconds: str
     bound_latex: str
-    limit_latex: str
+    region_latex: list[str]
     seconds_latex: str
     letters_latex: list[str]
 

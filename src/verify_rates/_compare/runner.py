@@ -145,7 +145,7 @@ class Runner:
     ) -> Curve:
         """Longer and longer runs, until one is accurate or diverges, or has stalled after ``patience`` steps."""
         most = min(most, MOST_STEPS)
-        steps = min(first + 4 * _lag(settings), most)
+        steps = min(first + 4 * lag_of(settings), most)
         while True:
             seeds = min(self.seeds, max(FEWEST_SEEDS, int(self.seeds * SHORT_RUN / steps)))
             is_quiet = not self._is_random(bed, settings) or (steps > LONG_RUN and not patience)
@@ -226,7 +226,7 @@ def _period(settings: Settings) -> int:
     return int(settings.get("H", 1))
 
 
-def _lag(settings: Settings) -> float:
+def lag_of(settings: Settings) -> float:
     """The steps until a gradient has reached every worker."""
     return _period(settings) * (1 + settings.get("tau", 0))
 
@@ -265,7 +265,7 @@ class _Tuning:
 
     def _first_that_reaches(self) -> float:
         """Long steps fail quickly, so the search comes from above.  A floor falls at most like gamma squared."""
-        place = float(round(math.log2(_lag(self.settings))) if self.settings.get("tau") else 0)
+        place = float(round(math.log2(lag_of(self.settings))) if self.settings.get("tau") else 0)
         last = place + MOST_HALVINGS
         while math.isinf(self._steps(place)) and place < last:
             curve = self.curves[place]
@@ -284,7 +284,7 @@ class _Tuning:
             else:
                 first = 1.1 * settling if isinstance(self.bed.problem, Hard) else min(settling, SHORT_RUN)
                 rounds = 1 / self.bed.target if self.runner.is_mean else 1  # the first term stays in a mean
-                most = PATIENCE * (settling + rounds * _lag(self.settings))
+                most = PATIENCE * (settling + rounds * lag_of(self.settings))
             curve = self.runner.reach(self.bed, self.settings, gamma, self.eps, first, most, patience=settling)
             self.curves[place] = curve
             self.needed[place] = curve.needed()

@@ -28,6 +28,7 @@ from verify_rates.theory._seconds.network import Network
 COUNTS = tuple(2**power for power in range(11))  # the choices of H, of tau, and of 1/delta
 GAIN = 0.97  # other settings are better if they need less than this share of the seconds
 LINE_POINTS = 25
+NO_RATE = "`rate` finds no bound that reaches the accuracy"
 Place = tuple[int, ...]  # in the lists of choices
 
 
@@ -103,7 +104,7 @@ class Studying:
         self._first_network = plan.network_of(entry, bed)
         self._networks: dict[float, Network] = {}
         self._paces: dict[str, float] = {}
-        self.no_rate = ""  # why there is no rate at numbers
+        self._refusals: dict[str, str] = {}  # of `rate`, by the settings
 
     def result(self, origin: str) -> Study:
         """``origin`` is the id of the claim, or the reason why there is no law."""
@@ -122,7 +123,7 @@ class Studying:
             convex=self.bed.convex,
             accuracy=self._accuracy(),
             basis=basis,
-            origin=f"{origin}; {self.no_rate}" if basis is Basis.RUNS and self.no_rate else origin,
+            origin=f"{origin}; {next(iter(self._refusals.values()), NO_RATE)}" if basis is Basis.RUNS else origin,
             points=points,
             statement=statement_of(self.law, self._network(middle)) if self.law else None,
             fixed=self._fixed_by_law(),
@@ -207,11 +208,12 @@ class Studying:
 
     def _rate(self, settings: Settings, promise: Promise | None = None) -> Promise:
         """``rate`` at numbers, at the promised step size or at its best one."""
-        if not self.no_rate:
+        key = str([settings, promise])
+        if key not in self._refusals:
             try:
                 return promise_of_rate(self.runner, self.bed, settings, self.eps, promise)
             except Unsupported as why:
-                self.no_rate = str(why).rstrip(".")
+                self._refusals[key] = f"`rate` refuses it ({str(why).rstrip('.')})"
         return Promise(math.nan, math.nan)
 
     # --- one network ---
@@ -230,8 +232,9 @@ class Studying:
         point = self._tuned_point(value, [self._own(settings), *starts])
         point = replace(self._with_promise(point, settings, promise), regime=best.regime)
         if with_rate and self.law.has_constants:
-            steps = self._rate(settings, promise).steps
-            point = replace(point, at_numbers=steps * self._seconds_per_step(value, settings))
+            pace = self._seconds_per_step(value, settings)
+            hard_run = Promise(promise.gamma, round(min(point.bound, point.hard) / pace))
+            point = replace(point, at_numbers=pace * self._rate(settings, hard_run).steps)
         return point
 
     def _with_promise(self, point: Point, settings: Settings, promise: Promise) -> Point:

@@ -177,7 +177,7 @@ def details(axis: str, study: Study) -> str:
     lines = [f"{study.method}, {study.problem}"]
     if statement := study.statement:
         lines.append(f"  after k rounds, {statement.quantity} is at most {statement.bound}")
-        lines.append(f"  for {', '.join([f'gamma <= {statement.limit}', *statement.conditions])}")
+        lines.append(f"  for {', '.join(statement.region)}")
         lines.append(textwrap.indent(statement.seconds, "  "))
     cells = [[axis, "limited by", "settings", "tuned settings", "bound", "rate", "hard", "data", "tuned"]]
     for point in study.points:
