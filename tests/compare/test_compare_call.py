@@ -79,7 +79,7 @@ def test_a_wrong_claim_exits_with_1_and_names_the_exponent(one_probe):
 @pytest.mark.slow
 def test_a_method_without_a_bound_runs_alone_and_passes_no_test(one_probe):
     result = vr.compare("adam", **SMALL)
-    assert result.verdict == "untested" and "adam, strongly convex, has runs alone" in str(result)
+    assert result.verdict == "untested" and "adam has runs alone" in str(result)
     assert all(math.isfinite(point.tuned) for point in result.studies[0].points)
     with pytest.raises(AssertionError, match="runs alone"):
         result.assert_agrees()

@@ -4,7 +4,7 @@ import math
 
 import numpy as np
 import pytest
-from planted import FAULTS, TRUE, Planted
+from planted import FAULTS, TRUE, UNSEEN, Planted
 
 from verify_rates._compare import exponents, question
 from verify_rates._compare.curves import Curve, running_mean
@@ -41,6 +41,12 @@ def probed(planted, letter, monkeypatch):
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_planted_fault_is_found(fault):
     assert studied(FAULTS[fault]).objections
+
+
+@pytest.mark.exhaustive
+def test_five_of_six_unseen_faults_are_found():
+    missed = [name for name, fault in UNSEEN.items() if not studied(fault).objections]
+    assert set(missed) <= {"law with sigma2 without 1/delta"}
 
 
 @pytest.mark.exhaustive

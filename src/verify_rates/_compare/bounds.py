@@ -30,7 +30,6 @@ TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no st
 BEYOND_LETTERS = {"topology": "gossip", "sampled": "sampled workers"}  # arguments of runs
 
 
-
 def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: float | None) -> Law:
     """The claim about the method, or its own theorem.  Unsupported says why there is none in letters."""
     for name in BEYOND_LETTERS.keys() & runs.keys():

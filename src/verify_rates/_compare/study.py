@@ -221,9 +221,7 @@ class Studying:
     def _point(self, value: float, before: list[Point], with_rate: bool) -> Point:
         starts = [point.tuned_settings for point in before]
         if self.law is None:
-            point = self._tuned_point(value, starts)
-            settings = self.judge.complete(self.bed.values, point.tuned_settings)
-            return self._with_promise(point, settings, self._rate(settings))
+            return self._with_rate_alone(self._tuned_point(value, starts))
         best = self._best(value)
         if math.isinf(best.seconds):
             return replace(self._tuned_point(value, starts), bound=math.inf)
@@ -236,6 +234,18 @@ class Studying:
             hard_run = Promise(promise.gamma, round(min(point.bound, point.hard) / pace))
             point = replace(point, at_numbers=pace * self._rate(settings, hard_run).steps)
         return point
+
+    def _with_rate_alone(self, point: Point) -> Point:
+        """The better rate of two: at the settings of the tuned runs, and at the mildest ones."""
+        mildest = {name: values[0] for name, values in self._choices(point.value).items()}
+        both = [self.judge.complete(self.bed.values, own) for own in (point.tuned_settings, mildest)]
+
+        def seconds(settings: Settings) -> float:
+            steps = self._rate(settings).steps
+            return math.inf if math.isnan(steps) else steps * self._seconds_per_step(point.value, settings)
+
+        settings = min(both, key=seconds)
+        return self._with_promise(point, settings, self._rate(settings))
 
     def _with_promise(self, point: Point, settings: Settings, promise: Promise) -> Point:
         if not math.isfinite(promise.steps):
@@ -260,8 +270,9 @@ class Studying:
             return tuned(place).steps * self._seconds_per_step(value, settings_at(place))
 
         places = list(itertools.product(*(range(len(values)) for values in choices.values())))
-        first = [_nearest(choices, settings) for settings in starts]
-        best = min([*first, places[0]], key=seconds)
+        if "delta" in choices:  # with their indices, large shares are as long as whole vectors
+            starts = [*starts, {"delta": 0.0}]
+        best = min([*(_nearest(choices, settings) for settings in starts), places[0]], key=seconds)
         while seconds(best) < math.inf:
             neighbour = min((place for place in places if math.dist(place, best) <= 1), key=seconds)
             if seconds(neighbour) >= GAIN * seconds(best):
@@ -277,9 +288,12 @@ class Studying:
         settings = self.judge.complete(self._values, point.settings)
         steps = self.runner.tuned(self._twin, settings, self.eps).steps
         tuned = min(point.hard, steps * self._seconds_per_step(point.value, settings))
-        at_numbers = point.bound if self.law is None else point.at_numbers
         return Gap(
-            point.value, point.bound / point.hard, point.hard / tuned, tuned / point.tuned, at_numbers / point.hard
+            point.value,
+            point.bound / point.hard,
+            point.hard / tuned,
+            tuned / point.tuned,
+            point.at_numbers / point.hard,
         )
 
 

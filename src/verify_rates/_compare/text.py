@@ -77,25 +77,37 @@ def reasons(studies: Sequence[Study]) -> Iterator[str]:
         yield "A flatter exponent is no fault: the bound is loose there, or another function is harder."
     if growths[Growth.STEEPER]:
         yield "A steeper exponent is evidence from two sizes of a letter, and no counterexample; `check` looks for one."
-    yield from dict.fromkeys(sentence for study in studies for sentence in _limits(study))
+    yield from _remarks(studies)
     if verdict(studies) == CONSISTENT:
         yield "Not tested: other functions and parameters. This is no proof. Seconds are steps times a modelled pace."
 
 
+def _remarks(studies: Sequence[Study]) -> Iterator[str]:
+    """A remark names its problems unless it holds on all."""
+    problems: dict[str, list[str]] = {}
+    for study in studies:
+        for remark in _limits(study):
+            problems.setdefault(remark, []).append(study.problem)
+    for remark, where in problems.items():
+        is_general = len(where) >= len(by_problem(studies)) or remark.endswith(".")
+        yield f"Note: {remark.removesuffix('.')}." if is_general else f"Note, for {' and '.join(where)}: {remark}."
+
+
 def _limits(study: Study) -> Iterator[str]:
-    name = f"{study.method}, {kind(study)},"
+    """Those that end with a full stop are about no problem."""
+    name = study.method
     if study.fixed:
-        yield f"The bound of {study.method} sets {', '.join(map(' = '.join, study.fixed.items()))}, also for its runs."
+        yield f"{name} runs with {', '.join(map(' = '.join, study.fixed.items()))}, as its bound requires"
     if study.basis is Basis.ORDER:
         yield f"{study.origin} has unknown constants, so only its exponents count. The table sets them to 1."
     elif study.basis is Basis.RATE:
-        yield f"{name} has `rate` at numbers, so no exponent is tested: {study.origin}."
+        yield f"{name} has `rate` at numbers, and no exponent is tested: {study.origin}"
     elif study.basis is Basis.RUNS:
-        yield f"{name} has runs alone, so nothing is tested: {study.origin}."
+        yield f"{name} has runs alone, and nothing is tested: {study.origin}"
     elif all(math.isinf(point.bound) for point in study.points):
-        yield f"{name} has a bound that never reaches this accuracy."
+        yield f"the bound of {name} does not apply, or never reaches this accuracy; only the hard function tests it"
     if any(math.isinf(point.tuned) for point in study.points):
-        yield f"{name} does not reach the accuracy in runs, at any step size that was tried."
+        yield f"{name} does not reach the accuracy in runs, at any step size that was tried"
 
 
 def _wrapped(sentence: str) -> str:
@@ -121,10 +133,9 @@ def table(axis: str, values: Sequence[float], network: str, studies: Sequence[St
 
 def title(group: Sequence[Study]) -> str:
     """The problem and the accuracy."""
-    accuracies = {study.accuracy for study in group}
-    own = [f"{study.accuracy} ({study.method})" for study in group]
-    until = group[0].accuracy if len(accuracies) == 1 else ", or ".join(own)
-    return f"{group[0].problem}: seconds until {until}"
+    usual, _ = Counter(study.accuracy for study in group).most_common(1)[0]
+    others = [f";\n  for {study.method}, until {study.accuracy}" for study in group if study.accuracy != usual]
+    return f"{group[0].problem}: seconds until {usual}{''.join(others)}"
 
 
 def rows(axis: str, values: Sequence[float], group: Sequence[Study]) -> list[list[str]]:
@@ -152,7 +163,7 @@ def gaps(axis: str, group: Sequence[Study]) -> list[str]:
 def _product(gap: Gap) -> str:
     factors = {"proof": gap.proof, "short step": gap.short_step, "easy data": gap.easy_data}
     product = " x ".join(f"{_two_digits(size)} {cause}" for cause, size in factors.items())
-    sharp = f"; `rate` at numbers is {gap.at_numbers:.2f} times the hard run" if math.isfinite(gap.at_numbers) else ""
+    sharp = f"; `rate` at numbers has {gap.at_numbers:.2f} for proof" if math.isfinite(gap.at_numbers) else ""
     return f"{_two_digits(gap.total)} = {product}{sharp}"
 
 
