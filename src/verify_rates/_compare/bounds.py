@@ -8,6 +8,7 @@ from functools import partial
 
 import sympy as sp
 
+from verify_rates._compare.kept import Kept
 from verify_rates._compare.question import Entry
 from verify_rates._compare.result import Statement
 from verify_rates._compare.runner import MEASURES, Promise, Runner, Settings, error_in_words, hyper_of, lag_of
@@ -20,8 +21,10 @@ from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import Law
 from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
+from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
 from verify_rates.theory.lyapunov.rate import rate
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
@@ -30,7 +33,7 @@ TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no st
 BEYOND_LETTERS = {"topology": "gossip", "sampled": "sampled workers"}  # arguments of runs
 
 
-def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: float | None) -> Law:
+def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: float | None, kept: Kept) -> Law:
     """The claim about the method, or its own theorem.  Unsupported says why there is none in letters."""
     for name in BEYOND_LETTERS.keys() & runs.keys():
         raise Unsupported(f"compare takes no bound in letters for {BEYOND_LETTERS[name]}")
@@ -39,13 +42,37 @@ def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: floa
     if "L" not in bed.values or "sigma2" not in bed.values:
         raise Unsupported(f"{bed.problem.name} has no finite L or no bound on its noise")
     kind = "strong" if bed.convex else "nonconvex"
-    law = law_for(entry.method, kind, dict(entry.hyper), claim=entry.claim_on(bed), seconds=seconds)
+    try:
+        law = law_for(entry.method, kind, entry.hyper, claim=entry.claim_on(bed), seconds=0)
+    except Unsupported:
+        if entry.claim_on(bed) or seconds == 0:
+            raise
+        law = _searched(entry, kind, seconds, kept)
     measure = getattr(law.measure, "__name__", law.measure)
     if measure not in MEASURES or MEASURES[measure].first not in bed.values:
         raise Unsupported(f"its bound is on {measure}, and compare measures a distance, a gap or a gradient")
     known = {*bed.values, *entry.settings, *entry.method.hyper._fields}
     for letter in sorted(set(law.letters) - known):
         raise Unsupported(f"its bound needs {letter}, which has no finite value on {bed.problem.name}")
+    return law
+
+
+def _searched(entry: Entry, kind: str, seconds: float | None, kept: Kept) -> Law:
+    """The certificate that a search finds is kept, and checked when it is read.  A failure is kept as its reason."""
+
+    def search() -> dict[str, object] | str:
+        try:
+            theorem = law_for(entry.method, kind, entry.hyper, seconds=seconds).theorem
+        except Unsupported as why:
+            return str(why)
+        assert theorem and theorem.certificate
+        return theorem.certificate
+
+    found = kept.get(["theorem", entry.label, kind, seconds], search)
+    if isinstance(found, str):
+        raise Unsupported(found)
+    law = law_of_theorem(theorem_of(found, entry.method)).with_hyper(entry.hyper)
+    assert law is not None  # the search has tried the same
     return law
 
 

@@ -6,6 +6,8 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+import numpy as np
+
 from verify_rates._compare.runner import Promise, Runner, Settings
 from verify_rates._compare.testbeds import Testbed
 from verify_rates._compare.words import settings_in_words
@@ -37,7 +39,8 @@ class Judge:
     def complete(self, values: Mapping[str, float], settings: Settings) -> dict[str, float]:
         """The settings with the other hyper-parameters, as the user and the bound fix them."""
         of_law = self.law.hyper_at(self.letters(values, settings)) if self.law else {}
-        return {name: value for name, value in {**self.hyper, **of_law, **settings}.items() if name != "gamma"}
+        numbers = {name: np.asarray(value).item() for name, value in of_law.items() if name != "gamma"}
+        return {**self.hyper, **numbers, **settings}
 
     def promise(self, values: Mapping[str, float], settings: Settings, eps: float) -> Promise:
         """What the bound in letters says; the steps are inf where it says nothing."""

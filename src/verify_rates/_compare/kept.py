@@ -8,11 +8,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import TypeVar, cast
 
 from verify_rates.solvers.kernels import cache
 from verify_rates.support.plain import plain
 
-Numbers = list[float]
+Data = TypeVar("Data")
 
 
 def folder() -> Path:
@@ -21,27 +22,26 @@ def folder() -> Path:
 
 @dataclass
 class Kept:
-    """Lists of numbers by a key.  ``stamp`` is the hash of the code and data; without one nothing goes to disk."""
+    """JSON data by a key.  ``stamp`` is the hash of the code and the data; without one nothing goes to disk."""
 
     stamp: str = ""
-    _known: dict[str, Numbers] = field(default_factory=dict)
+    _known: dict[str, object] = field(default_factory=dict)
 
-    def get(self, key: object, compute: Callable[[], Numbers]) -> Numbers:
-        """What is kept under the key, or else the computed numbers."""
+    def get(self, key: object, compute: Callable[[], Data]) -> Data:
+        """What is kept under the key, or else what is computed."""
         name = hashlib.sha256(json.dumps([self.stamp, plain(key)], sort_keys=True).encode()).hexdigest()[:32]
         if name not in self._known:
-            self._known[name] = self._on_disk(name, compute) if self.stamp else compute()
-        return self._known[name]
+            self._known[name] = _on_disk(folder() / f"{name}.json", compute) if self.stamp else compute()
+        return cast(Data, self._known[name])
 
-    @staticmethod
-    def _on_disk(name: str, compute: Callable[[], Numbers]) -> Numbers:
-        file = folder() / f"{name}.json"
-        with suppress(OSError, ValueError, TypeError, KeyError):  # it is missing, or a kill cut it short
-            return [float(number) for number in json.loads(file.read_text())["numbers"]]
-        numbers = [float(number) for number in compute()]
-        try:
-            file.parent.mkdir(exist_ok=True)
-            file.write_text(json.dumps({"numbers": numbers}))
-        except OSError as error:
-            cache.warn_not_kept(f"the folder {file.parent} cannot be written ({error.strerror})")
-        return numbers
+
+def _on_disk(file: Path, compute: Callable[[], Data]) -> Data:
+    with suppress(OSError, ValueError, TypeError, KeyError):  # it is missing, or a kill cut it short
+        return json.loads(file.read_text())["kept"]
+    text = json.dumps({"kept": compute()}, default=float)
+    try:
+        file.parent.mkdir(exist_ok=True)
+        file.write_text(text)
+    except OSError as error:
+        cache.warn_not_kept(f"the folder {file.parent} cannot be written ({error.strerror})")
+    return json.loads(text)["kept"]

@@ -98,7 +98,7 @@ def claims_of(given: str | Claim | Iterable[str | Claim] | None) -> list[Claim]:
 def entries_of(given: MethodSpec | Iterable[MethodSpec], claimed: list[Claim]) -> list[Entry]:
     """The named methods, and those of the claims."""
     is_pair = isinstance(given, tuple) and len(given) == 2 and isinstance(given[1], Mapping)
-    methods = [_method(spec) for spec in ([given] if is_pair else listed(given))]
+    methods = [_method(spec) for spec in listed([given] if is_pair else given)]
     for claim in claimed:
         if not (claim.method and claim.bound) or claim.check or claim.not_checkable:
             raise UsageError(f"the claim {claim.id} gives no bound on the runs of a method; choose one that does.")
@@ -125,7 +125,7 @@ def _method(spec: MethodSpec) -> tuple[Method, dict[str, float]]:
         spec, unnamed, hyper = split_spec(spec, "method")
         if unnamed:
             raise UsageError(f"{unnamed[0]!r} of {spec} is not of the form key=value, as in 'local_sgd(H=8)'.")
-    method = get_method(spec)  # type: ignore[arg-type]
+    method = get_method(spec)
     if "gamma" not in method.hyper._fields:
         raise UsageError(f"compare tunes the step size gamma, and {method.name} has none.")
     if "delta" in method.hyper._fields:

@@ -70,7 +70,7 @@ def study(entry: Entry, bed: Testbed, plan: Plan, kept: Kept) -> Study:
     """Find the method's bound, and hold its runs against it."""
     doing(f"{entry.label}: its theorem")
     try:
-        law = law_of(entry, bed, plan.runs_of(entry), plan.formula_seconds)
+        law = law_of(entry, bed, plan.runs_of(entry), plan.formula_seconds, kept)
     except Unsupported as why:
         if entry.claim_on(bed):
             raise

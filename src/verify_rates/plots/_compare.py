@@ -143,7 +143,10 @@ def _seconds(axes: Axes, result: Comparison, study: Study, group: Sequence[Study
             axes.plot(values, _finite(bounds), color=OTHERS, lw=0.6, zorder=1)
             axes.plot(result.values, _column(other, "tuned"), color=OTHERS, lw=0.6, zorder=1)
         elif study.basis in BOUNDS:
-            axes.plot(values, _finite(bounds), color=colour, lw=1.5, ls=BOUNDS[study.basis][1])
+            alone = "_" if len(values) == 1 else ""
+            axes.plot(
+                values, _finite(bounds), color=colour, lw=1.5, ls=BOUNDS[study.basis][1], marker=alone, ms=20, mew=1.5
+            )
     for key, style in MARKS.items():
         axes.plot(result.values, _column(study, key), color=colour, **style)
     low, high = _column(study, "tuned_low"), _column(study, "tuned_high")
@@ -236,8 +239,7 @@ def _exponent(axes: Axes, x: float, half_width: float, exponent: Exponent, colou
     is_steeper = exponent.growth is Growth.STEEPER
     axes.plot(x, exponent.measured, color=colour, **MARKS["hard"] | {"mfc": house.RED if is_steeper else "white"})
     if is_steeper:
-        place = {"xytext": (0, 4), "textcoords": "offset points", "ha": "center"}
-        axes.annotate("steeper", (x, exponent.high), color=house.RED, size=7, **place)
+        axes.annotate("steeper", (x, exponent.high), (0, 4), textcoords="offset points", ha="center", color=house.RED)
 
 
 def _gaps(axes: Axes, axis: str, group: Sequence[Study]) -> None:
