@@ -172,16 +172,17 @@ class _Halves(MeasureWorld):
         if self.has_drawn_workers:
             raise Unsupported("exact moments of a step that uses its sample twice")
         self.has_drawn_workers = True
-        return self._of_fixed_size(v) if self.moments.run.sampled else self._tossed(p, v, v * 0)
+        size = self.moments.run.sampled
+        return self._of_fixed_size(v, size) if size else self._tossed(p, v, v * 0)
 
-    def _of_fixed_size(self, v: Form) -> Form:
+    def _of_fixed_size(self, v: Form, size: int) -> Form:
         """v on the drawn workers.  Two of them take part with the covariance ``-p (1 - p)/(n - 1)``.
 
         So the second moments are those of independent coins with n/(n - 1) times the variance, less that covariance
         times the second moments of v.  Those of the halves' means are split into a common part and one for each half.
         """
         n = self.problem.n
-        p = self.number(self.moments.run.sampled) / n
+        p = self.number(size) / n
         covariance = p * (1 - p) / (n - 1)
         mean, deviation = self.rows(v)
         of_means, of_deviations = self.product(mean, mean), self.product(deviation, deviation)

@@ -229,7 +229,7 @@ def typeset(claim: Claim, text: str) -> str:
 
 def _steps_in(claim: Claim) -> str:
     """The paper's letter for the number of steps."""
-    own = _own_letters(claim) or {}
+    own: dict[str, str] = _own_letters(claim) or {}
     names = [_named(name) for name, meaning in own.items() if meaning.strip() == "N"]
     if names or "N" in own:
         return "{" + next(iter(names), r"N_{\mathrm{steps}}") + "}"

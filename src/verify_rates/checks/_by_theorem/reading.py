@@ -261,7 +261,7 @@ class _Texts:
     def assumed(self) -> dict[str, object]:
         """The arguments of a question that asks for all of the claim's problems."""
         bounded, zero = self.sizes()
-        assumed: dict[str, object] = {Letter.ZETA2_STAR: None} | dict.fromkeys(bounded, 1) | dict.fromkeys(zero, 0)
+        assumed: dict[str, object] = {Letter.ZETA2_STAR: None, **dict.fromkeys(bounded, 1), **dict.fromkeys(zero, 0)}
         if _class_of(self.claim) == NONCONVEX:
             del assumed[Letter.ZETA2_STAR]
         measure = MEANS_AFTER_STEPS[self.claim.measure] if self.claim.take == "run" else self.claim.measure

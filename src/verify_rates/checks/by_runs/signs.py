@@ -26,7 +26,7 @@ class _Signs(World):
 
     def __init__(self, delta: float) -> None:
         self.delta = delta
-        self.aligned = []  # pairs of vectors whose inner product is never negative
+        self.aligned: list[tuple[object, object]] = []  # pairs of vectors whose inner product is never negative
 
     def vector(self, *_):
         return sp.Dummy(real=True)
