@@ -179,8 +179,10 @@ def test_the_schema_names_every_field():
         set(data) == set(schema()["properties"]) == {*schema()["required"], "refuted_from", "errata"}
     )  # older reports lack them
     for name, entry in (("claim", data["claims"][0]), ("check", data["claims"][0]["checks"][0])):
-        assert set(entry) == set(schema()["$defs"][name]["properties"]) - {"every_n"}  # only where it is proved
-        assert set(entry) - {"attack", "printed", "proof", "scope"} == set(schema()["$defs"][name]["required"])
+        assert set(entry) == set(schema()["$defs"][name]["properties"]) - {"every_n", "conditional_on"}  # if they apply
+        assert set(entry) - {"attack", "printed", "proof", "scope", "question"} == set(
+            schema()["$defs"][name]["required"]
+        )
 
 
 def test_a_claim_takes_one_line_of_a_narrow_terminal():

@@ -106,7 +106,9 @@ class _Writer:
             case "t":
                 return "t"
             case "const":
-                is_plain = type(node.value) in (str, int, bool)
+                if isinstance(node.value, str):  # an operator's name is of a subclass
+                    return repr(str(node.value))
+                is_plain = type(node.value) in (int, bool)
                 return ast.unparse(ast.Constant(node.value if is_plain else float(node.value)))
             case "neg":
                 text = f"-({listed})"
