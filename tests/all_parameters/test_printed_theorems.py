@@ -329,3 +329,13 @@ def test_two_values_give_the_same_theorem(name):
     assert first.standing == "proved", first.why
     assert str(first.stated) == str(second.stated)
     assert first.latex(proof=False) == second.latex(proof=False)
+
+
+def test_a_step_that_assigns_in_place_is_run_as_it_is_traced():
+    def in_place(s, w, h, t):
+        x = s.x
+        x -= h.gamma * vr.mean(w, vr.grad(w, x))
+        return Model(x=x)
+
+    instance = Instance(Method("mine", in_place, Model, StepSize), StepSize(0.5), 1, (1.0,), Compressor(), Compressor())
+    assert Moments(instance, "last").squared_distances()[Source.START][:2] == pytest.approx([1 / 4, 1 / 16])

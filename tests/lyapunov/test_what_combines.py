@@ -128,3 +128,10 @@ def test_no_kind_inherits_a_new_word():
 def test_the_manual_has_the_table():
     assert limits_in_markdown() in (Path(__file__).parents[2] / "docs" / "reference.md").read_text(encoding="utf-8")
     assert all(feature.refused for feature in FEATURES)
+
+
+@pytest.mark.exhaustive
+def test_changing_graphs_mix_over_a_round_of_every_length():
+    theorem = vr.rate(local_steps("gossip"), {"gamma": 0.005, "H": 2}, consensus=0.5, **SMOOTH).formula()
+    assert "1 <= H" in theorem.region
+    assert all("a round of H steps" in text and "2 steps" not in text for text in (str(theorem), theorem.latex()))

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._state_theorem.parabolas import Compressor, Instance, Moments, Source
 from verify_rates.theory.lyapunov._state_theorem.read_back import Condition, Printed, value_of
@@ -130,8 +130,8 @@ class Attack:
         """The worst of its kind.  Of several kinds at once, only the identity is known to be."""
         delta = self._constant(f"||{name}(v) - v||^2 <= (1 - @) ||v||^2", point)
         omega = self._constant(f"E {name}(v) = v and E||{name}(v) - v||^2 <= @ ||v||^2", point)
-        is_absolute = self.printed.says(f"||{name}(v) - v||^2 <= Delta2")
-        kinds = [Compressor(added=1.0)] if is_absolute else []
+        errors = {"Delta2": 1.0, "0,": 0.0}
+        kinds = [Compressor(added=c) for text, c in errors.items() if self.printed.says(f"{name}(v) - v||^2 <= {text}")]
         kinds += [] if delta is None else [Compressor(scale=delta / (1 + math.sqrt(1 - delta)))]
         kinds += [] if omega is None else [Compressor(spread=math.sqrt(omega))]
         return kinds[0] if len(kinds) == 1 else Compressor()
@@ -213,11 +213,11 @@ class Attack:
         return Trial(float(own.max()), point, instance, source, instance.rounds[first])
 
     def trials(self, points: Iterator[Point], constants: Point, least: float = 1.0) -> Iterator[Trial]:
-        """On every instance at these points that is not too large."""
+        """On every instance at these points that is not too large, and at which the step is defined."""
         for point in points:
             for whole in self._with_steps({**point, **constants}):
                 for instance in self._instances(whole):
-                    with suppress(Unsupported):
+                    with suppress(Unsupported, UsageError, ArithmeticError, LookupError):
                         yield self._trial(whole, instance, least)
 
     def everywhere(self) -> Iterator[Trial]:

@@ -90,6 +90,7 @@ class Wording:
         question = replace(self.question, setting=setting)
         if self.said.every_H:
             question = replace(question, hyper=question.hyper._replace(H=SHOWN_STEPS))
+            letters |= {"H"}
         return Statement(statement_of(question, self.said.take), letters)
 
     # --- the region --------------------------------------------------------------------------------------------------

@@ -376,7 +376,7 @@ def consensus(record: Record) -> Iterator[Sentence]:
     """How much changing matrices mix."""
     if "consensus" not in record.data:
         return
-    steps = record.steps_per_round
+    steps = "H" if "H" in record.letters else record.steps_per_round
     matrix = (
         "the matrix {} of a step" if steps == 1 else f"the product {{}} of the matrices of a round of {steps} steps"
     )
