@@ -339,3 +339,25 @@ def test_a_step_that_assigns_in_place_is_run_as_it_is_traced():
 
     instance = Instance(Method("mine", in_place, Model, StepSize), StepSize(0.5), 1, (1.0,), Compressor(), Compressor())
     assert Moments(instance, "last").squared_distances()[Source.START][:2] == pytest.approx([1 / 4, 1 / 16])
+
+
+class TwoModels(NamedTuple):
+    x: vr.PerWorker
+    y: vr.Shared
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("name", "lines"),
+    [("r", ["mine", "W = sum_{j<H} (1 - r)^j"]), ("W", ["mine with h.W = 0.5", "W = sum_{j<H} (1/2)^j"])],
+)
+def test_no_letter_of_a_weighted_round_means_two_things(name, lines):
+    def pulled(s, w, h, t):
+        x = s.x - h.gamma * vr.grad(w, s.x) - getattr(h, name) * (s.x - vr.spread(w, s.y))
+        return TwoModels(x, s.y) if (t + 1) % h.H else TwoModels(vr.spread(w, vr.mean(w, x)), vr.mean(w, x))
+
+    hyper = NamedTuple("Hyper", [("gamma", float), ("H", int), (name, float)])
+    method = Method("mine", pulled, TwoModels, hyper, start=("x", "y"), rounds=lambda h: h.H)
+    formula = vr.rate(method, {"gamma": 0.01, "H": 2, name: 0.5}, **NONCONVEX).formula()
+    assert formula.stated.assumptions[:2] == lines
+    assert rf"\mathtt{{{name}}}" in formula.latex(proof=False).partition("Let $F_0")[2 * (name == "r")]

@@ -32,6 +32,7 @@ IN_LATEX = {
     "F0": ("F_0", 1),
     "eps": (r"\epsilon", 1),
 }
+PLAIN_LETTERS = frozenset("1DLWkns")  # of a theorem; no parameter of a method has these names
 OF_THE_PROBLEM = {"mu": r"\mu", "delta": r"\delta", "omega": r"\omega"}
 OF_THE_PROBLEM |= {name: rf"\{field}_{{\mathrm{{down}}}}" for name, field in OF_THE_DOWNLINK.items()}
 Power = Fraction | int
@@ -141,7 +142,7 @@ def _text(name: str, power: Power) -> str:
 
 def in_latex(name: str) -> str:
     """A constant of the problem, or a hyper-parameter."""
-    return name if len(name) == 1 else OF_THE_PROBLEM.get(name) or parameter_symbol(name)
+    return name if name in PLAIN_LETTERS else OF_THE_PROBLEM.get(name) or parameter_symbol(name)
 
 
 def _product_in_latex(number: str, factors: Sequence[tuple[str, Power]], may_be_bare: bool) -> str:

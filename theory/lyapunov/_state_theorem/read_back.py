@@ -133,7 +133,7 @@ def printed_in(text: str, method: str) -> Iterator[Printed]:
         text=text,
         is_conjecture=standing != "proved",
         conditions=tuple(map(Condition.of, OUTER_COMMA.split(region))),
-        hyper={name: formula for name, _, formula in equations},
+        hyper={name.removeprefix("h."): formula for name, _, formula in equations},
         measure=measure,
         take={None: "last", "j": "mean", "t": "mean_of_steps"}[sides["mean"]],
         bound=sides["bound"],

@@ -26,6 +26,7 @@ from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.worst_case.question import Question
 
 UNKNOWN_CONSTANTS = "c is some small number and C some large one; neither depends on a parameter"
+INDICES = ("j", "t", "eps")
 SHOWN_STEPS = 2  # of a round, so that the update rule has both kinds of steps
 
 
@@ -191,10 +192,16 @@ class Wording:
 
     @property
     def given_hypers(self) -> str:
-        """Those that are no parameters, with their values."""
+        """Those that are no parameters, with their values.  One with a letter of the theorem is written as h.W."""
         fixed = {name: _number(value) for name, value in self.hyper.items() if not value.free_symbols}
         fixed |= {name: self.written(tie) for name, tie in self.ties().items()}
-        return ", ".join(f"{name} = {text}" for name, text in fixed.items())
+        return ", ".join(f"{'h.' * (name in self._letters)}{name} = {text}" for name, text in fixed.items())
+
+    @property
+    def _letters(self) -> set[str]:
+        """Those that the region, the bound and its complexity use."""
+        formulas = [self.bound.expression, *(limit.expression for limit in self.bound.limits)]
+        return {*self.parameters, *INDICES, *(one.name for formula in formulas for one in formula.free_symbols)}
 
     def _lines(self) -> Iterator[str]:
         statement = self.statement
