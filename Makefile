@@ -1,5 +1,5 @@
 # make install: on a fresh machine with Python 3.11 or newer, into .venv
-# make demo:    the same, and prove a theorem with noise, for all parameters
+# make demo:    the same, and set runs on real data beside their bounds
 # make verify:  the same as install, and check the claims on embedded real data
 # make test:    the same as install with the development tools, and the tests; all are quick the second time
 
@@ -14,13 +14,14 @@ PYTEST := $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal
 # Puts src/ on the path, where editors see it.  A checkout without symlinks needs the package mapping of pyproject.toml instead.
 EDITABLE := $(if $(wildcard src/verify_rates/solvers/__init__.py),--config-settings editable_mode=compat) --editable
 
-.PHONY: install demo lean verify test test-slow test-all test-seconds lint types imports stub notebooks notebooks-check figures figures-check docs docs-check gallery gallery-check complexities site clean
+.PHONY: install demo lean verify test test-slow test-all test-seconds lint types imports stub notebooks notebooks-check figures figures-check docs docs-check gallery gallery-check comparisons complexities site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
 
 demo: $(VENV)/.installed
-	$(BIN)/verify-rates rate ef_sgd gamma=0.1/L --functions smooth --delta 0.5 --sigma2 1 --zeta2-sup 1 --workers 4 --formula
+	@mkdir -p build
+	$(BIN)/verify-rates compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot build/demo.png
 
 verify: $(VENV)/.installed
 	@$(BIN)/verify-rates check --suite quick; code=$$?; case $$code in \
@@ -66,6 +67,7 @@ notebooks-check: $(VENV)/.installed-dev
 
 # The figures of the README and the manual; the check compares data.
 figures: $(VENV)/.installed
+	$(BIN)/verify-rates compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot docs/figures/compare.png
 	$(BIN)/verify-rates simulate ef_sgd gamma=0.15/L_max --problem 'logistic(lam=0.1, batch=32)' --compressor topk:20 \
 		--steps 100 --seeds 20 --measure distance --guarantee --worst-cases 2,4,6 --plot docs/figures/guarantee.png
 	$(BIN)/verify-rates figures --out docs/figures --only error-feedback
@@ -86,6 +88,10 @@ gallery: $(VENV)/.installed
 
 gallery-check: $(VENV)/.installed
 	$(BIN)/python website/gallery.py --check
+
+# The runs beside bounds that papers declare; `make docs` then puts them on the pages.
+comparisons: $(VENV)/.installed
+	$(BIN)/python website/comparisons.py
 
 # The table of complexities; a test checks its stored certificates.
 complexities: $(VENV)/.installed

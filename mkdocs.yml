@@ -55,6 +55,7 @@ nav:
   - Home: README.md
   - Tutorials:
       - Install and first steps: start.md
+      - tutorials/compare_with_bounds.md
       - tutorials/design_a_method.md
       - tutorials/check_a_theorem.md
       - tutorials/plan_training.md

@@ -106,12 +106,23 @@ def test_the_make_targets_of_the_readme_exist():
     assert {"demo", "test"} <= set(re.findall(r"(?:`|    )make (\w+)", README)) <= set(targets)
 
 
-@pytest.mark.slow
-def test_make_demo_proves_a_theorem_with_noise():
-    line = re.search(r"^demo:.*\n\t\S+ (.+)", (ROOT / "Makefile").read_text(), re.MULTILINE)[1]
-    result = CliRunner().invoke(main, shlex.split(line))
+def demo():
+    """The arguments of the Makefile's command, without the figure's file."""
+    line = re.search(r"^demo:.*\n(?:\t@.*\n)*\t\S+ (.+)", (ROOT / "Makefile").read_text(), re.MULTILINE)[1]
+    return shlex.split(line)[:-1]
+
+
+def test_make_demo_is_the_first_command_of_the_readme():
+    assert block("console", README).splitlines()[0].split()[2:-1] == demo()
+
+
+@pytest.mark.exhaustive
+def test_make_demo_ends_with_the_verdict_and_the_figure(tmp_path):
+    result = CliRunner().invoke(main, [*demo(), str(tmp_path / "demo.png")])
     assert result.exit_code == 0, result.output
-    assert result.stdout.startswith("proved for all 0 < delta <= 1, 0 < gamma <= delta/(4 L):")
+    first, *_, last = result.stdout.splitlines()
+    assert first == block("console", README).splitlines()[1]
+    assert "consistent" in last and "demo.png" in last and (tmp_path / "demo.png").exists()
 
 
 @pytest.mark.slow

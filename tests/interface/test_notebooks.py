@@ -22,6 +22,11 @@ MAX_BYTES = 250_000
 ABSOLUTE_PATH = re.compile(r"/(?:tmp|home|root|Users|usr|var|opt)/|site-packages")
 # What the text of each notebook relies on, as patterns of its outputs.
 FINDINGS = {
+    "compare_with_bounds": (
+        "consistent: no run lies above its bound",
+        "my_method +proved",
+        r"disagrees\nmy_method against draft\.1: .* in 1/delta, and the bound has 0\.50",
+    ),
     "design_a_method": (
         r"E\|\|x_k - x\*\|\|\^2 <= 1\.4",
         r"gamma = 1\.0 +(diverges|no bound)",
@@ -48,12 +53,19 @@ FINDINGS = {
     ),
 }
 HANDED_OVER = {
+    "compare_with_bounds": ("test_my_method.py", "assert_agrees"),
     "design_a_method": ("theorem.tex", r"\begin{theorem}"),
     "check_a_theorem": ("report.html", "draft.2.mended"),
     "plan_training": ("plan.txt", "of the best guarantee"),
     "test_an_optimiser": ("test_optimiser.py", "vr.conforms"),
 }
-PICTURES = {"design_a_method": 1, "check_a_theorem": 0, "plan_training": 2, "test_an_optimiser": 1}
+PICTURES = {
+    "compare_with_bounds": 2,
+    "design_a_method": 1,
+    "check_a_theorem": 0,
+    "plan_training": 2,
+    "test_an_optimiser": 1,
+}
 executed = runpy.run_path(str(FOLDER / "execute.py"))["executed"]
 
 
@@ -97,7 +109,9 @@ def test_it_is_stored_with_its_outputs(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", FINDINGS)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=[pytest.mark.exhaustive] * (name == "compare_with_bounds")) for name in FINDINGS]
+)
 def test_it_runs_in_an_empty_folder(name, tmp_path):
     assert_tells_its_story(name, executed(FOLDER / f"{name}.ipynb", tmp_path))
     file, content = HANDED_OVER[name]

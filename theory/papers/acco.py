@@ -33,6 +33,7 @@ PAPER = Paper(
     rows=("000-3",),
     kind="convergence, cost model",
 )
+COMPARED = {"methods": ("acco", "gd"), "claim": "acco.3", "latency": "1ms:1s:4"}
 NOISY = {"problem": {"name": "quadratic", "n": 4, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 1.0, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}
 HALF_VARIANCE = {"gamma": "c/L", "s": "sqrt(sigma2/n)"}

@@ -34,6 +34,7 @@ PAPER = Paper(
     rows=("000-0",),
     kind="convergence, cost model",
 )
+COMPARED = {"methods": ("co2(beta=0.5, tau=1)", "slowmo(beta=0.5)", "gd"), "latency": "1ms:10s:5"}
 EDGE: dict[str, Any] = {
     "problem": {"name": "quadratic", "n": 1, "d": 1, "L": 0.732, "mu": 0.732},
     "alpha": 1.0,

@@ -30,6 +30,7 @@ PAPER = Paper(
     rows=("002-16",),
     kind="cost model (measurement)",
 )
+COMPARED = {"methods": ("ef_sgd", "gd"), "delta": "0.033:1:5", "bandwidth": "1Gbit/s"}
 SIZES = ({"d": 3, "k": 1}, {"d": 4, "k": 1}, {"d": 4, "k": 3}, {"d": 5, "k": 2})
 
 

@@ -205,6 +205,8 @@ def axis_of(latency: Range | None, bandwidth: Range | None, delta: Range | None)
         values["latency"] = _values("latency", LATENCIES)
     name = ranges[0] if ranges else "latency"
     values = {"latency": _values("latency", LATENCY), "bandwidth": _values("bandwidth", BANDWIDTH)} | values
+    if values[name][0] == 0:
+        raise UsageError(f"{name} lies on a logarithmic axis here, so it must be above 0.")
     return Axis(name, values.pop(name), {other: value for other, (value,) in values.items()})
 
 
@@ -233,8 +235,6 @@ def _values(name: str, given: Range) -> list[float]:
     values = sorted({float(read(part, name)) for part in parts})
     if not 1 <= len(values) <= MOST_POINTS:
         raise UsageError(f"{name} takes 1 to {MOST_POINTS} values, not {len(values)}.")
-    if len(values) > 1 and values[0] == 0:
-        raise UsageError(f"a range of {name} lies on a logarithmic axis, so its values must be above 0.")
     return values
 
 

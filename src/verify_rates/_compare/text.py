@@ -163,7 +163,7 @@ def gaps(axis: str, group: Sequence[Study]) -> list[str]:
 def _product(gap: Gap) -> str:
     factors = {"proof": gap.proof, "short step": gap.short_step, "easy data": gap.easy_data}
     product = " x ".join(f"{_two_digits(size)} {cause}" for cause, size in factors.items())
-    sharp = f"; `rate` at numbers has {gap.at_numbers:.2f} for proof" if math.isfinite(gap.at_numbers) else ""
+    sharp = f"; with `rate` at numbers the proof costs {gap.at_numbers:.2f}" if math.isfinite(gap.at_numbers) else ""
     return f"{_two_digits(gap.total)} = {product}{sharp}"
 
 

@@ -15,6 +15,7 @@ from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.standing import Standing, amounts_to, is_ours, premises_met, standing, verdict_words
 from verify_rates.pages import evidence as evidence
 from verify_rates.pages import words as words
+from verify_rates.pages._compared import section as comparison_section
 from verify_rates.pages.methods import method_section
 from verify_rates.pages.words import prose
 from verify_rates.proofs_check.lean.library import PROVED
@@ -50,6 +51,7 @@ def paper_page(slug: str, module: Any, results: Results, suite: str, picture: st
         _refuted(about, results),
         _bounds(about),
         _checks(about, results),
+        comparison_section(slug, module),
     ]
     return "\n\n".join(p.strip() for p in parts if p.strip()) + "\n"
 

@@ -9,10 +9,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from verify_rates._compare.comparison import Comparison
 from verify_rates.browse.listing import paper_modules
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.store import Store, key
 from verify_rates.errors import UsageError, nearest
+from verify_rates.pages._compared import draw_comparison, figure_name, kept_comparison
 from verify_rates.pages.compare import difference, text_difference
 from verify_rates.pages.data import caption, data_of
 from verify_rates.pages.index import index_page
@@ -34,11 +36,12 @@ BESIDE = {
 
 @dataclass(frozen=True)
 class Page:
-    """A new page: its name, its text, and the data of its figure if it has one."""
+    """A new page: its name, its text, the data of its figure, and its comparison, if it has them."""
 
     name: str
     text: str
     data: dict[str, Any] | None = None
+    comparison: Comparison | None = None
 
 
 @dataclass(frozen=True)
@@ -63,7 +66,8 @@ def page(slug: str, module: Any, results: Mapping[str, Result], suite: str = "qu
     """
     about = list(collect(module))
     data = data_of(about, results, slug) if any(results[c.id].checks for c in about) else None
-    return Page(slug, paper_page(slug, module, results, suite, caption(data, about) if data else None), data)
+    text = paper_page(slug, module, results, suite, caption(data, about) if data else None)
+    return Page(slug, text, data, kept_comparison(slug, module))
 
 
 def write_pages(
@@ -165,6 +169,9 @@ def _written(made: Page, path: Path) -> Written:
             files += [path.with_suffix(".json"), path.with_suffix(".png")]
             files[1].write_text(_dumps(made.data), encoding="utf-8")
             draw(made.data, files[2])
+        if made.comparison is not None:
+            files.append(path.with_name(figure_name(made.name)))
+            draw_comparison(made.comparison, files[-1])
     except OSError as error:
         raise UsageError(f"cannot write {str(path)!r}: {error.strerror or error}.") from None
     return Written(made.name, tuple(files))

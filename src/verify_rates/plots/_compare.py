@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 COLOURS = (house.BLUE, house.ORANGE, house.TEAL, house.MAGENTA, house.CYAN, "#997700", "#663399", "#555555")
 OTHERS = "#c4c4c4"
 MOST_COLUMNS = 4
+PAGE_WIDTH = 6  # inches; a wider figure has its legend in one row
 ROW_HEIGHT = 1.85  # inches
 LINE_HEIGHT = 0.17  # inches of one exponent or bar
 SHADES = {"latency": 0.07, "bandwidth": 0.16}
@@ -52,7 +53,7 @@ BOUNDS = {
     Basis.CLAIM: ("claimed", "-."),
     Basis.ORDER: ("claimed order, constants 1", "--"),
 }
-AXES = {"latency": "latency", "bandwidth": "bandwidth", "delta": r"share of the entries sent, $\delta$"}
+AXES = {"latency": "latency", "bandwidth": "bandwidth in bit/s", "delta": r"share of the entries sent, $\delta$"}
 LETTERS = {
     "tau": r"$\tau$",
     "H": "$H$",
@@ -64,6 +65,7 @@ LETTERS = {
     "L/mu": r"$L/\mu$",
     "1/eps": r"$1/\epsilon$",
 }
+NO_GAP = {Basis.ORDER: ": unknown constants", Basis.RUNS: ": runs alone"}
 CAUSES = {"proof": "#333333", "short step": "#8a8a8a", "easy data": "#d5d5d5"}
 
 
@@ -111,10 +113,9 @@ def _seconds_figure(result: Comparison, width: float) -> Figure:
     for axes in grid.flat:
         axes.set_visible(axes.has_data())
     handles = _legend(result.studies, others=not is_one_method)
-    per_row = len(handles) if width > 6 else 3 if width > house.NARROW else 2
-    figure.legend(
-        handles=handles, loc="outside upper center", ncols=min(6, per_row), columnspacing=1.1, handletextpad=0.4
-    )
+    most = 6 if width > PAGE_WIDTH else 4 if width > house.NARROW else 2
+    per_row = math.ceil(len(handles) / math.ceil(len(handles) / most))
+    figure.legend(handles=handles, loc="outside upper center", ncols=per_row, columnspacing=1.1, handletextpad=0.4)
     return figure
 
 
@@ -153,6 +154,8 @@ def _seconds(axes: Axes, result: Comparison, study: Study, group: Sequence[Study
     axes.fill_between(result.values, low, high, color=colour, alpha=0.25, lw=0)
     _regimes(axes, study, colour)
     remark = ": disagrees" if study.objections else ": runs alone" if study.basis is Basis.RUNS else ""
+    if study.statement and any(other.accuracy != study.accuracy for other in group):
+        remark += f"\n{study.statement.quantity}"
     axes.set_title(_name(study) + remark, color=house.RED if study.objections else colour)
     axes.margins(0.05, 0.12)
     axes.grid(False)
@@ -164,7 +167,9 @@ def _seconds(axes: Axes, result: Comparison, study: Study, group: Sequence[Study
 
 def _ticks(axes: Axes, axis: str, values: Sequence[float]) -> None:
     marked = values[:: math.ceil(len(values) / 4)] if len(values) % 2 == 0 else values[:: max(1, len(values) // 2)]
-    axes.set_xticks(marked, [value_in_words(axis, value) for value in marked])
+    axes.set_xticks(marked, [value_in_words(axis, value).removesuffix("bit/s") for value in marked])
+    if len(values) == 1:
+        axes.set_xlim(values[0] / 3, values[0] * 3)
     axes.xaxis.set_minor_locator(NullLocator())
     axes.yaxis.set(major_locator=LogLocator(numticks=9), minor_locator=NullLocator())
 
@@ -212,8 +217,11 @@ def _gap_figure(result: Comparison, width: float) -> Figure:
         Line2D([], [], color=house.BLACK, label="tuned runs on the hard function", **MARKS["hard"]),
     ]
     patches = [Patch(color=shade, label=cause) for cause, shade in CAUSES.items()]
-    handles = [*marks * has_exponents, *patches * has_gap]
-    figure.legend(handles=handles, loc="outside upper center", ncols=len(handles), handlelength=1.2, handletextpad=0.4)
+    methods = [Patch(color=colour, label=_name(study)) for study, colour in zip(groups[0], COLOURS, strict=False)]
+    handles = [*marks * has_exponents, *(patches if has_gap else methods)]
+    figure.legend(
+        handles=handles, loc="outside upper center", ncols=min(5, len(handles)), handlelength=1.2, handletextpad=0.4
+    )
     return figure
 
 
@@ -246,7 +254,7 @@ def _gaps(axes: Axes, axis: str, group: Sequence[Study]) -> None:
     """A bar for each method.  On a logarithmic axis its parts are the factors."""
     widest = max((study.gap.total for study in group if study.gap), default=10.0)
     for row, (study, colour) in enumerate(zip(group, COLOURS, strict=False)):
-        total = f": $\\times${short(float(f'{study.gap.total:.2g}'))}" if study.gap else ""
+        total = f": $\\times${short(float(f'{study.gap.total:.2g}'))}" if study.gap else NO_GAP.get(study.basis, ": -")
         place = axes.get_yaxis_transform()
         axes.text(0.01, row - 0.24, _name(study) + total, color=colour, va="bottom", size=8, transform=place)
         if study.gap is None:

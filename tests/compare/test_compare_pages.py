@@ -1,0 +1,54 @@
+"""The kept comparisons of the papers, and what a result gives: JSON, a frame, figures and LaTeX."""
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from verify_rates._compare.comparison import Comparison
+from verify_rates.browse.listing import paper_modules
+from verify_rates.pages._compared import kept_comparison, section
+
+DOCS = Path(__file__).resolve().parents[2] / "docs" / "papers"
+COMPARED = {slug: module for slug, module in paper_modules().items() if hasattr(module, "COMPARED")}
+
+
+@pytest.fixture(scope="module")
+def lupa():
+    return kept_comparison("lupa", COMPARED["lupa"])
+
+
+def test_a_result_is_the_same_after_json(lupa):
+    again = Comparison.from_dict(json.loads(lupa.to_json()))
+    assert again.to_json() == lupa.to_json() and str(again) == str(lupa)
+
+
+def test_the_frame_has_a_row_for_each_point(lupa):
+    pytest.importorskip("pandas")
+    frame = lupa.to_frame()
+    assert len(frame) == len(lupa.studies) * len(lupa.values)
+    assert list(frame.columns[:5]) == ["problem", "method", "latency", "basis", "bound"]
+    assert (frame["tuned"] <= frame["bound"]).all()
+
+
+@pytest.mark.slow
+def test_the_figures_have_the_width_of_the_page(lupa):
+    assert lupa.plot().get_figwidth() == lupa.plot_gap().get_figwidth() == 6.75
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
+def test_the_theorems_compile_and_fit_the_page(tmp_path):
+    kept_comparison("deco", COMPARED["deco"]).latex().save(tmp_path / "theorems.tex")
+    command = ["pdflatex", "-interaction=nonstopmode", "theorems.tex"]
+    log = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
+    assert "Overfull" not in log
+
+
+def test_eight_papers_show_their_comparison():
+    assert len(COMPARED) >= 8 and {"deco", "co2", "slowmo", "lupa"} <= set(COMPARED)
+    for slug, module in COMPARED.items():
+        assert kept_comparison(slug, module).ok
+        assert section(slug, module) in (DOCS / f"{slug}.md").read_text(encoding="utf-8"), "run make docs"
