@@ -6,6 +6,7 @@ so that a page needs no run.  ``make comparisons`` writes these files.
 
 from __future__ import annotations
 
+import io
 import json
 import shlex
 from collections.abc import Mapping, Sequence
@@ -15,10 +16,15 @@ from types import ModuleType
 from verify_rates._compare import text
 from verify_rates._compare.comparison import Comparison
 from verify_rates.errors import UsageError
+from verify_rates.support.later import later
 from verify_rates.support.plain import plain
+
+with later():
+    from PIL import Image
 
 FOLDER = Path(__file__).with_name("_comparisons")
 DPI = 130
+COLOURS = 128
 Asked = Mapping[str, str | float | Sequence[str]]
 
 
@@ -40,8 +46,11 @@ def keep(slug: str, asked: Asked, result: Comparison) -> None:
 
 
 def draw_comparison(result: Comparison, path: Path) -> None:
-    """The same data give the same bytes."""
-    result.plot().savefig(path, dpi=DPI, metadata={"Software": None}, pil_kwargs={"optimize": True})
+    """A palette makes the file a third as large."""
+    drawn = io.BytesIO()
+    result.plot().savefig(drawn, format="png", dpi=DPI)
+    picture = Image.open(drawn).convert("RGB")
+    picture.quantize(COLOURS).save(path, optimize=True)
 
 
 def figure_name(slug: str) -> str:

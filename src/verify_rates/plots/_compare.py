@@ -36,7 +36,7 @@ LINE_HEIGHT = 0.17  # inches of one exponent or bar
 SHADES = {"latency": 0.07, "bandwidth": 0.16}
 NAMED_SHARE = 0.17  # of the axis; a narrower regime gets no name
 MARKS: dict[str, dict[str, Any]] = {  # Any: properties of lines
-    "at_numbers": {"marker": "x", "ls": "", "ms": 6.5, "mew": 0.7},
+    "at_numbers": {"marker": "D", "ls": "", "ms": 2.4, "mew": 0, "mfc": house.BLACK, "zorder": 3},
     "hard": {"marker": "^", "ls": "", "mfc": "white", "mew": 0.8, "ms": 4},
     "data": {"marker": "o", "ls": "", "mfc": "white", "mew": 0.8},
     "tuned": {"marker": "o", "ls": ":", "lw": 1.0},
