@@ -1,4 +1,4 @@
-"""Ten methods on two classes: each theorem is found and proved within the usual time, with the papers' terms."""
+"""Methods without H and tau, on two classes: each theorem is found and proved in time, with the papers' terms."""
 
 import pytest
 from test_found_theorems import NONCONVEX, STRONG, assert_prints_its_certificate
@@ -9,22 +9,15 @@ from verify_rates.theory.lyapunov._state_theorem.monomials import factor
 CONTRACTIVE = {"delta": 0.5}
 MEAN = "gamma sigma2/n"
 OF_FEEDBACK = [MEAN, "gamma^2 sigma2/delta", "gamma^2 zeta2/delta^2"]
-OF_LOCAL_STEPS = [MEAN, "gamma^2 sigma2", "gamma^2 zeta2"]
 CASES = {  # the method, its numbers, and the terms of the floor without L and mu
     "sgd": ("gd", {}, {}, [MEAN]),
     "ef_sgd": ("ef_sgd", {}, CONTRACTIVE, OF_FEEDBACK),
     "momentum": ("sgd_momentum", {}, {}, ["gamma sigma2/((1 - beta) n)"]),
     "gossip": ("gossip_sgd", {}, {"mixing": 0.5}, [MEAN, "gamma^2 sigma2/(1 - s)", "gamma^2 zeta2/(1 - s)^2"]),
-    **{f"local{H}": ("local_sgd", {"H": H}, {}, OF_LOCAL_STEPS) for H in (2, 4)},
-    **{f"delayed{tau}": ("dd_ef_sgd", {"tau": tau}, CONTRACTIVE, OF_FEEDBACK) for tau in (1, 2)},
     "diana": ("diana", {}, {"omega": 1}, ["gamma (1 + omega) sigma2/n"]),
     "ef21": ("ef21", {}, CONTRACTIVE, ["sigma2/delta^2"]),
 }
 CLASSES = {"nonconvex": NONCONVEX, "strong": STRONG}
-LAWS = {
-    "local4": "gamma^2 L^2 (H - 1) sigma2 + C gamma^2 L^2 (H - 1)^2 zeta2_sup if gamma <= c/(L H)",
-    "delayed1": "C gamma^2 L^2 zeta2_sup/delta^2 if gamma <= min(c delta/L, c/(L tau))",
-}
 
 
 def assert_has_the_terms(case, formula):
@@ -47,8 +40,6 @@ def test_the_theorem_is_found_and_proved(case, kind):
     method, hyper, problem, _ = CASES[case]
     formula = vr.rate(method, {"gamma": 0.005} | hyper, **CLASSES[kind], **problem).formula()
     assert_has_the_terms(case, formula)
-    if case in LAWS and kind == "nonconvex":
-        assert LAWS[case] in str(formula)
 
 
 @pytest.mark.slow

@@ -369,3 +369,9 @@ def test_a_proximal_method_gets_its_neighbourhood():
     known = vr.neighbourhood(**job)
     assert vr.rate(**job, factor=known.factor, rounds=FOREVER).floor <= known.distance * (1 + 1e-3)
     assert vr.rate(**job).bound(1) >= vr.worst_case(**job, steps=1, measure="distance").lower
+
+
+@pytest.mark.slow
+def test_a_class_with_mu_equal_to_L_gets_the_rate_of_a_wider_one():
+    found = vr.rate("sgd_momentum", {"gamma": 0.5, "beta": 0.9}, L=1, mu=1, workers=1)
+    assert 0.9 <= found.factor <= 0.902  # on x^2/2, the squared distance falls by beta in a step

@@ -34,7 +34,7 @@ def _halves_of(field: str) -> tuple[str, str]:
     return f"{field}_running_mean", f"{field}_running_spread"
 
 
-class _Step:
+class _StepOfMoments:
     """One step in a world."""
 
     def __init__(self, laws: Laws, w: World, s: Mapping[str, Vec], t: int) -> None:
@@ -124,7 +124,7 @@ class _Rewritten(Program):
         self.laws = laws
 
     def __call__(self, s: State, w: World, h: Hyper, t: int) -> State:
-        return self.state(**_Step(self.laws, w, s._asdict(), t).fields())
+        return self.state(**_StepOfMoments(self.laws, w, s._asdict(), t).fields())
 
     def exact_paths(self, h: Hyper, t: int, *, compare: bool = True) -> list[Path]:
         paths = self.laws.method.program.exact_paths(h, t, compare=compare)

@@ -1,1 +1,13 @@
-"""Find the theorem behind a rate at numbers: its parameters, its step limit and its floor."""
+"""Find the theorem behind a rate at numbers: its parameters, its step limit and its floor.
+
+A theorem says that for ``gamma <= limit`` the measure is at most ``start/k + floor``, or ``q^k start + floor``.  The
+limit is a monomial in the parameters or a minimum of such, and start and floor are sums of monomials.  For SGD, that is
+``gamma <= 1/L`` and ``2 F0/(gamma k) + gamma L sigma2/n``.  This folder guesses the monomials from solves at numbers.
+``_prove_theorem`` finds their constants and a proof.
+
+    order           the door: which theorems are tried, and when
+    widest          as many letters as possible; every_h and fixed_integers treat H and tau
+    parameters      which numbers may become letters, and sketch what follows from the step alone
+    step_law        the limit; floor_law the floor and the start; sharper a minimum of limits
+    search          one conjecture, its proof, and the checker's verdict
+"""

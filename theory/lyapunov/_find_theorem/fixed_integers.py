@@ -1,4 +1,8 @@
-"""Where no theorem holds for every H or every tau, they stay numbers.  Theorems at several values suggest a law."""
+"""Where no theorem holds for every H or every tau, they stay numbers.
+
+A round is then written out step by step, and a queue item by item.  The theorem at H = 4 is followed by those at H = 2
+and 8.  If their limits are 1/16, 1/8 and 1/32, the answer may conjecture ``gamma <= c/H``.
+"""
 
 from __future__ import annotations
 

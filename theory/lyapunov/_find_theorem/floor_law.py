@@ -1,4 +1,12 @@
-"""How the least floor depends on the step size and the parameters: sums of monomials, fitted to solves."""
+"""How the least floor depends on the step size and the parameters: sums of monomials, fitted to solves.
+
+The floor is ``sum_l (A_l (1 - 1/n) + B_l/n) l`` over the letters l, such as sigma2.  Each A and B is a part.  On a tour
+along the edges of the region, a solve at each point gives the parts with about the least product.  A beam search then
+finds the shortest sum of monomials that stays within a small factor of each part.
+
+For error feedback, sigma2 has ``A = gamma^2/delta`` and ``B = gamma + gamma^2/delta``.  The last term is left to A, so
+the floor has ``gamma sigma2/n + gamma^2 sigma2/delta``.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +25,6 @@ from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import (
     BELOW_TRIVIAL,
     GENEROUS,
-    HETEROGENEITY,
     START,
     StepLaw,
     dyadic,
@@ -71,7 +78,7 @@ class Part(NamedTuple):
         return Unknown(Role.CONSTANT, (self.name,))
 
 
-class Term(NamedTuple):
+class FloorTerm(NamedTuple):
     """A monomial in the step size and the shares of the scaled parameters, with guesses at its constant.
 
     The second is for short steps, where it does not depend on how near the limit is to the longest step.
@@ -87,7 +94,7 @@ def _parts(sketch: Sketch) -> list[Part]:
     """Those that a theorem would most like to be without come first."""
     kinds = (False, True) if sketch.question.setting.n != 1 else (False,)
     floors = [Part(letter, True, over_n) for letter in sketch.letters for over_n in kinds]
-    return floors + [Part(letter, False) for letter in sketch.letters if letter in HETEROGENEITY]
+    return floors + [Part(letter, False) for letter in sketch.letters_of_start]
 
 
 def _unit(sketch: Sketch, part: Part) -> sp.Expr:
@@ -96,7 +103,7 @@ def _unit(sketch: Sketch, part: Part) -> sp.Expr:
     return floor_unit(sketch) if part.in_floor else first_term(sketch)
 
 
-def _family(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None) -> tuple[Family, list[Part]]:
+def _family(sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None) -> tuple[Family, list[Part]]:
     """The parts of the bound are unknown numbers.  Those that can be 0 are left out."""
     start = {Letter.D: START * first_term(sketch)}
     floor: dict[Letter, sp.Expr] = {}
@@ -130,8 +137,10 @@ def _family(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None) -> tuple[
 def _tour(count: int, deepest: int) -> Iterator[np.ndarray]:
     """Depths in short steps: along the corners of a box, and back through its middle."""
     ends = [(1 + (k > 0), deepest - k % 3 // 2) for k in range(count)]
-    grays = (number ^ (number >> 1) for number in range(2**count))
-    corners = [np.array([end[gray >> k & 1] for k, end in enumerate(ends)]) for gray in grays]
+    corners = []
+    for number in range(2**count):
+        gray = number ^ (number >> 1)  # neighbours differ in one bit
+        corners.append(np.array([end[gray >> k & 1] for k, end in enumerate(ends)]))
     yield corners[0]
     for first, last in itertools.pairwise([*corners, *[np.full(count, deepest // 2 + 1)] * (count > 1)]):
         yield from np.linspace(first, last, 1 + math.ceil(np.abs(last - first).max() / STRIDE))[1:]
@@ -202,7 +211,9 @@ def fitted(logs: np.ndarray, values: np.ndarray, ranges: Sequence[range]) -> dic
     return {tuple(map(int, dictionary[j])): float(w / scales[j]) for j, w in zip(chosen, weights, strict=True)}
 
 
-def floor_terms(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None = None, deepest: int = DEEPEST) -> list[Term]:
+def floor_terms(
+    sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None = None, deepest: int = DEEPEST
+) -> list[FloorTerm]:
     """The terms of a conjecture.  The parts that are missing in ``like`` are 0."""
     family, parts = _family(sketch, law, like)
     if not parts:
@@ -236,18 +247,18 @@ def floor_terms(sketch: Sketch, law: StepLaw, like: Sequence[Term] | None = None
         fit = fitted(np.array(logs), column, ranges)
         model = 2.0 ** (np.array(logs) @ np.transpose(list(fit))) @ list(fit.values())
         share = float((column / model)[are_short].max(initial=0.0)) or 1.0
-        terms += [Term(part, exponents, guess, share * guess) for exponents, guess in fit.items()]
+        terms += [FloorTerm(part, exponents, guess, share * guess) for exponents, guess in fit.items()]
     return _merged(terms, law, of_limit)
 
 
-def _merged(terms: list[Term], law: StepLaw, of_limit: np.ndarray) -> list[Term]:
+def _merged(terms: list[FloorTerm], law: StepLaw, of_limit: np.ndarray) -> list[FloorTerm]:
     """A term that another one bounds in the whole region is left to that one."""
 
-    def on_the_box(term: Term) -> np.ndarray:
+    def on_the_box(term: FloorTerm) -> np.ndarray:
         of_step, *others = term.exponents
         return np.array([term.part.over_n, of_step, *(others + of_step * of_limit)])
 
-    kept: list[Term] = []
+    kept: list[FloorTerm] = []
     for term in sorted(terms, key=lambda term: on_the_box(term).sum()):
         alike = (k for k, other in enumerate(kept) if other.part[:2] == term.part[:2])
         larger = next((k for k in alike if (on_the_box(term) >= on_the_box(kept[k])).all()), None)
@@ -259,7 +270,7 @@ def _merged(terms: list[Term], law: StepLaw, of_limit: np.ndarray) -> list[Term]
     return kept
 
 
-def conjecture(sketch: Sketch, limits: tuple[sp.Expr, ...], terms: Sequence[Term]) -> RateStatement:
+def conjecture(sketch: Sketch, limits: tuple[sp.Expr, ...], terms: Sequence[FloorTerm]) -> RateStatement:
     """Every term has an unknown constant."""
     constants = {"C0": GUESS_AT_START}
     start = {Letter.D: symbol("C0") * first_term(sketch)}

@@ -1,4 +1,11 @@
-"""Which numbers of a question become parameters, and over which ranges."""
+"""Which numbers of a question become parameters, and over which ranges.
+
+A parameter is a function of a share u in (0, 1], whose end near 0 is the hard one: ``delta = u``, ``beta = 1 - u``,
+``omega = 1/u - 1`` and ``tau = 1/u``.  It is viable if some step size has a proof near both ends.
+
+For example, a momentum fails as ``beta = u``, since the step tends to 0 at u = 1.  So it becomes ``1 - u``.  DIANA's
+beta must shrink as omega grows, so it is tied to that: ``beta = 1/(1 + omega)``.
+"""
 
 from __future__ import annotations
 
@@ -137,7 +144,7 @@ def free_hypers(sketch: Sketch) -> dict[str, Fraction]:
     """Those between 0 and 1 that the step reads."""
     question = sketch.question
     read: set[str] = set()
-    for t in range(question.steps):
+    for t in range(question.steps * (1 + ScriptedRound(question).first_rounds)):
         for graph, _ in question.method.program.exact_paths(at_exact(question.hyper, 0), t):
             read = read.union(*(graph.reads[i] for i in (*graph.results, *graph.decisions)))
     read -= {STEP_SIZE, *RESERVED}

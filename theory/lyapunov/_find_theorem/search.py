@@ -1,4 +1,9 @@
-"""Conjecture a theorem, prove it, and let the independent checker decide."""
+"""Conjecture a theorem, prove it, and let the independent checker decide.
+
+A sketch gets a limit, such as ``gamma <= delta/4``, and then a bound with unknown constants, such as
+``C0 D/(gamma k) + C1 gamma sigma2/n``.  The prover seeks the constants for that limit, or for a half, a quarter or an
+eighth of it.  Only what the checker accepts has a certificate; all else stays a conjecture.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._writers.theorems import Data, Refused, certificate_of, is_weighted
 from verify_rates.support._progress import doing
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._find_theorem.floor_law import Term, conjecture, floor_terms
+from verify_rates.theory.lyapunov._find_theorem.floor_law import FloorTerm, conjecture, floor_terms
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw, Steps
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
@@ -65,7 +70,7 @@ class Finding(NamedTuple):
 
     sketch: Sketch
     law: StepLaw
-    terms: Sequence[Term]
+    terms: Sequence[FloorTerm]
     statement: RateStatement
     why: str
     proof: LetterProof | None = None

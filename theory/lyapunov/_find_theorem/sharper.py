@@ -1,4 +1,11 @@
-"""A longer step than one monomial allows: a minimum of several, such as ``min(1/L, n/(L (1 + omega)))``."""
+"""A longer step than one monomial allows: a minimum of several.
+
+If ``1/gamma >= sum_j m_j`` for monomials m_j, then along a ray on which some shares fall together, 1/gamma has the
+largest slope of any m_j.  So the slopes along all such rays show the monomials.
+
+Delayed error feedback has the slope 1 in delta, in 1/tau, and also in both at once.  The product ``delta/tau`` would
+have 2 there, so the limit is ``min(delta, 1/tau)``.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +20,8 @@ from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._find_theorem.floor_law import conjecture
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, with_roots
-from verify_rates.theory.lyapunov._find_theorem.step_law import HETEROGENEITY, Steps, in_halves, rays
+from verify_rates.theory.lyapunov._find_theorem.sketch import HETEROGENEITY
+from verify_rates.theory.lyapunov._find_theorem.step_law import Steps, in_halves, rays
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.script import SAMPLES
@@ -64,8 +72,10 @@ def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
     if chosen == (tuple(most.values()),):
         raise NoProof("one monomial fits the longest step")
     constant = sp.cancel(finding.statement.limits[0] / finding.law.limit(sketch)) * finding.law.constant
-    powers = ([shares[name] ** sp.Rational(half, 2) for name, half in zip(most, one, strict=True)] for one in chosen)
-    limits = [constant * sp.Mul(*factors) for factors in powers]
+    limits = []
+    for halves in chosen:
+        powers = [shares[name] ** sp.Rational(half, 2) for name, half in zip(most, halves, strict=True)]
+        limits.append(constant * sp.Mul(*powers))
     return (constant, *limits) if all(min(one) < 0 for one in chosen) else tuple(limits)
 
 

@@ -1,4 +1,11 @@
-"""A theorem before its limit and its bound are known: the parameters, and what follows from the step alone."""
+"""A theorem before its limit and its bound are known: the parameters, and what follows from the step alone.
+
+The pace is how far a constant gradient of 1 moves the model in a round: gamma for SGD, and ``gamma/(1 - beta)`` with a
+momentum.  The bound begins with ``D/(pace k)``, or with ``(1 - pace mu/2)^k D``.
+
+The search has L = 1.  Units bring L back: gamma has the unit 1/L and sigma2 has L^2, so a term ``gamma sigma2`` of a
+squared gradient is ``gamma L sigma2``.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +38,7 @@ from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 from verify_rates.theory.worst_case.question import Question
 
 GAMMA, MU = map(symbol, (STEP_SIZE, "mu"))
+HETEROGENEITY = (Letter.ZETA2_STAR, Letter.ZETA2_SUP)
 SHARE = "share"  # of the workers that a sample of a fixed size has
 # The names that every theorem may use, as they stand in a product: before the method's own, and after them.
 FIRST = ("c", "C", STEP_SIZE, "L")
@@ -98,6 +106,11 @@ class Sketch:
         setting = self.question.setting
         letters = [Letter.ZETA2_STAR, Letter.ZETA2_SUP] * (setting.n != 1) + [Letter.G2, Letter.SIGMA2, Letter.DELTA2]
         return [letter for letter in letters if getattr(setting, letter)]
+
+    @property
+    def letters_of_start(self) -> list[Letter]:
+        """Those that the first state may be charged for.  A first round that differs may also draw."""
+        return [letter for letter in self.letters if letter in HETEROGENEITY or self.round.first_steps]
 
     def _bare(self, limits: tuple[sp.Expr, ...]) -> RateStatement:
         setting = self.question.setting

@@ -1,4 +1,10 @@
-"""How the longest step with a proof depends on the parameters, from solves at a few points."""
+"""How the longest step with a proof depends on the parameters, from solves at a few points.
+
+The law is ``gamma <= c prod u^e`` over the parameters' shares u.  A bisection finds the longest step at u = 2^-4 and
+at u = 2^-8, and e is the slope of its logarithm, rounded to a half.
+
+If the steps at these two values of delta are 2^-6 and 2^-10, the slope is 1 and the law is ``gamma <= c delta``.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +18,7 @@ from fractions import Fraction
 import sympy as sp
 from flint import fmpq
 
-from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, MU, Sketch
+from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, HETEROGENEITY, MU, Sketch
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
 from verify_rates.theory.lyapunov._prove_theorem.family import Centre, Family
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
@@ -27,7 +33,6 @@ GENEROUS = 2**10  # a floor over its constant, where all parameters are moderate
 MODEST = 8  # the floor over the heterogeneity at the longest step; beyond, it saturates and is no monomial
 BELOW_TRIVIAL = sp.Rational(1, 2)  # the floor over G2, which bounds the squared gradient without any method
 FIRST_PACES = (sp.Rational(1, 16), sp.Rational(1, 256))  # one of them must have a proof at moderate parameters
-HETEROGENEITY = (Letter.ZETA2_STAR, Letter.ZETA2_SUP)
 NEAR, FAR = 4, 8  # the depths between which a slope is taken; a variable is 2^-depth
 VERY_FAR = 16  # where a root is tested
 LESS_FAR = 6  # if the solver fails at the far depth
@@ -87,7 +92,9 @@ class Steps:
         sketch = self.sketch
         size = GENEROUS / sp.Mul(*(one.share**2 for one in sketch.own))
         varied = [letter for letter in sketch.letters if letter in HETEROGENEITY]
-        start = {Letter.D: START * first_term(sketch)} | dict.fromkeys(varied, size * first_term(sketch))
+        start = {Letter.D: START * first_term(sketch)} | dict.fromkeys(
+            sketch.letters_of_start, size * first_term(sketch)
+        )
         floor = dict.fromkeys(sketch.letters, size * floor_unit(sketch))
         if Letter.G2 in floor:
             floor[Letter.G2] = BELOW_TRIVIAL * floor_unit(sketch)
@@ -193,10 +200,10 @@ class Steps:
             if sum(ray) == 1 or not self.works(top - expected * NEAR - COLLAPSE, _point([NEAR * k for k in ray])):
                 halves[ray.index(1)] += max(0, in_halves(self.slope(ray) - expected))
         halves = [half + self._root_is_too_little(k, half) for k, half in enumerate(halves)]
-        rooms = {
-            depths: step - sum(half * math.log2(u) for half, u in zip(halves, _point(depths), strict=True)) / 2
-            for depths, step in self._longest.items()
-        }
+        rooms = {}  # the logarithm of the largest constant at each point
+        for depths, step in self._longest.items():
+            of_monomial = sum(half * math.log2(u) for half, u in zip(halves, _point(depths), strict=True)) / 2
+            rooms[depths] = step - of_monomial
         constant = sp.Integer(2) ** math.floor(min(rooms.values()) - math.log2(MARGIN))
         exponents = {name: sp.Rational(half, 2) for name, half in zip(self.names, halves, strict=True)}
         tail = min((room for depths, room in rooms.items() if FAR in depths), default=top)

@@ -26,7 +26,7 @@ from verify_rates.theory.symbolic.vectors.algebra import Form, Vec, echelon, tra
 from verify_rates.theory.worst_case.question import Question
 
 
-class _Reader(Writer):
+class _NameReader(Writer):
     """Features may read the slopes at x*, and the value of one function."""
 
     def grad_of(self, x: Vec, of: str) -> Vec:
@@ -53,7 +53,7 @@ class NamedRound(CentredRound):
 
     @cached_property
     def _read(self) -> _Read:
-        reader = _Reader(self.setting, [v.shared for v in self._writer().places])
+        reader = _NameReader(self.setting, [v.shared for v in self._writer().places])
         state, hyper = self._state(reader.places), at_exact(self.question.hyper, 0)
         parts = self.named.parts(state, reader, hyper)
         gaps = self.named.gaps(state, reader, hyper)

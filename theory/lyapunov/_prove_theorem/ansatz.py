@@ -1,5 +1,16 @@
-"""Every unknown is its monomial times a polynomial of low degree.  One program makes all Bernstein coefficients of all
-matrices semidefinite.  The Bernstein polynomials are not negative on the box, so the matrices are semidefinite there.
+"""Polynomials y(u) that make all matrices M(u, y(u)) semidefinite on the box.
+
+Each unknown is its monomial times a polynomial of low degree, ``y_k = u^e_k sum_a c_ka u^a``.  Row and column i of a
+matrix are divided by the root of the monomial of its diagonal entry.  What would then have a pole must cancel.  The
+rest is written as ``sum_b B_b(u) M_b(c)``, with the Bernstein polynomials B_b, which are not negative.  The program is
+
+    minimise the bound's constants over c,   such that the poles cancel, and every M_b(c) is semidefinite.
+
+It is solved in doubles.  Then c is rounded to fractions, and tested in those.
+
+For example, ``[[1, u], [u, y]]`` has y of the size u^2.  With ``y = c u^2`` and the second row and column divided by u,
+it is ``[[1, 1], [1, c]]``, so any c >= 1 proves it.  Without the division, its second Bernstein coefficient would be
+``[[1, 1/2], [1/2, 0]]``, which is indefinite for every c.
 """
 
 from __future__ import annotations
@@ -36,12 +47,21 @@ from verify_rates.theory.lyapunov._prove_theorem.linear import (
     add_product,
     as_laurent,
     divides,
+    from_triangle,
     inverse,
     plus,
     solutions,
 )
-from verify_rates.theory.lyapunov._prove_theorem.pieces import Piece
-from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents, Laurent, bernstein_share, indices, rational
+from verify_rates.theory.lyapunov._prove_theorem.pieces import MatrixPiece
+from verify_rates.theory.lyapunov._prove_theorem.scalars import (
+    Exponents,
+    Laurent,
+    bernstein_coefficient,
+    bernstein_share,
+    bernstein_shares,
+    indices,
+    rational,
+)
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov.proof.rate_inequality import _semidefinite
 
@@ -69,11 +89,16 @@ def settled(scales: Scales) -> list[Exponents]:
     return orders
 
 
+def _root(order: Exponents) -> Exponents:
+    """Of a monomial, rounded down."""
+    return tuple(power // 2 for power in order)
+
+
 @dataclass
 class Scaled:
     """A piece whose rows and columns are multiplied by monomials, and then all entries by a common one."""
 
-    piece: Piece
+    piece: MatrixPiece
     of_columns: dict[int, Exponents]
     common: Exponents
     entries: Entries
@@ -115,7 +140,10 @@ class Ansatz:
         for equation in self._without_largest_terms():
             self._vanish(self._written(equation))
         diagonal = iter(orders[len(family.unknowns) :])
-        self.matrices = [self._scaled(piece, {k: next(diagonal) for k in piece.alive}) for piece in family.live]
+        self.matrices = []
+        for piece in family.live:
+            of_diagonal = {k: next(diagonal) for k in piece.alive}
+            self.matrices.append(self._scaled(piece, of_diagonal))
         self.unknowns = list(dict.fromkeys(term for linear in self.polynomials.values() for term, _ in linear))
         self._numbers = {unknown: k for k, unknown in enumerate(self.unknowns)}
         self.guesses = {u: guess for u, guess in family.system.guesses.items() if u.role is Role.CONSTANT}
@@ -159,9 +187,10 @@ class Ansatz:
             rows[exponents][unknown] = linear.pop((unknown, exponents))
         self.equations += rows.values()
 
-    def _scaled(self, piece: Piece, orders: Mapping[int, Exponents]) -> Scaled:
-        of_columns = {k: tuple(-(power // 2) for power in order) for k, order in orders.items()}
-        common = tuple(-min(power % 2 for power in powers) for powers in zip(*orders.values(), strict=True))
+    def _scaled(self, piece: MatrixPiece, orders: Mapping[int, Exponents]) -> Scaled:
+        of_columns = {k: inverse(_root(order)) for k, order in orders.items()}
+        are_all_odd = np.all(np.array(list(orders.values())) % 2, axis=0)
+        common = tuple(-int(is_odd) for is_odd in are_all_odd)
         entries = {}
         for (i, j), entry in piece.entries.items():
             written = self._written(entry)
@@ -199,9 +228,7 @@ class Ansatz:
         matrix.degrees = tuple(int(degree + self.elevation * (degree > 0)) for degree in used)
         coefficients = powers[tuple(slice(degree + 1) for degree in used)]
         for axis, degree in enumerate(matrix.degrees):
-            change = [
-                [math.comb(k, a) / math.comb(degree, a) for a in range(used[axis] + 1)] for k in range(degree + 1)
-            ]
+            change = np.array(bernstein_shares(degree), float)[:, : used[axis] + 1]
             coefficients = np.moveaxis(np.tensordot(change, coefficients, (1, axis)), 0, axis)
         return coefficients
 
@@ -311,6 +338,10 @@ class Ansatz:
         return {unknown: as_laurent(linear) for unknown, linear in functions.items()}
 
 
+def _simple_fraction(x: float) -> Fraction:
+    return Fraction(x).limit_denominator(MAX_DENOMINATOR)
+
+
 def _kernel(old: np.ndarray, new: np.ndarray) -> dict[int, list[fmpq]]:
     """Simple vectors along which a slack shrinks with the relaxation, by their pivots.  A tight bound leaves them."""
     values, vectors = np.linalg.eigh(new)
@@ -324,7 +355,7 @@ def _kernel(old: np.ndarray, new: np.ndarray) -> dict[int, list[fmpq]]:
         row = rows[k] / rows[k, pivot]
         rows -= np.outer(rows[:, pivot], row)
         rows[k] = row
-    simple = [[Fraction(x).limit_denominator(MAX_DENOMINATOR) for x in row] for row in rows]
+    simple = [list(map(_simple_fraction, row)) for row in rows]
     is_simple = np.allclose(np.array(simple, float).reshape(rows.shape), rows, rtol=0, atol=KERNEL_TOLERANCE)
     return {pivot: list(map(rational, row)) for pivot, row in zip(pivots, simple, strict=True) if is_simple}
 
@@ -334,13 +365,8 @@ def _is_semidefinite(matrix: Scaled, numbers: Mapping[Unknown, fmpq]) -> bool:
     polynomials = {place: as_laurent(entry, numbers) for place, entry in matrix.entries.items()}
     if not all(divides(exponents, matrix.degrees) for one in polynomials.values() for exponents in one):
         return False
-    alive = matrix.piece.alive
     for place in indices(matrix.degrees):
-        shares = {e: bernstein_share(e, matrix.degrees, place) for e in indices(place)}
-        upper = {
-            where: sum((c * shares[e] for e, c in one.items() if e in shares), fmpq(0))
-            for where, one in polynomials.items()
-        }
-        if not _semidefinite([[upper.get((min(i, j), max(i, j)), fmpq(0)) for j in alive] for i in alive]):
+        upper = {where: bernstein_coefficient(one, matrix.degrees, place) for where, one in polynomials.items()}
+        if not _semidefinite(from_triangle(upper, matrix.piece.alive)):
             return False
     return True

@@ -3,6 +3,8 @@
 The first variable is t, with ``gamma = t * limit``.  Each parameter has one more.  A cut (i, j) keeps the part of the
 box where variable i is at most variable j, and stretches it to a whole box again.  There a minimum or a sum of
 monomials is one monomial times a function that stays away from 0.
+
+For example, the limit ``min(u, v)`` needs two charts.  In the first, ``u = u' v``, and the limit is ``u' v``.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
+import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported
@@ -123,6 +126,11 @@ class RoundInLetters(ScriptedRound):
         return world
 
     @property
+    def _counts_from_offsets(self) -> bool:
+        """A certificate in letters names the checker's unknowns, so the search finds that basis by itself."""
+        return False
+
+    @property
     def centred_spans(self) -> Spans:
         """The directions of the state's unknowns.  None of them moves the virtual model."""
         start = {k: ONE for k, starts in enumerate(self.start) if starts}
@@ -175,7 +183,7 @@ class Chart:
     @cached_property
     def images(self) -> list[Exponents]:
         """The variables of the whole box, as monomials in those of the chart."""
-        images = [[int(i == j) for j in range(self.count)] for i in range(self.count)]
+        images = np.eye(self.count, dtype=int).tolist()
         for (i, j), image in itertools.product(self.cuts, images):
             image[j] += image[i]
         return list(map(tuple, images))
@@ -288,12 +296,8 @@ class Chart:
         """
         round = self.round
         hyper = at_exact(round.question.hyper, 0)
-        if round.first_rounds > (self.statement.take == "last") or len(round.first_outcomes) > 1:
-            raise Unsupported(
-                "a rate for all parameters with first rounds that differ, beyond one before the last state"
-            )
         tested: list[Scalar] = []
-        for t in range(round.period + len(round.first_steps)):
+        for t in range(round.period * (1 + round.first_rounds)):
             for graph, numbers in round.question.method.program.exact_paths(hyper, t):
                 tested += _tested(graph, numbers)
         of_round = [] if round.setting.summed is None else two_paths(round.question)

@@ -1,7 +1,17 @@
 """Matrix inequalities in the variables that may go to 0, and what solves at a few points say about their scales.
 
-Analytic centres show which rows vanish in every proof, a basis in which each slack is nearly diagonal, and the monomial
-that gives the size of each unknown and of each diagonal entry.
+At one point u of the box, the program is
+
+    maximise  sum_p log det M_p(u, y)  over y,   such that the linear equations E(u) y = 0 hold.
+
+Its solution, the analytic centre, lies as far inside as the inequalities allow.  Centres show three things.
+
+1. Rows that vanish in every proof.  With ``M_p + r I`` in place of M_p, their diagonal entries shrink with r.
+2. A basis in which each slack is nearly diagonal.  Columns that are nearly parallel give way to their difference.
+3. The monomial that gives the size of each unknown and diagonal entry: the slopes of its logarithm in log u.
+
+For example, ``[[1, u], [u, y]] >= 0`` and ``y <= 3 u^2`` have the centre ``y = 2 u^2``.  It falls to a quarter as u is
+halved, so y has the monomial u^2.
 """
 
 from __future__ import annotations
@@ -11,6 +21,7 @@ import math
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from fractions import Fraction
 from typing import NamedTuple
 
 import numpy as np
@@ -37,7 +48,7 @@ from verify_rates.theory.lyapunov._prove_theorem.linear import (
     plus,
     solutions,
 )
-from verify_rates.theory.lyapunov._prove_theorem.pieces import Piece, pieces_of
+from verify_rates.theory.lyapunov._prove_theorem.pieces import MatrixPiece, pieces_of
 from verify_rates.theory.lyapunov._prove_theorem.reading import Functional
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents, Laurent, indices
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint
@@ -99,6 +110,10 @@ def _at(depths: Sequence[int]) -> list[fmpq]:
     return [fmpq(1, 2**depth) for depth in depths]
 
 
+def _share_of(depths: Sequence[int], share: float | Fraction) -> list[int]:
+    return [math.ceil(share * depth) for depth in depths]
+
+
 class Family:
     """A system after the Bernstein expansion in its plain variables.
 
@@ -117,7 +132,7 @@ class Family:
                 by_power[exponents[count:]][unknown, exponents[:count]] = c
             self.equations += by_power.values()
         complements = [image[:count] for image in system.chart.images[:count]]
-        self.pieces: list[Piece] = []
+        self.pieces: list[MatrixPiece] = []
         for source, matrix in enumerate(system.matrices):
             entries = {place: self._expanded(entry) for place, entry in matrix.entries.items()}
             self.pieces += pieces_of(source, entries, matrix.functionals, count, complements)
@@ -154,8 +169,11 @@ class Family:
             for piece in self.pieces:
                 for column in [k for k in piece.alive if not piece.entries.get((k, k))]:
                     self.equations += piece.drop(column)
-            held = [{unknown for unknown, _ in equation} for equation in self.equations]
-            gone = {unknown for unknowns in held if len(unknowns) == 1 for unknown in unknowns}
+            gone: set[Unknown] = set()
+            for equation in self.equations:
+                held = {unknown for unknown, _ in equation}
+                if len(held) == 1:
+                    gone |= held
             if UNIT in gone:
                 raise NoProofAtPoint("no V of this form pays for the measure")
             if not gone:
@@ -240,10 +258,9 @@ class Family:
     def walk(self, depths: Sequence[int]) -> Centre:
         """The centre at these depths.  Each solve on the way there starts from the one before."""
         count = math.ceil(max(depths) / 2)
-        points = (_at([math.ceil(depth * step / count) for depth in depths]) for step in range(1, count + 1))
-        centre = self.centre(next(points))
-        for point in points:
-            centre = self.centre(point, centre)
+        centre = self.centre(_at(_share_of(depths, Fraction(1, count))))
+        for step in range(2, count + 1):
+            centre = self.centre(_at(_share_of(depths, Fraction(step, count))), centre)
         return centre
 
     def try_corners(self, longest: fmpq = BEYOND) -> None:
@@ -278,7 +295,9 @@ class Family:
 
     # --- bases -------------------------------------------------------------------------------------------------------
 
-    def _regressions(self, piece: Piece, roots: list[np.ndarray], centres: Sequence[Centre]) -> Iterator[Functional]:
+    def _regressions(
+        self, piece: MatrixPiece, roots: list[np.ndarray], centres: Sequence[Centre]
+    ) -> Iterator[Functional]:
         """Column i less a monomial times column j, where the two are nearly parallel at all points."""
         if len(centres) <= self.count:
             return
@@ -292,7 +311,7 @@ class Family:
                 c = int(np.sign(size)) * fmpq(2) ** round(math.log2(abs(size)))
                 yield {piece.alive[i]: {self.zero: fmpq(1)}, piece.alive[j]: {tuple(map(int, exponents)): -c}}
 
-    def _improve(self, piece: Piece, roots: list[np.ndarray], centres: Sequence[Centre]) -> bool:
+    def _improve(self, piece: MatrixPiece, roots: list[np.ndarray], centres: Sequence[Centre]) -> bool:
         """Make the exchange that brings the slack nearest to a diagonal one, if any gains."""
         usable = [one for one in piece.functionals if len(one.keys() & piece.alive) > 1]
         usable += self._regressions(piece, roots, centres)
@@ -319,11 +338,13 @@ class Family:
         i = piece.alive[column]
         ((exponents, lead),) = usable[best][i].items()
         back = inverse(exponents)
-        row = {j: {plus(e, back): -c / lead for e, c in one.items()} for j, one in usable[best].items() if j in columns}
-        piece.exchange(i, row | {i: {back: 1 / lead}})
+        row = {i: {back: 1 / lead}}
+        for j in usable[best].keys() & columns.keys() - {i}:
+            row[j] = {plus(e, back): -c / lead for e, c in usable[best][j].items()}
+        piece.exchange(i, row)
         return True
 
-    def _straighten_piece(self, piece: Piece, roots: list[np.ndarray], centres: Sequence[Centre]) -> bool:
+    def _straighten_piece(self, piece: MatrixPiece, roots: list[np.ndarray], centres: Sequence[Centre]) -> bool:
         """Returns whether it has changed.  The ``roots`` follow it."""
         exchanges = 0
         while exchanges < 3 * (len(piece.alive) - 1) and self._improve(piece, roots, centres):
@@ -360,7 +381,7 @@ class Family:
 
     def _reachable(self, depths: Sequence[int]) -> tuple[list[int], Centre]:
         """The centre at these depths, or at a share of them if doubles fail there.  Cuts multiply the depths."""
-        *deeper, last = ([math.ceil(share * depth) for depth in depths] for share in SHARES_OF_DEPTH)
+        *deeper, last = (_share_of(depths, share) for share in SHARES_OF_DEPTH)
         for own in deeper:
             with suppress(NoProofAtPoint):
                 centre = self.walk(own)
@@ -378,7 +399,7 @@ class Family:
 
     def scales(self) -> Scales:
         """Where all variables are small, and where one is much smaller than the others."""
-        wanted = [[DEEP if k == j else SHALLOW for k in range(self.count)] for j in range(self.count)]
+        wanted = np.where(np.eye(self.count), DEEP, SHALLOW).tolist()
         if self.count > 1:
             wanted.insert(0, [(DEEP + SHALLOW) // 2 + (self.count == 2)] * self.count)
         points = list(map(self._reachable, wanted))

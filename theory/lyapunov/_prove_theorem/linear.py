@@ -1,4 +1,9 @@
-"""Forms that are linear in the unknown numbers of a proof, with Laurent polynomials as their coefficients."""
+"""Forms that are linear in the unknown numbers of a proof, with Laurent polynomials as their coefficients.
+
+Such a form is ``sum c y u^e`` over unknowns y and exponents e, which may be negative.  It is stored as the dictionary
+``{(y, e): c}``: in one variable, ``3 y/u + 1`` is ``{(y, (-1,)): 3, (UNIT, (0,)): 1}``.  Equations are solved in
+fractions, so that they hold exactly whatever the free unknowns are rounded to.
+"""
 
 from __future__ import annotations
 
@@ -97,14 +102,22 @@ def as_laurent(linear: Linear, numbers: Mapping[Unknown, fmpq] | None = None) ->
 @cache
 def bernstein_basis(degrees: Exponents, index: Exponents) -> Mapping[Exponents, fmpq]:
     """One of the polynomials."""
-    factors = [
-        {k + j: (-1) ** j * math.comb(n, k) * math.comb(n - k, j) for j in range(n - k + 1)}
-        for n, k in zip(degrees, index, strict=True)
-    ]
-    return {
-        exponents: fmpq(math.prod(factor[k] for factor, k in zip(factors, exponents, strict=True)))
-        for exponents in itertools.product(*factors)
-    }
+    factors = []  # C(n, k) u^k (1 - u)^(n - k) in each variable, by its powers
+    for n, k in zip(degrees, index, strict=True):
+        factors.append({k + j: (-1) ** j * math.comb(n, k) * math.comb(n - k, j) for j in range(n - k + 1)})
+    product = {}
+    for exponents in itertools.product(*factors):
+        product[exponents] = fmpq(math.prod(factor[k] for factor, k in zip(factors, exponents, strict=True)))
+    return product
+
+
+def from_triangle(upper: Mapping[tuple[int, int], fmpq], columns: Sequence[int]) -> list[list[fmpq]]:
+    """The rows of the symmetric matrix that has these entries above its diagonal, and else 0."""
+
+    def row(i: int) -> list[fmpq]:
+        return [upper.get((min(i, j), max(i, j)), fmpq(0)) for j in columns]
+
+    return list(map(row, columns))
 
 
 def over_complement(linear: Linear, direction: Exponents) -> Linear | None:

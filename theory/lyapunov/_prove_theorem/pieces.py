@@ -1,4 +1,10 @@
-"""The Bernstein coefficients of a matrix in the plain variables, and the changes of their bases."""
+"""The Bernstein coefficients of a matrix in the plain variables, and the changes of their bases.
+
+A proof is often affine in mu and 1/n, the plain variables.  ``M = (1 - v) M_0 + v M_1`` is semidefinite for all v in
+[0, 1] if its pieces M_0 and M_1 are.  For v = 1/n, these are the proofs for very many workers and for one.
+
+Each piece may have a basis of its own, since C'MC is semidefinite exactly if M is, for any invertible C.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +44,7 @@ class Division(NamedTuple):
 
 
 @dataclass
-class Piece:
+class MatrixPiece:
     """A matrix of polynomials in the scaled variables.
 
     Attributes
@@ -100,9 +106,16 @@ class Piece:
         return [self.entries.pop(place) for place in list(self.entries) if column in place]
 
 
+def _in_first_variables(functional: Functional, count: int) -> Functional:
+    shortened = {}
+    for column, terms in functional.items():
+        shortened[column] = {exponents[:count]: c for exponents, c in terms.items()}
+    return shortened
+
+
 def pieces_of(
     source: int, entries: Entries, functionals: Sequence[Functional], scaled: int, complements: Sequence[Exponents]
-) -> Iterator[Piece]:
+) -> Iterator[MatrixPiece]:
     """The first variables are the ``scaled`` ones.  Rows lose their factors 1 - m, for m in ``complements``."""
     zero = (0,) * scaled
     powers = [exponents[scaled:] for entry in entries.values() for _, exponents in entry]
@@ -116,8 +129,8 @@ def pieces_of(
                     add_product(own[place], {(unknown, exponents[:scaled]): c}, {zero: share})
         own = {place: entry for place, entry in own.items() if entry}
         alive = sorted({k for place in own for k in place})
-        cut_short = [{j: {e[:scaled]: c for e, c in terms.items()} for j, terms in one.items()} for one in functionals]
-        piece = Piece(source, degrees, index, alive, own, cut_short)
+        cut_short = [_in_first_variables(one, scaled) for one in functionals]
+        piece = MatrixPiece(source, degrees, index, alive, own, cut_short)
         for column, direction in itertools.product(alive, complements):
             while piece.strip(column, direction):
                 pass

@@ -1,4 +1,9 @@
-"""The proof of a rate for all parameters, as the search hands it over.  The independent checker decides."""
+"""The proof of a rate for all parameters, as the search hands it over.  The independent checker decides.
+
+On each chart it has the weights of V and the multipliers, as rational functions.  For each matrix it also has the
+changes of basis after which the Bernstein coefficients are semidefinite.  These are hints, such as "divide column 2 by
+u".  The checker builds the matrices itself, and only follows the hints.
+"""
 
 from __future__ import annotations
 
@@ -140,10 +145,10 @@ def chart_proof(ansatz: Ansatz, numbers: Mapping[Unknown, fmpq]) -> ChartProof:
 
     weights = list(map(value, system.weights[:-1]))
     size = len(weights) // len(program.shape.factors)
-    multipliers = [
-        {condition.name: value(own) for condition, own in zip(inequality.conditions, combinations, strict=True)}
-        for inequality, combinations in zip(program.inequalities, system.multipliers, strict=True)
-    ]
+    multipliers = []
+    for inequality, combinations in zip(program.inequalities, system.multipliers, strict=True):
+        pairs = zip(inequality.conditions, combinations, strict=True)
+        multipliers.append({condition.name: value(own) for condition, own in pairs})
     proof = Proof(
         program, [weights[first : first + size] for first in range(0, len(weights), size)], multipliers, {}, {}
     )

@@ -1,4 +1,12 @@
-"""Prove a statement for all values of its parameters.  A fixed ladder tries richer and richer forms of the proof."""
+"""Prove a statement for all values of its parameters.  A fixed ladder tries richer and richer forms of the proof.
+
+    for each form: V reads the fields or gradients too; its weights depend on n or not; one function or two
+        for the limit of the step, and then a half, a quarter and an eighth of it
+            solve at the corners, learn the scales, and seek polynomials
+            if there are none, cut the box along a diagonal, and do the same on both halves
+
+For example, error feedback is proved on the first rung, with ``V = a (f(z) - inf f) + b |e|^2`` at its virtual model z.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +73,7 @@ def ladder(statement: RateStatement, divisors: Sequence[int]) -> LetterProof:
             _log.debug("%s: %s", form, why)
             reasons.append(why)
             continue
-        largest = {name: _rounded_up(max(one.constants[name] for one in charts)) for name in statement.constants}
+        largest = {name: _largest(name, charts) for name in statement.constants}
         return LetterProof(charts[0].chart.statement.with_constants(largest), charts, excluded)
     raise _furthest(reasons)
 
@@ -74,7 +82,9 @@ def _furthest(reasons: Sequence[NoProof]) -> NoProof:
     return min(reversed(reasons), key=lambda why: isinstance(why, NoProofAtPoint))
 
 
-def _rounded_up(value: Fraction) -> Fraction:
+def _largest(constant: str, charts: Sequence[ChartProof]) -> Fraction:
+    """Its value that serves all charts, rounded up."""
+    value = max(one.constants[constant] for one in charts)
     return Fraction(Context(CONSTANT_DIGITS, ROUND_CEILING).divide(value.numerator, value.denominator))
 
 

@@ -1,4 +1,11 @@
-"""The inequalities of :class:`RateProgram` on rational functions, as matrices that are linear in its unknowns."""
+"""The inequalities of :class:`RateProgram` on rational functions, as matrices that are linear in its unknowns.
+
+An inequality, such as the descent ``V' - q V - sum_k lambda_k condition_k <= 0``, is linear in function values and
+quadratic in unknown vectors.  The values must cancel, which gives equations.  The quadratic part gives a matrix for
+each block of vectors that may be correlated, and that must be semidefinite.
+
+For example, ``w |x|^2 - 2 lambda <x, g> + lambda |g|^2 >= 0`` is the matrix ``[[w, -lambda], [-lambda, lambda]]``.
+"""
 
 from __future__ import annotations
 
@@ -104,7 +111,8 @@ class Reading:
     def _used_points(self, inequality: RateInequality, weights: Sequence[Combination]) -> set[int]:
         world = inequality.world
         forms = [form for form, weight in zip(inequality.forms, weights, strict=True) if weight]
-        vectors = [v for form in forms for _, *both in form.terms for v in both]
+        terms = [term for form in forms for term in form.terms]
+        vectors = [v for _, *both in terms for v in both]
         touched = {k for v in vectors for k in (*v.mean, *v.dev)}
         used = world.asked | {point for form in forms for _, point in form.values}
         for k, point in enumerate(world.points):
@@ -136,7 +144,7 @@ class Reading:
             places = enumerate(block.places[side])
             columns = {inequality._kept[side][place]: j for j, place in places if place != ABSENT}
             labels |= {j: (k, side) for k, j in columns.items()}
-            vectors = [{columns[k]: c for k, c in v.sides[side].items() if k in columns} for v in terms.vectors]
+            vectors = [_in_columns(v.sides[side], columns) for v in terms.vectors]
             products = zip(terms.rows, terms.left, terms.right, terms.blocks, terms.factors, strict=True)
             for row, left, right, only, factor in products:
                 if not (rows[row] and only in (EVERY_BLOCK, name[1]) and vectors[left] and vectors[right]):
@@ -160,6 +168,10 @@ class Reading:
     def _functional(self, vector: Mapping[int, Scalar]) -> Functional:
         scale = common_denominator(vector.values())
         return {j: laurent(c * scale, self.count) for j, c in vector.items()}
+
+
+def _in_columns(row: Mapping[int, Fraction], columns: Mapping[int, int]) -> dict[int, Fraction]:
+    return {columns[k]: c for k, c in row.items() if k in columns}
 
 
 def weighted_sum(factors: Mapping[int, Fraction], rows: Sequence[Combination]) -> Combination:

@@ -1,4 +1,8 @@
-"""Rational functions of variables that range over (0, 1].  The program of a rate takes them in place of fractions."""
+"""Rational functions of variables that range over (0, 1].  The program of a rate takes them in place of fractions.
+
+A polynomial of degree n is ``sum_k b_k C(n, k) u^k (1 - u)^(n - k)``.  If its Bernstein coefficients b_k have one sign,
+it has that sign in (0, 1).  For example, ``1 - u + u^2`` has the coefficients 1, 1/2 and 1, so it is positive.
+"""
 
 from __future__ import annotations
 
@@ -223,14 +227,25 @@ def bernstein_share(exponents: Exponents, degrees: Exponents, index: Exponents) 
     return fmpq(math.prod(map(math.comb, index, exponents)), math.prod(map(math.comb, degrees, exponents)))
 
 
+def bernstein_coefficient(terms: Laurent, degrees: Exponents, index: Exponents) -> fmpq:
+    """One of a polynomial."""
+    return sum((c * bernstein_share(exponents, degrees, index) for exponents, c in terms.items()), fmpq(0))
+
+
+def bernstein_shares(degree: int) -> list[list[fmpq]]:
+    """In one variable: row k has the share of each power in coefficient k."""
+
+    def row(k: int) -> list[fmpq]:
+        return [bernstein_share((power,), (degree,), (k,)) for power in range(degree + 1)]
+
+    return list(map(row, range(degree + 1)))
+
+
 def _polynomial_sign(polynomial: fmpq_mpoly) -> int | None:
     terms = terms_of(polynomial)
     for elevation in range(MAX_ELEVATION + 1):
         degrees = tuple(int(degree) and int(degree) + elevation for degree in polynomial.degrees())
-        coefficients = [
-            sum(c * bernstein_share(exponents, degrees, index) for exponents, c in terms.items())
-            for index in indices(degrees)
-        ]
+        coefficients = [bernstein_coefficient(terms, degrees, index) for index in indices(degrees)]
         if min(coefficients) >= 0:
             return 1
         if max(coefficients) <= 0:

@@ -1,4 +1,8 @@
-"""A rate for all values of the parameters, as it is stated: the method, the region and the bound.  Here L = 1."""
+"""A rate for all values of the parameters, as it is stated: the method, the region and the bound.  Here L = 1.
+
+For example, SGD on nonconvex functions has the parameter n, the limits ``(1,)``, the start ``{D: C0/gamma}`` and the
+floor ``{sigma2: C1 gamma/n}``.  That says: for gamma <= 1, the mean is at most ``C0 D/(gamma k) + C1 gamma sigma2/n``.
+"""
 
 from __future__ import annotations
 

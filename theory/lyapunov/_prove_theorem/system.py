@@ -1,4 +1,9 @@
-"""The inequalities of :class:`RateProgram` on a chart, and those that compare its bound with the statement's."""
+"""The inequalities of :class:`RateProgram` on a chart, and those that compare its bound with the statement's.
+
+A condition such as ``E|noise|^2 <= sigma2`` with the multiplier lambda adds ``lambda sigma2`` to its inequality.  In a
+descent with the factor q, that adds up to ``lambda sigma2/(1 - q)`` in the floor.  So a stated floor ``C gamma
+sigma2/mu`` gives the further inequality ``(1 - q) C gamma/mu - lambda >= 0``.
+"""
 
 from __future__ import annotations
 
@@ -66,8 +71,9 @@ class System(Reading):
     def _at_least_zero(self, combination: Combination) -> None:
         count = self.chart.count
         orders = [order_of(value, count) for value in combination.values()]
-        plain = range(count - len(self.plain), count)
-        clearing = [max([0, *(-order[k] for order in orders)]) if k in plain else 0 for k in range(count)]
+        clearing = [0] * count  # the plain variables must stand in no denominator
+        for k in range(count - len(self.plain), count):
+            clearing[k] = max([0, *(-order[k] for order in orders)])
         scale = common_denominator(combination.values()) * monomial(tuple(clearing))
         self.matrices.append(Matrix({(0, 0): self._linear(combination, scale)}))
 

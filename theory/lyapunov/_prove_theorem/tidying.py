@@ -1,4 +1,8 @@
-"""A proof that reads better: without needless terms in the bound, and with a V whose weights are short monomials."""
+"""A proof that reads better: without needless terms in the bound, and with a V whose weights are short monomials.
+
+Each wish is a set of linear equations on the coefficients.  It is granted if the program still has a solution, with
+constants that are not much larger.  So a weight ``(2.6931 - 0.0412 delta)/gamma`` may become ``2.7/gamma``.
+"""
 
 from __future__ import annotations
 

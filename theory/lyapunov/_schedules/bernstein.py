@@ -1,8 +1,16 @@
 """Numbers that make matrices of polynomials in one variable semidefinite on (0, 1].
 
+The entries of a matrix M(u) are linear in unknown numbers c.  It is ``sum_k B_k(u) M_k(c)`` with the Bernstein
+polynomials B_k, which are not negative.  So the program is
+
+    minimise a cost over c,   such that the equations hold, and every M_k(c) is semidefinite.
+
 A solver needs room, and near 0 there is none: the entries vanish at different speeds.  So each column is first divided
 by the power that its diagonal has.  What would then have a pole must cancel, and so must a leading coefficient that
-cannot be positive.  Afterwards all Bernstein coefficients are made semidefinite.
+cannot be positive.
+
+For example, the diagonal of ``[[1, a + u], [a + u, c u^2]]`` allows no constant beside it, so a = 0.  With the second
+row and column divided by u, it is ``[[1, 1], [1, c]]``, and the least c is 1.
 """
 
 from __future__ import annotations
@@ -18,10 +26,18 @@ from fractions import Fraction
 import numpy as np
 from flint import fmpq, fmpq_poly
 
-from verify_rates.theory.lyapunov._prove_theorem.linear import UNIT, Linear, Row, Solutions, Unknown, solutions
+from verify_rates.theory.lyapunov._prove_theorem.linear import (
+    UNIT,
+    Linear,
+    Row,
+    Solutions,
+    Unknown,
+    from_triangle,
+    solutions,
+)
 from verify_rates.theory.lyapunov._prove_theorem.pieces import Exchange
 from verify_rates.theory.lyapunov._prove_theorem.reading import Combination, Matrix
-from verify_rates.theory.lyapunov._prove_theorem.scalars import Laurent, fraction, laurent, rational
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Laurent, bernstein_shares, fraction, laurent, rational
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov.proof.rate_inequality import _semidefinite
 from verify_rates.theory.sdp.cones import triangle
@@ -84,9 +100,12 @@ class PolynomialMatrix:
     orders: dict[int, int] = field(default_factory=dict)
     values: list[dict[Place, fmpq_poly]] = field(default_factory=list)
 
+    def _at(self, numbers: Numbers) -> dict[Place, fmpq_poly]:
+        return {place: _value(entry, numbers) for place, entry in self.entries.items()}
+
     def look_at(self, samples: Sequence[Numbers]) -> None:
         """Find the orders."""
-        self.values = [{place: _value(entry, one) for place, entry in self.entries.items()} for one in samples]
+        self.values = list(map(self._at, samples))
         self.orders = {i: _order(value) for (i, j), value in sorted(self.values[0].items()) if i == j and value}
 
     def too_large(self) -> Iterator[Row]:
@@ -146,14 +165,9 @@ class PolynomialMatrix:
         natural = max(values[place].degree() - power for place, power in self._scaled() if place in values)
         return int(natural + ELEVATION * (natural > 1))
 
-    def _shares(self) -> list[list[fmpq]]:
-        """Of each power in each Bernstein coefficient."""
-        powers = range(self.degree + 1)
-        return [[fmpq(math.comb(k, j), math.comb(powers[-1], j)) for j in powers] for k in powers]
-
     def rows(self, solved: Solutions, numbers: Mapping[Unknown, int]) -> np.ndarray:
         """(Bernstein coefficients, upper triangle, free numbers)."""
-        shares = np.array(self._shares(), float)
+        shares = np.array(bernstein_shares(self.degree), float)
         scaled = list(self._scaled())
         powers = np.zeros((len(shares), len(scaled), len(solved.free)))
         for k, (place, least) in enumerate(scaled):
@@ -167,15 +181,15 @@ class PolynomialMatrix:
 
     def is_semidefinite(self, numbers: Numbers) -> bool:
         """Whether it is so at these numbers, by its Bernstein coefficients in fractions."""
-        values = {place: _value(entry, numbers) for place, entry in self.entries.items()}
+        values = self._at(numbers)
         scaled = {}
         for place, least in self._scaled() if self.orders else ():
             scaled[place], rest = divmod(values.pop(place, fmpq_poly()), fmpq_poly([1]).left_shift(least))
             if rest or scaled[place].degree() > self.degree:
                 return False
-        for shares in self._shares() if scaled else ():
+        for shares in bernstein_shares(self.degree) if scaled else ():
             upper = {at: sum(map(fmpq.__mul__, one.coeffs(), shares), fmpq(0)) for at, one in scaled.items()}
-            if not _semidefinite([[upper[_place(i, j)] for j in self.orders] for i in self.orders]):
+            if not _semidefinite(from_triangle({_place(*at): c for at, c in upper.items()}, list(self.orders))):
                 return False
         return not any(values.values())
 
@@ -186,10 +200,9 @@ class PolynomialProgram:
     def __init__(
         self, matrices: Sequence[Matrix], equations: Sequence[Linear], polynomials: Mapping[Unknown, Combination]
     ) -> None:
-        self.polynomials = {
-            function: {unknown: as_polynomial(laurent(value, 1)) for unknown, value in terms.items()}
-            for function, terms in polynomials.items()
-        }
+        self.polynomials: dict[Unknown, Entry] = {}
+        for function, terms in polynomials.items():
+            self.polynomials[function] = {unknown: as_polynomial(laurent(value, 1)) for unknown, value in terms.items()}
         self.unknowns = list(dict.fromkeys(itertools.chain(*self.polynomials.values())))
         self.numbers = {unknown: k for k, unknown in enumerate(self.unknowns)}
         self.matrices = [PolynomialMatrix(matrix, self._written(matrix.entries)) for matrix in matrices]
@@ -218,8 +231,10 @@ class PolynomialProgram:
         generator = random.Random(0)
         for _ in range(MAX_PASSES):
             solved = solutions(self.unknowns, self.equations)
-            draws = ([fmpq(generator.getrandbits(SAMPLE_BITS)) for _ in solved.free[:-1]] for _ in range(SAMPLES))
-            samples = list(map(solved.completed, draws))
+            samples = []
+            for _ in range(SAMPLES):
+                draws = [fmpq(generator.getrandbits(SAMPLE_BITS)) for _ in solved.free[:-1]]
+                samples.append(solved.completed(draws))
             for matrix in self.matrices:
                 matrix.look_at(samples)
             if too_large := [row for matrix in self.matrices for row in matrix.too_large()]:
@@ -233,12 +248,13 @@ class PolynomialProgram:
     def _vanishing(self) -> list[Row]:
         """The leading coefficients that cannot be positive, as long as none is negative."""
 
-        def numbered(rows: Sequence[Row]) -> list[dict[int, Fraction]]:
+        def numbered(row: Row) -> dict[int, Fraction]:
             last = len(self.unknowns) - 1
-            return [{last - self.numbers[unknown]: fraction(c) for unknown, c in row.items()} for row in rows]
+            return {last - self.numbers[unknown]: fraction(c) for unknown, c in row.items()}
 
         rows = [{UNIT: fmpq(1)}, *(row for matrix in self.matrices for row in matrix.leading())]
-        are_forced = forced_to_zero(numbered(rows), numbered(self.equations), len(self.unknowns))
+        equations = list(map(numbered, self.equations))
+        are_forced = forced_to_zero(list(map(numbered, rows)), equations, len(self.unknowns))
         return list(itertools.compress(rows, are_forced))
 
     def least(self, cost: Mapping[Unknown, float]) -> dict[Unknown, fmpq]:

@@ -19,7 +19,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov._state_theorem.parabolas import Compressor, Instance, Moments, Source
+from verify_rates.theory.lyapunov._state_theorem.parabolas import CANCELLED, Compressor, Instance, Moments, Source
 from verify_rates.theory.lyapunov._state_theorem.read_back import Condition, Printed, value_of
 
 SMOOTHNESS = (2.0**10, 2.0**-14)  # in turn
@@ -194,6 +194,9 @@ class Attack:
             bound = value_of(printed.bound, {**point, **dict.fromkeys(SIZES, 0.0), **sizes, "k": instance.rounds})
             with np.errstate(all="ignore"):
                 are_resolved = squares[source] > RESOLVED * np.fmax.accumulate(squares[source])
+                if source is Source.SLOPES:  # against a bound of 0, what is left of the workers' moves may be rounding
+                    moves = np.minimum(point["gamma"] * instance.steps * instance.rounds, 1 / abs(a))
+                    are_resolved &= (bound > 0) | (squares[source] > CANCELLED * moves**2)
                 ratio = factor * per_square * squares[source] / np.maximum(bound, TINY)
             ratios[source] = np.where(are_counted & are_resolved & np.isfinite(ratio), ratio, 0.0)
         return ratios

@@ -81,7 +81,7 @@ class Instance:
         return self.first_rounds + LATER_ROUNDS
 
 
-class _Step(World[np.ndarray, float, float]):
+class _StepOnParabolas(World[np.ndarray, float, float]):
     """One outcome of one step.  ``script`` says how its first draws fall; the later ones take their first value."""
 
     reading = "a run on parabolas"
@@ -242,7 +242,7 @@ class Moments:
         """Each probability with the rows of the next state, over the state and the noises."""
         scripts: list[list[int]] = [[]]
         for script in scripts:
-            world = _Step(self.instance, self.size, script)
+            world = _StepOnParabolas(self.instance, self.size, script)
             after = self.instance.method.step(self.state, world, self.instance.hyper, t)
             rows = [np.reshape(field, (-1, self.constants.shape[1])) for field in after]
             yield world.probability, np.concatenate([*rows, self.constants])

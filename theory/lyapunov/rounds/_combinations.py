@@ -50,7 +50,7 @@ class RateKind(enum.Enum):
         return Unsupported(f"{self.subject} does not support {what}{why and f': {why}'}. {self.instead}")
 
 
-class Round(Protocol):
+class ScriptsOfRound(Protocol):
     """What the scripts of a round show."""
 
     @property
@@ -69,7 +69,7 @@ class Feature(NamedTuple):
     name: str
     refused: Mapping[RateKind, str]
     in_question: Callable[[Question, str | None], object] = lambda *_: False
-    in_round: Callable[[Round], object] = lambda _: False
+    in_round: Callable[[ScriptsOfRound], object] = lambda _: False
     words: tuple[Word, ...] = ()
 
 
@@ -206,7 +206,7 @@ def require_words(kind: RateKind, words: Collection[Word]) -> None:
         raise kind.refusal(f"the word {str(word)!r}")
 
 
-def require_round(kind: RateKind, round: Round) -> None:
+def require_round(kind: RateKind, round: ScriptsOfRound) -> None:
     """The same for all that the scripts show."""
     for feature in FEATURES:
         if kind in feature.refused and feature.in_round(round):
