@@ -123,3 +123,32 @@ def test_an_invented_method_without_a_theorem_for_every_tau():
     assert formula.standing == "proved"
     assert "delta" in formula.stated.parameters
     assert "tau" in formula.stated.parameters or "no letter for tau" in str(formula)
+
+
+class Untyped(NamedTuple):
+    gamma: float
+    H: float = 1
+    tau: float = 1
+
+
+@vr.method(state=Models, hyper=Untyped, rounds=lambda h: h.H)
+def rounds_of_a_float(s, w, h, t):
+    x = s.x - h.gamma * vr.grad(w, s.x)
+    return Models(x=averaged(w, x) if (t + 1) % h.H == 0 else x)
+
+
+@vr.method(state=Momentum, hyper=Untyped)
+def late_by_a_float(s, w, h, t):
+    q, arrived = vr.delay(w, s.q, vr.mean(w, vr.grad(w, s.x)))
+    return Momentum(x=s.x - h.gamma * arrived, u=s.u, q=q)
+
+
+def test_h_and_tau_are_whole_whatever_their_annotation():
+    with pytest.raises(vr.Unsupported, match="needs a whole number"):  # its workers average every 321 steps
+        vr.rate(rounds_of_a_float, {"gamma": 1e-3, "H": 40.125}, **ONE_WORKER)
+    with pytest.raises(vr.UsageError, match="must be a whole number"):
+        vr.rate(late_by_a_float, {"gamma": 1e-3, "tau": 2.5}, **ONE_WORKER)
+    as_float, as_int = (
+        vr.rate(method, {"gamma": 1e-3, "tau": 100}, **ONE_WORKER) for method in (late_by_a_float, "delayed_sgd")
+    )
+    assert as_float.floor == pytest.approx(as_int.floor, rel=1e-3)

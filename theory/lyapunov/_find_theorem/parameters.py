@@ -41,7 +41,7 @@ MAX_OWN = 3  # parameters besides the step size, mu and n
 OF_THE_SETTING = (*CONSTANTS, *OF_THE_DOWNLINK)
 SHARE_OF_STEPS = "share_of_steps"  # at least 1 - 1/H
 # A theorem uses these names, so such a hyper-parameter stays.
-RESERVED = (*FIRST, *LAST, "t", "s", "W", SHARE_OF_STEPS, *OF_THE_SETTING)
+RESERVED = (*FIRST, *LAST, "t", "j", "s", "W", "summed", SHARE_OF_STEPS, *OF_THE_SETTING)
 TOO_MANY = "the search had no time for so many parameters at once"
 TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
 

@@ -60,7 +60,7 @@ def covering(slopes: Mapping[Halves, int], choices: Sequence[Sequence[int]]) -> 
 
 
 def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
-    sketch = finding.sketch
+    sketch = finding.sketch.with_roots(())  # the slopes are those in the shares
     steps = Steps(sketch, helpers)
     shares = {one.name: one.share for one in (*sketch.scaled, *helpers)}
     most = {name: int(2 * finding.law.exponents.get(name, 0)) for name in steps.names}

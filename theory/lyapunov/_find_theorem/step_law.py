@@ -27,6 +27,7 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Param
 from verify_rates.theory.lyapunov._prove_theorem.system import System
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.symbolic._scripts.script import Word
 
 START = 8  # the first term may be so many times D q^k, or D/(pace k)
 GENEROUS = 2**10  # a floor over its constant, where all parameters are moderate
@@ -105,6 +106,8 @@ class Steps:
         speed = substituted(sketch.pace, {"gamma": 1} | {one.name: one.value(sp.S.One) for one in sketch.own})
         levels = [FIELDS, *[GRADIENTS_AT_MINIMISER] * (Letter.ZETA2_STAR in varied), ALL_FEATURES]
         floors = [exact] * bool(varied) + [modest]
+        if Word.SAME_GRAD in sketch.round.words:  # the noise of one sample at two points may leave no floor either
+            floors.insert(0, {})
         if self.like:
             levels, floors = [self.like.reads], [exact if self.like.is_exact else modest]
         for pace, own in itertools.product(FIRST_PACES, floors):

@@ -40,7 +40,7 @@ MAX_SECONDS = 60.0  # of CPU time
 MAX_NEEDED_CUTS = 4  # in a row, for the limits of the step size
 MAX_FURTHER_CUTS = 2  # in a row, for sizes that are no monomials
 MAX_FAILURES = 2  # of the polynomials of one form, at ever shorter steps
-TRIAL_DEPTH = 8  # a form must have a proof where all variables are 2^-depth
+TRIAL_DEPTHS = (8, 5)  # a form must have a proof where all variables are 2^-depth; at the first, doubles may fail
 DIFFERENT_SLOPES = 0.5
 CONSTANT_DIGITS = 2
 NEARLY_LONGEST = fmpq(63, 64)  # a given limit may leave no room at all
@@ -66,9 +66,14 @@ def ladder(statement: RateStatement, divisors: Sequence[int]) -> LetterProof:
     """The same, within the caller's time limit."""
     excluded = Chart(statement).tested()
     reasons = []
-    for form in _forms(statement):
+    passed = False
+    for depth, form in itertools.product(TRIAL_DEPTHS, _forms(statement)):
+        if depth != TRIAL_DEPTHS[0] and passed:
+            break
         try:
-            charts = _attempt(statement, form, divisors)
+            shortest = _on_trial(statement.shortened(divisors[-1]), form, depth)
+            passed |= depth == TRIAL_DEPTHS[0]
+            charts = _attempt(statement, shortest, divisors)
         except NoProof as why:
             _log.debug("%s: %s", form, why)
             reasons.append(why)
@@ -108,19 +113,25 @@ def _resolved(chart: Chart) -> list[Chart]:
     return [one for half in chart.cut(cut) for one in _resolved(half)]
 
 
-def _tried(chart: Chart, form: Form) -> Family:
+def _tried(chart: Chart, form: Form, depth: int) -> Family:
     family = Family(System(chart, form))
-    family.walk([TRIAL_DEPTH] * family.count)
+    family.walk([depth] * family.count)
     return family
 
 
-def _leanest(chart: Chart, form: Form) -> Family:
+def _leanest(chart: Chart, form: Form, depth: int) -> Family:
     """Idle features would leave sizes that are no monomials."""
-    family = _tried(chart, form)
+    family = _tried(chart, form, depth)
     for feature in range(len(chart.round.features.vectors) if form.reads == ALL_FEATURES else 0):
         with suppress(NoProof):
-            family = _tried(chart, form._replace(without=(*family.system.form.without, feature)))
+            family = _tried(chart, form._replace(without=(*family.system.form.without, feature)), depth)
     return family
+
+
+def _on_trial(statement: RateStatement, form: Form, depth: int) -> list[Family]:
+    """Of the charts that cover a statement.  NoProof unless each has a proof of this form at this depth."""
+    whole = Chart(statement, rounded=bool(statement.constants))
+    return [_leanest(chart, form, depth) for chart in _resolved(whole)]
 
 
 def _at_divisor(statement: RateStatement, shortest: Sequence[Family], divisors: Sequence[int], k: int) -> list[Family]:
@@ -134,10 +145,8 @@ def _at_divisor(statement: RateStatement, shortest: Sequence[Family], divisors: 
     return families
 
 
-def _attempt(statement: RateStatement, form: Form, divisors: Sequence[int]) -> list[ChartProof]:
-    """With the longest step that has a proof of this form.  Polynomials that fail twice will fail again."""
-    whole = Chart(statement.shortened(divisors[-1]), rounded=bool(statement.constants))
-    shortest = [_leanest(chart, form) for chart in _resolved(whole)]
+def _attempt(statement: RateStatement, shortest: Sequence[Family], divisors: Sequence[int]) -> list[ChartProof]:
+    """With the longest step that has a proof of their form.  Polynomials that fail twice will fail again."""
     reasons = []
     failures = 0
     for k, divisor in enumerate(divisors):

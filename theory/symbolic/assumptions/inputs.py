@@ -64,6 +64,10 @@ def exact_hypers(method: Method, hyper: Mapping[str, object]) -> Hyper:
         raise UsageError(
             f"the limit of a delay in an exact analysis is {MAX_DELAY} steps, not {checked.tau}; simulate takes more."
         )
+    if has_queue and "tau" in checked._fields:  # whole, whatever its annotation
+        if checked.tau != delay_of(checked):
+            raise UsageError(f"the delay tau must be a whole number, not {checked.tau}.")
+        checked = checked._replace(tau=delay_of(checked))
     values = [_with_fractions(value, hyper.get(name, value)) for name, value in checked._asdict().items()]
     return checked._make(map(typed, values))
 
