@@ -125,3 +125,13 @@ def test_files_of_users_run_unchanged(name, tmp_path):
         text=True,
     )
     assert done.returncode == 0 and json.loads(done.stdout)["claims"], done.stderr
+
+
+def test_a_formula_keeps_the_members_of_5d3a062():
+    """Its class is private, but users hold the answer."""
+    formula = vr.rate("gd", {"gamma": 0.1}, functions="smooth", sigma2=1, n=4).formula()
+    members = "standing why statement finding ok theorem certificate expression limit region inequality complexity"
+    assert [name for name in members.split() if not getattr(formula, name)] == []
+    assert formula.several == {}
+    keys = {"standing", "why", "region", "inequality", "expression", "limit", "complexity", "least accuracy"}
+    assert keys | {"assumptions", "notes", "several"} <= formula.to_dict().keys()

@@ -26,6 +26,7 @@ from verify_rates.theory.lyapunov._state_theorem.tightness import remarks
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered, require_round
 from verify_rates.theory.symbolic.assumptions._sentences import listed
+from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.text import Latex
 
 with later():  # they rest on this folder
@@ -49,12 +50,14 @@ class RateFormula:
     standing : "proved" if the independent checker has accepted the certificate; else "conjectured" or "no formula".
     why : what that rests on.
     stated : the theorem or the conjecture.  Its text was tried on parabolas.
+    statement : the question at numbers that led here.  Nothing is worded from it.
     """
 
     standing: Standing
     why: str
     stated: Theorem | None = field(default=None, repr=False)
     found: Found | None = field(default=None, repr=False)
+    statement: Statement | None = field(default=None, repr=False)
 
     @property
     def ok(self) -> bool:
