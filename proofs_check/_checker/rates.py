@@ -246,7 +246,7 @@ class Rate(Subject):
         excess = offsets[0] - limit  # over the limit; it decides only where a constant is negative
         for r in faster:
             of_U = (gains[1] + (q - r) * limit) / (1 - r) - limit
-            excess += max(offsets[1] - of_U, 0)
+            excess += max(offsets[1] - of_U, Fraction(0))
             limit += of_U
         decay = _power_below(q, int(self.problem.tau or 0)) if self.drains else q ** (self.lag + self.first_rounds)
         return constant / decay, max(sum(offsets), excess, 0) / decay, limit + below

@@ -49,7 +49,10 @@ def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece, names: Sequ
     """Whether the stated way shows it.  ``names`` are those of its rows."""
     stated = cast(dict, way or {})
     plain: dict[str, object] = {"times": "1", "expand": [], "moves": []}
-    plain |= {"columns": []} if "columns" in stated else {"order": len(matrix)}
+    if "columns" in stated:
+        plain["columns"] = []
+    else:
+        plain["order"] = len(matrix)
     data = _keys(plain | stated, plain, "a basis")
     padded = _arranged(matrix, names, data)
     pairs = [_list(pair, "a variable and its degree", 2) for pair in _list(data["expand"], "expand")]
