@@ -27,6 +27,13 @@ def test_the_regimes_of_delayed_error_feedback():
     assert seconds.costs == pytest.approx({"T_comp": 0.01, "T_lat": 0.1, "T_bw": 0.04 * 3 * (32 + 24) / 32})
 
 
+def test_a_synchronous_method_is_bound_by_its_largest_cost_and_names_its_numbers():
+    seconds = InSeconds(law_for("gd", "nonconvex"), Network(**LINK), CONSTANTS, 0.1)
+    assert seconds.borders == {"latency": "T_lat/T_comp >= 1", "bandwidth": "T_bw/T_comp >= 1"}
+    assert "N =" not in str(seconds)
+    assert "at F0 = 1, L = 1, n = 4, sigma2 = 1: " in str(seconds)
+
+
 def test_no_delay_hides_the_latencies_of_a_ring():
     seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK, collective="ring"))
     assert "F0*L*T_lat*sigma2/(eps**2*n)" in map(str, seconds.regimes["latency"])

@@ -181,13 +181,15 @@ class InSeconds(Plain):
     def _at_numbers(self) -> Iterator[str]:
         if (best := self._best) is None:
             return
+        values = self.values or {}
+        given = ", ".join(f"{name} = {values[name]:g}" for name in self.law.letters if name in values)
         if math.isinf(best.seconds):
-            yield f"at your numbers, the bound does not reach {self.eps:g}"
+            yield f"at {given}, the bound does not reach {self.eps:g}"
             return
         chosen = ", ".join(f"{name} = {value:.4g}" for name, value in {"gamma": best.gamma, **best.settings}.items())
         constants = "" if self.law.has_constants else ", with 1 for every unknown constant"
         yield (
-            f"at your numbers{constants}: {best.seconds:.4g} s to reach {self.eps:g}, with {chosen}; "
+            f"at {given}{constants}: {best.seconds:.4g} s to reach {self.eps:g}, with {chosen}; "
             f"{best.steps:.0f} steps of {best.seconds_per_step:.4g} s, bound by {best.regime}"
         )
 

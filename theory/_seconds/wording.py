@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -65,7 +66,7 @@ class Wording:
         """V, Z and N."""
         meant = {factor(*short).text(): factor(name) / self._scale for name, short in self._short.items()}
         texts = {name: _written(value, latex) for name, value in meant.items()}
-        if len(self._of_compute) > 1 and self.borders():
+        if any(re.search(r"\bN\b", border) for border in self.borders().values()):
             texts["N"] = _extreme("max", self._of_compute, latex)
         return texts
 
@@ -84,6 +85,8 @@ class Wording:
             if name != "compute":
                 small = [term / (steps * COMPUTE) for term in terms]
                 _, least = bounds_on(COSTS[name], needed(small, known))
+                if [term / factor(COSTS[name]) for term in terms] == self._of_compute:  # both costs count alike
+                    least = [COMPUTE]
                 ratio = _extreme("min", sorted((one / COMPUTE for one in least), key=_simplest), latex)
                 cost = _written(factor(COSTS[name]) / COMPUTE, latex)
                 borders[name] = rf"{cost} \ge {ratio}" if latex else f"{cost} >= {ratio}"

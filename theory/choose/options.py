@@ -133,9 +133,9 @@ class Option:
             return f"{own_bits} bits"
         return f"{self.compression} compression" if self.compression == Compression.NATURAL else self.compression
 
-    def _advice(self, own_bits: int) -> str:
+    def _advice(self, message: str) -> str:
         overlap = {0: "no overlap", 1: "overlap"}.get(self.tau, f"overlap of {self.tau} rounds")
-        parts = [f"H = {self.H}", self._message(own_bits), "overlap" if self._is_streamed else overlap]
+        parts = [f"H = {self.H}", message, "overlap" if self._is_streamed else overlap]
         if self._has_known_outer_step:
             parts.append(f"outer rate {self.alpha:g} and momentum {self.beta:g}")
         return f"{self.method} with {', '.join(parts)}"
@@ -280,8 +280,12 @@ class Decision(Told):
         yield from self._legend()
 
     @property
+    def _message(self) -> str:
+        return self.answer._message(self.inputs.get("bits", 8 * FLOAT_BYTES))
+
+    @property
     def _headline(self) -> str:
-        return f"Use {self.answer._advice(self.inputs.get('bits', 8 * FLOAT_BYTES))}."
+        return f"Use {self.answer._advice(self._message)}."
 
     def _advice(self) -> Iterator[str]:
         answer, safest = self.answer, self.safest

@@ -34,7 +34,7 @@ def decision_figure(decision: Decision, path: str | Path | None = None) -> Figur
     figure = new_figure(10, 4.2)
     panels = figure.subplots(1, 3 if decision.utilisation else 2)
     if decision.utilisation:
-        _shares(panels[0], decision.utilisation)
+        _shares(panels[0], decision.utilisation, decision._message)
         _star(panels[0], decision.answer.H, 100 * min(1, decision.inputs["compute"] / decision.answer.seconds_per_step))
     _panel(panels[-2], decision, named, lambda option: option.guarantee, "Guarantee")
     _panel(panels[-1], decision, named, lambda option: option.run, "Run on the small problem")
@@ -54,7 +54,8 @@ def _leading_kinds(decision: Decision) -> list[str]:
     return list(dict.fromkeys([*to_try, *(kind for pair in pairs for kind in pair)]))[:MAX_NAMED]
 
 
-def _shares(axes: Axes, utilisation: Utilisation) -> None:
+def _shares(axes: Axes, utilisation: Utilisation, chosen: str) -> None:
+    """Lines meet at 100 %, where that of the chosen message lies on top."""
     colours = dict(zip(dict.fromkeys(e.message for e in utilisation.exchanges), MESSAGE_COLOURS, strict=False))
     for exchange in utilisation.exchanges:
         axes.plot(
@@ -63,6 +64,7 @@ def _shares(axes: Axes, utilisation: Utilisation) -> None:
             ".-" if exchange.overlaps else ".--",
             color=colours[exchange.message],
             label=exchange.message if exchange.overlaps else None,
+            zorder=2.5 if exchange.message == chosen else 2,
         )
     axes.set(ylim=(0, 107), ylabel="% of the time")
     axes.set_title("Time spent computing:\nsolid with overlap, dashed without", fontsize=10)
