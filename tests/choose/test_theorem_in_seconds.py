@@ -34,6 +34,13 @@ def test_a_synchronous_method_is_bound_by_its_largest_cost_and_names_its_numbers
     assert "at F0 = 1, L = 1, n = 4, sigma2 = 1: " in str(seconds)
 
 
+def test_the_order_of_local_steps_says_that_it_leaves_out_one_step_a_round():
+    first, *others = str(InSeconds(law_for("local_sgd", "nonconvex"), Network(**LINK))).splitlines()
+    assert "best gamma and H >= 2" in first
+    (plain,) = (line for line in others if "H = 1," in line)
+    assert "Z" not in plain
+
+
 def test_no_delay_hides_the_latencies_of_a_ring():
     seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK, collective="ring"))
     assert "F0*L*T_lat*sigma2/(eps**2*n)" in map(str, seconds.regimes["latency"])

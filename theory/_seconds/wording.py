@@ -148,11 +148,13 @@ class Wording:
         if self.plain:
             terms = (term for terms in Wording(self.plain, None)._regimes.values() for term in terms)
             others = listed([math(_written(term, latex)) for term in terms])
-            yield f"with {math('H = 1')}, which may be faster, the terms are {others}"
+            yield f"with {math('H = 1')}, which may be far faster, the terms are {others}"
 
     def _chosen(self, latex: bool) -> str:
-        names = ("gamma", *self.order.law.settings)
-        return listed([f"${factor(name).latex()}$" if latex else name for name in names])
+        texts = {name: _written(factor(name), latex) for name in ("gamma", *self.order.law.settings)}
+        if self.plain:
+            texts["H"] = r"H \ge 2" if latex else "H >= 2"
+        return listed([f"${text}$" if latex else text for text in texts.values()])
 
     def lines(self) -> Iterator[str]:
         """For a terminal."""
