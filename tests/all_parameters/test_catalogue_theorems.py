@@ -63,3 +63,16 @@ def test_quadratics_show_which_powers_are_tight():
     assert "the limit's power of delta cannot be improved" in text
     assert "the powers of gamma, mu and n in gamma sigma2/(mu n) cannot be improved" in text
     assert "in gamma^2 L sigma2" not in text
+
+
+@pytest.mark.slow
+def test_many_workers_allow_diana_a_longer_step():
+    formula = vr.rate("diana", {"gamma": 0.005}, omega=1, **NONCONVEX).formula()
+    assert [(limit**1).text() for limit in formula.stated.bound.limits] == ["1/L", "n^0.5/(L (1 + omega)^1.5)"]
+
+
+@pytest.mark.exhaustive
+def test_scaffnew_skips_all_but_a_root_of_its_rounds():
+    formula = vr.rate("scaffnew", {"gamma": 0.005, "p": 0.5}, **STRONG).formula()
+    assert [(limit**1).text() for limit in formula.stated.bound.limits] == ["1/L", "p^2/mu"]
+    assert_prints_its_certificate(formula)

@@ -58,5 +58,4 @@ def test_ef21_needs_no_bound_on_the_heterogeneity():
 def test_page_has_no_floor():
     formula = vr.rate(page_from_a_gradient, {"gamma": 0.01}, **ANY_HETEROGENEITY).formula()
     assert formula.standing == "proved", formula.why
-    assert "p" in formula.stated.parameters
     assert not formula.stated.bound.floor

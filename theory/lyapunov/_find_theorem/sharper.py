@@ -10,7 +10,7 @@ have 2 there, so the limit is ``min(delta, 1/tau)``.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 
 import numpy as np
@@ -18,15 +18,15 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._find_theorem.floor_law import conjecture
+from verify_rates.theory.lyapunov._find_theorem.floor_law import GUESS_AT_START, FloorTerm, Part, conjecture
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, with_roots
-from verify_rates.theory.lyapunov._find_theorem.sketch import HETEROGENEITY
+from verify_rates.theory.lyapunov._find_theorem.sketch import HETEROGENEITY, MU
 from verify_rates.theory.lyapunov._find_theorem.step_law import Steps, in_halves, rays
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.script import SAMPLES
 
-SHARE_OF_TIME = 0.4  # of what is left
+SHARE_OF_TIME = 0.5  # of what is left
 MOST_VARIABLES = 3  # besides the step size
 MOST_LIMITS = 2  # besides that in L alone
 HELP = (0, -1, -2)  # halves: the powers of mu and 1/n in a term of 1/gamma
@@ -79,19 +79,45 @@ def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
     return (constant, *limits) if all(min(one) < 0 for one in chosen) else tuple(limits)
 
 
+def _choices_of_terms(finding: Finding, limits: Sequence[sp.Expr]) -> Iterator[Sequence[FloorTerm]]:
+    """Those that were fitted may fail for longer steps.  So next the start gets the plain ``gamma^2/share^2``.
+
+    A limit in mu gains a power of the condition number, which is worth the plain floor ``gamma sigma2/mu`` too.
+    """
+    yield finding.terms
+    count = len(finding.sketch.scaled)
+    of_floor = [term for term in finding.terms if term.part.in_floor]
+    of_start = [term for term in finding.terms if not term.part.in_floor]
+    plain_start = [_plain(part, (2, *[-2] * count)) for part in dict.fromkeys(term.part for term in of_start)]
+    if [term.exponents for term in plain_start] != [term.exponents for term in of_start]:
+        yield [*of_floor, *plain_start]
+    if of_floor and sp.Tuple(*limits).has(MU):
+        parts = dict.fromkeys(term.part._replace(over_n=False) for term in of_floor)
+        yield [*(_plain(part, (1, *[0] * count)) for part in parts), *plain_start]
+
+
+def _plain(part: Part, exponents: tuple[int, ...]) -> FloorTerm:
+    return FloorTerm(part, exponents, GUESS_AT_START, GUESS_AT_START)
+
+
 def sharper(finding: Finding, clock: Clock) -> Finding:
-    """A theorem with the same terms on a larger region, if one is proved in time.  Otherwise the given one."""
+    """A theorem on a larger region, if one is proved in time.  Otherwise the given one."""
     helpers = _helpers(finding)
     hard = sum(map(bool, finding.law.exponents.values()))
     if not hard or hard + len(helpers) < 2 or len(finding.sketch.scaled) + len(helpers) > MOST_VARIABLES:
         return finding
-    with suppress(NoProof, OutOfTime, Unsupported):
-        clock.report("searching for a longer step")
+    clock.report("searching for a longer step")
+    try:
         with time_limit(SHARE_OF_TIME * clock.left):
             limits = _limits(finding, helpers)
-        sketch = with_roots(finding.sketch, limits)
-        wider = Finding(sketch, finding.law, finding.terms, conjecture(sketch, limits, finding.terms), "")
-        wider = decided(wider, clock, SHARE_OF_TIME)
-        if wider.certificate:
-            return wider
+    except (NoProof, OutOfTime, Unsupported):
+        return finding
+    sketch = with_roots(finding.sketch, limits)
+    choices = list(_choices_of_terms(finding, limits))
+    for number, terms in enumerate(choices):
+        with suppress(NoProof, Unsupported):
+            wider = Finding(sketch, finding.law, terms, conjecture(sketch, limits, terms), "")
+            wider = decided(wider, clock, SHARE_OF_TIME / (len(choices) - number))
+            if wider.certificate:
+                return wider
     return finding
