@@ -55,6 +55,8 @@ def assert_prints_its_certificate(formula):
     point |= {"k": sp.Integer(5), "L": sp.Rational(7, 3), "D": point.get("F0", point.get("D"))}
     if "root_omega" in point:
         point["omega"] = point["root_omega"] ** -2 - 1
+    if "root_n" in point:
+        point["n"] = point["root_n"] ** -2
     bound = certificate["bound"]
     start, floor = (sum(expression(c, point) * point[k] for k, c in bound[part].items()) for part in ("start", "floor"))
     is_last = certificate["take"] == "last"
