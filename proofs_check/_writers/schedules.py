@@ -8,7 +8,6 @@ from typing import cast
 
 import sympy as sp
 
-from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._checker.algebra.formulas import names_in, value_of
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._checker.formats import FORMAT
@@ -19,6 +18,7 @@ from verify_rates.proofs_check._writers.fields import Data
 from verify_rates.proofs_check._writers.stating import expression, formula
 from verify_rates.proofs_check._writers.theorems import bases_of
 from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.proofs_check.retracing import UNREADABLE
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
@@ -103,7 +103,7 @@ def confirm_schedule(certificate: Data, method: str | Method | None = None) -> s
         first = about["hyper"] | {name: str(Fraction(value)) for name, value in at_step(schedules, 0).items()}
         question = _rate_fields._question(certificate | {"about": about | {"hyper": first}}, method, None)
         traced = _stated(scheduled_round(question, schedules, Fraction(certificate["shift"])))
-    except (Refused, UsageError, Unsupported, ValueError, TypeError, ArithmeticError) as error:
+    except UNREADABLE as error:
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name in (*traced, "coins"):
         if certificate.get(name) != traced.get(name):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of
 from verify_rates.proofs_check._checker.check import check_rate, unproved
@@ -25,6 +24,7 @@ from verify_rates.proofs_check._writers.stating import (
     without_roots,
 )
 from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.proofs_check.retracing import UNREADABLE
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
 from verify_rates.theory.lyapunov._prove_theorem.pieces import Division, Exchange
@@ -69,7 +69,7 @@ def require_subject(certificate: Data, statement: Callable[[], RateStatement]) -
     try:
         traced = stated(statement())
         own, again = (_read(fields, certificate) for fields in (migrated(certificate), traced))
-    except (Refused, UsageError, Unsupported, ValueError, TypeError, ArithmeticError, LookupError) as error:
+    except UNREADABLE as error:
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name, value in again.items():
         if own[name] != value:

@@ -9,6 +9,7 @@ from verify_rates.proofs_check._checker.check import accepted, unproved
 from verify_rates.proofs_check._checker.formats import FORMAT
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS
 from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.proofs_check.rates import certify_rate, confirm_rate
 
 
 def vector(mean, deviation=None):
@@ -83,7 +84,8 @@ SUMMED = {
     "corners": ([("problem", "functions", "strongly_convex")], "smooth class"),
     "too small a share": ([("summed", 1, "24/25")], "1 - 1/H or more"),
     "half a step": ([("summed", 0, "5/2")], "summed has H"),
-    "too many digits": ([("summed", ["1000000", "1"])], "too many digits"),
+    "too many digits": ([("summed", ["100000", "1"])], "too many digits"),
+    "too many steps": ([("summed", ["10000000", "1"])], "at most 1,000,000 steps"),
     "two calls": ([("steps", 0, "calls", [ASK, ASK])], "one gradient"),
     "another last gradient": ([("steps", 1, "calls", 0, 1, own({2: "1"}))], "one gradient"),
     "a pair of gradients": ([("steps", 1, "calls", [ASK, ["same_grad", own({2: "1"})]])], "two points"),
@@ -254,3 +256,11 @@ def test_a_negative_constant_does_not_make_a_bound_negative():
     assert accepted(sealed(fields)).floor == {"1": "0"}
     with pytest.raises(Refused, match="larger offset"):
         accepted(sealed(fields, ("bound", "offset", "-1")))
+
+
+@pytest.mark.parametrize("hyper", [{"gamma": "1/1000"}, {"gamma": [[]], "H": 40}])
+def test_a_method_that_cannot_be_traced_again_is_refused(hyper):
+    made = certify_rate("local_sgd", {"gamma": 0.001, "H": 40}, functions="smooth", sigma2=1, zeta2_sup=1, n=4)
+    made["about"]["hyper"] = hyper
+    with pytest.raises(Refused, match="cannot be traced again"):
+        confirm_rate(made | {"sha256": seal(made)})

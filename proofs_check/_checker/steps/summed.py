@@ -72,13 +72,14 @@ from verify_rates.proofs_check.checker import _list, _need, fraction
 
 LOOP = 8
 MAX_H = 10**6
-MAX_BITS = 400_000  # of r^H
+MAX_BITS = 100_000  # of r^H; a check takes seconds, and its time grows like their square
 
 
 def summed_round(data: dict, problem: Problem, steps: Sequence[Script]) -> Summed:
     """The round of a certificate with "summed": H, and the share."""
     H, share = (fraction(number, "summed") for number in _list(data["summed"], "summed", 2))
-    _need(H.denominator == 1 and 1 <= H <= MAX_H and share >= 1 - 1 / H, "summed has H, and 1 - 1/H or more")  # share
+    _need(H <= MAX_H, f"a summed round has at most {MAX_H:,} steps")
+    _need(H.denominator == 1 and H >= 1 and share >= 1 - 1 / H, "summed has H, and 1 - 1/H or more")  # share
     are_equal = len(steps) == 2 and data.keys().isdisjoint({"coins", "choices", "first", "initial"})  # equal rounds
     _need(are_equal, "summed rounds are all equal")
     _need(problem.classes[OWN].name in SMOOTH, "summed rounds need a smooth class")  # smooth
