@@ -63,14 +63,12 @@ nav:
   - Guides:
       - compare.md
       - methods.md
-      - claims.md
-      - attacks.md
       - rates.md
+      - letters.md
+      - claims.md
       - federated.md
       - schedules.md
       - nonlinear.md
-      - letters.md
-      - latex.md
       - worst_cases.md
       - runs.md
       - sums.md
@@ -102,10 +100,6 @@ nav:
       - api.md
       - commands.md
       - catalogue.md
-      - engines.md
-      - judging.md
-      - theorem_format.md
-      - accuracy.md
       - contributing.md
   - Findings:
       - complexities.md
@@ -113,5 +107,6 @@ nav:
       - results.md
       - papers.md
       - exact_tables.md
+      - outer.md
       - faults.md
       - benchmarks.md

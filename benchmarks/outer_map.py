@@ -1,4 +1,4 @@
-"""Computes the tables and the figure of outer settings in docs/planner.md, in some minutes.
+"""Computes the tables and the figure of outer settings in docs/outer.md, in some minutes.
 
 Every factor is checked in fractions.
 """
@@ -21,7 +21,7 @@ import verify_rates as vr
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.lyapunov.contraction import quick_rate
 
-PAGE = Path(__file__).parents[1] / "docs" / "planner.md"
+PAGE = Path(__file__).parents[1] / "docs" / "outer.md"
 Pair = tuple[float, float]  # outer rate and momentum
 NAMED = [(0.7, 0.9), (1.0, 0.0), (0.7, 0.5)]
 LONG_GRID = [(rate / 5, momentum / 10) for rate in range(1, 16) for momentum in range(10)]

@@ -150,7 +150,8 @@ def test_the_commands_of_the_readme_run_in_an_empty_folder(line, shown, tmp_path
 
 def test_the_claims_of_the_manual_have_the_verdicts_it_tells():
     space = {}
-    exec(block("python", (ROOT / "docs" / "claims.md").read_text(encoding="utf-8")), space)
+    page = (ROOT / "docs" / "claims.md").read_text(encoding="utf-8")
+    exec(block("python", page.partition("## A claim at listed points")[2]), space)
     good, bad = space["report"].results
     assert (good.verdict, bad.verdict) == (Verdict.CERTIFIED, Verdict.REFUTED)
     assert [(round(c.lower, 4), round(c.bound, 4)) for c in bad.checks] == [(0.0766, 0.0556), (0.0421, 0.0294)]

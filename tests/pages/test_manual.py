@@ -58,7 +58,8 @@ def test_a_program_of_a_guide_runs(program, capsys):
 
 @pytest.mark.slow
 def test_the_claims_have_the_verdicts_that_the_guide_tells():
-    local_steps, gossip = map(run, programs(PAGES["claims"]))
+    printed, local_steps, gossip = map(run, programs(PAGES["claims"])[:3])
+    assert "sampled" in printed["as_printed"].bound
     assert [result.verdict for result in local_steps["report"].results] == [Verdict.CERTIFIED, Verdict.REFUTED]
     assert vr.check([gossip["mixes"]]).results[0].verdict in (Verdict.CERTIFIED, Verdict.HOLDS)
 
@@ -73,7 +74,7 @@ def test_the_citation_names_this_version():
 
 
 def test_the_reference_names_this_version():
-    assert f"| this one | {vr.__version__} |" in PAGES["reference"]
+    assert f"This is version {vr.__version__}." in PAGES["reference"]
 
 
 @pytest.mark.slow
