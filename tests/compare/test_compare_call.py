@@ -79,7 +79,7 @@ def test_a_wrong_claim_exits_with_1_and_names_the_exponent(one_probe):
 @pytest.mark.slow
 def test_a_method_without_a_bound_runs_alone_and_passes_no_test(one_probe):
     result = vr.compare("adam", **SMALL)
-    assert result.verdict == "untested" and "adam has runs alone" in str(result)
+    assert result.verdict == "inconclusive" and "adam has runs alone" in str(result)
     assert all(math.isfinite(point.tuned) for point in result.studies[0].points)
     with pytest.raises(AssertionError, match="runs alone"):
         result.assert_agrees()
@@ -117,6 +117,19 @@ def test_the_command_writes_figures_data_and_theorems(one_probe):
     assert r"\text{gd:}" in Path("theorems.tex").read_text()
 
 
+@pytest.mark.slow
+def test_a_theorem_for_unbiased_compressors_says_so(one_probe):
+    result = vr.compare("diana", **SMALL, delta=0.5)
+    assert "unbiased compressors" in result.latex() and "(1 - \\delta)" not in result.latex()
+    assert "scaled rand-k" in str(result)
+
+
+@pytest.mark.slow
+def test_a_claim_that_does_not_apply_to_the_problem_says_why(one_probe):
+    result = vr.compare(claim="proved.gd", **SMALL)
+    assert "needs sigma2 = 0" in str(result) and "never" not in str(result)
+
+
 @pytest.mark.exhaustive
 def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
     monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path)
@@ -135,6 +148,7 @@ def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
         ("gd --latency 1ms:1GB:5", "write a time in"),
         ("gd --bandwidth 1ms:1s:5", "1Gbit/s"),
         ("gd --latency 1ms:1s:3 --bandwidth 1Gbit/s,2Gbit/s", "both ranges"),
+        ("gd --latency 0", "must be above 0"),
         ("gd --latency 1,5ms", "decimals with a point"),
         ("ef_sgd --delta 0.1:2:3", "at most 1"),
         ("gd gamma=0.1", "inside its method"),

@@ -1,11 +1,15 @@
 """The verdict of ``compare`` finds planted faults, and raises no alarm on true laws."""
 
 import math
+from contextlib import suppress
+from dataclasses import replace
 
 import numpy as np
 import pytest
+import sympy as sp
 from planted import FAULTS, TRUE, UNSEEN, Planted
 
+import verify_rates as vr
 from verify_rates._compare import exponents, question
 from verify_rates._compare.curves import Curve, running_mean
 from verify_rates._compare.judge import Judge
@@ -16,6 +20,9 @@ from verify_rates._compare.study import Plan, Studying
 from verify_rates._compare.testbeds import Testbed
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._seconds.claimed import law_of_claim
+from verify_rates.theory._seconds.law import Law
+from verify_rates.theory.claims import claims
 
 NETWORK = {"compute": "10ms", "size": "50MB"}
 
@@ -31,9 +38,9 @@ def studied(planted, seed=0):
 def probed(planted, letter, monkeypatch):
     """Only the exponent in one letter."""
     monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.letter == letter][:1])
-    law = planted.law()
+    law = planted if isinstance(planted, Law) else planted.law()
     judge = Judge(Runner(law.method, law.measure, law.take), law, {})
-    (exponent,) = exponents.exponents(judge, planted.convex, drifts=True)
+    (exponent,) = exponents.exponents(judge, convex=True, drifts=True)
     return exponent, judge.objections
 
 
@@ -86,6 +93,51 @@ def test_a_cautious_law_is_no_fault(monkeypatch):
 def test_a_law_that_is_flat_only_at_first_is_no_fault(monkeypatch):
     exponent, objections = probed(Planted("dd_ef_sgd", [("L*tau", "L*(tau + 64)")]), "tau", monkeypatch)
     assert exponent.near < 0.3 < 0.8 < exponent.measured and objections == []
+
+
+@pytest.mark.slow
+def test_a_loose_term_that_hides_a_letter_is_no_fault(monkeypatch):
+    loose = Planted("local_sgd", [("3.3*gamma*sigma2", "20*gamma*zeta2_star/mu + 3.3*gamma*sigma2")])
+    exponent, objections = probed(loose, "H", monkeypatch)
+    assert max(exponent.near, exponent.bound) < 0.5 < 0.9 < exponent.measured and objections == []
+
+
+@pytest.mark.slow
+def test_local_steps_are_tested_where_the_workers_must_be_equal(monkeypatch):
+    wrong = Law.from_text(
+        "local_sgd", "D*(1 - gamma*mu)**(k*H**2)", "1/(4*L)", conditions=(sp.Eq(sp.Symbol("zeta2_sup"), 0),)
+    )
+    _, objections = probed(wrong, "H", monkeypatch)
+    assert "times the bound on the hard function, with H=8" in objections[0]
+
+
+@pytest.mark.slow
+def test_unknown_constants_do_not_save_a_step_that_diverges(monkeypatch):
+    law = replace(FAULTS["code keeps the error twice"].law(), has_constants=False)
+    exponent, objections = probed(law, "1/delta", monkeypatch)
+    assert exponent.growth is Growth.UNREACHED and "diverge on the hard function at every step size" in objections[0]
+
+
+@pytest.mark.slow
+def test_a_bound_without_mu_has_the_exponent_of_gradient_descent(monkeypatch):
+    exponent, objections = probed(law_of_claim(claims()["rates.1"]), "L/mu", monkeypatch)
+    assert exponent.growth is Growth.AGREES and objections == []
+
+
+@pytest.mark.exhaustive
+def test_no_true_claim_of_the_catalogue_is_contradicted():
+    verdicts = {}
+    for claim in claims().values():
+        with suppress(vr.Unsupported, vr.UsageError):
+            if claim.expect == "holds" and law_of_claim(claim):
+                verdicts[claim.id] = vr.compare(claim=claim, latency="100ms").verdict
+    assert len(verdicts) >= 12 and [name for name, verdict in verdicts.items() if verdict == "disagrees"] == []
+
+
+@pytest.mark.slow
+def test_a_bound_on_an_averaged_iterate_is_refused():
+    with pytest.raises(vr.Unsupported, match="average iterate"):
+        vr.compare(claim="khaled_2020.thm5", problem="hard")
 
 
 @pytest.mark.slow

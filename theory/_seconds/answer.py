@@ -129,11 +129,6 @@ class InSeconds(Plain):
         """The order alone, without dollars."""
         return self._wording.formula(latex=True)
 
-    @property
-    def abbreviations_in_latex(self) -> dict[str, str]:
-        """The meaning of the short letters of that order."""
-        return self._wording.abbreviations(latex=True)
-
     def latex(self) -> Latex:
         """A paragraph for a paper, to follow the theorem."""
         return Latex.of(self._wording.blocks())

@@ -11,13 +11,15 @@ import sympy as sp
 from verify_rates._compare.kept import Kept
 from verify_rates._compare.question import Entry
 from verify_rates._compare.result import Statement
-from verify_rates._compare.runner import MEASURES, Promise, Runner, Settings, error_in_words, hyper_of, lag_of
+from verify_rates._compare.runner import MEASURES, TAKES, Promise, Runner, Settings, error_in_words, hyper_of, lag_of
 from verify_rates._compare.testbeds import Testbed
+from verify_rates._compare.words import condition_in_words
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.guaranteed._laws import law_for
 from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, class_of
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.topologies import get_topology
+from verify_rates.support._progress import shown
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import Law
 from verify_rates.theory._seconds.network import Network
@@ -28,8 +30,10 @@ from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
 from verify_rates.theory.lyapunov.rate import rate
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
-UNDERSTOOD = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= omega"}
+UNDERSTOOD = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= -1 + 1/delta"}
+MEANS = {"mean": " over the starts of the rounds", "mean_of_steps": " over the steps"}
 TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no step size is searched
+BOUNDED_STEPS = NONLINEAR_WORDS - {"operate"}
 BEYOND_LETTERS = {"topology": "gossip", "sampled": "sampled workers"}  # arguments of runs
 
 
@@ -51,6 +55,10 @@ def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: floa
     measure = getattr(law.measure, "__name__", law.measure)
     if measure not in MEASURES or MEASURES[measure].first not in bed.values:
         raise Unsupported(f"its bound is on {measure}, and compare measures a distance, a gap or a gradient")
+    if law.take not in TAKES:
+        raise Unsupported(
+            f"the bound of {entry.label} is on its {law.take.replace('_', ' ')}, which compare does not follow"
+        )
     known = {*bed.values, *entry.settings, *entry.method.hyper._fields}
     for letter in sorted(set(law.letters) - known):
         raise Unsupported(f"its bound needs {letter}, which has no finite value on {bed.problem.name}")
@@ -60,6 +68,7 @@ def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: floa
 def _searched(entry: Entry, kind: str, seconds: float | None, kept: Kept) -> Law:
     """The certificate that a search finds is kept, and checked when it is read.  A failure is kept as its reason."""
 
+    @shown("compare")  # its best answer so far leaves the bar with it
     def search() -> dict[str, object] | str:
         try:
             theorem = law_for(entry.method, kind, entry.hyper, seconds=seconds).theorem
@@ -80,14 +89,14 @@ def statement_of(law: Law, network: Network) -> Statement:
     """The law and its order in seconds, as text and as LaTeX."""
     in_seconds = InSeconds(law, network)
     try:
-        order = in_seconds.formula_in_latex
-        letters = [f"{name} = {value}" for name, value in in_seconds.abbreviations_in_latex.items() if name != "N"]
+        order, remarks = in_seconds.formula_in_latex, in_seconds.latex().blocks[-1].latex()
     except Unsupported:
-        order, letters = "", []
+        order, remarks = "", ""
     bound, bound_latex = (_bound(law, latex) for latex in (False, True))
     region, region_latex = (_region(law, latex) for latex in (False, True))
-    quantity = error_in_words(law.measure, law.take)
-    return Statement(quantity, bound, region, str(in_seconds), bound_latex, region_latex, order, letters)
+    quantity = error_in_words(law.measure, law.take) + MEANS.get(law.take, "")
+    compressor = "unbiased" if law.unbiased else "contractive" if "delta" in law.settings else ""
+    return Statement(quantity, compressor, bound, region, str(in_seconds), bound_latex, region_latex, order, remarks)
 
 
 def _written(formula: sp.Basic, latex: bool) -> str:
@@ -111,15 +120,17 @@ def _region(law: Law, latex: bool) -> list[str]:
     limit = law.theorem.bound.limit(latex) if law.theorem and is_as_stated else _written(law.limit, latex)
     conditions = [condition for condition in law.conditions if str(condition) not in UNDERSTOOD]
     if law.first != 1:
-        conditions.append(sp.Ge(sp.Symbol("k"), law.first, evaluate=False))
+        firsts = [first for first in sp.Max.make_args(law.first) if first != 1]
+        conditions += [sp.Ge(sp.Symbol("k"), first, evaluate=False) for first in firsts]
     conditions += [sp.Eq(sp.Symbol(name), value, evaluate=False) for name, value in law.hyper.items()]
-    texts = [f"{one.lhs} = {one.rhs}" if one.is_Equality and not latex else _written(one, latex) for one in conditions]
+    texts = [_written(one, latex) if latex else condition_in_words(one) for one in conditions]
     return [rf"\gamma \le {limit}" if latex else f"gamma <= {limit}", *texts]
 
 
 def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float, at: Promise | None) -> Promise:
     """What ``rate`` proves at the testbed's numbers: at its best step size, or made for the run ``at``."""
 
+    @shown("compare")
     def proved() -> list[float]:
         hyper = hyper_of(settings)
         gamma = at.gamma if at else TRIAL_STEP / (bed.values.get("L", 1.0) * lag_of(settings))

@@ -18,7 +18,7 @@ from verify_rates._compare.question import Amount, Axis, Entry, MethodSpec, Rang
 from verify_rates._compare.result import Study
 from verify_rates._compare.study import Plan, study
 from verify_rates._compare.testbeds import Testbed, described
-from verify_rates._compare.words import value_in_words
+from verify_rates._compare.words import counted, value_in_words
 from verify_rates.arguments import userfile
 from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
 from verify_rates.checks.reports.store import self_contained
@@ -107,7 +107,7 @@ def compare(
     )
     tasks = [_task(entry, bed, plan) for bed, entry in itertools.product(beds, entries)]
     studies = _studies(tasks, whole(jobs, "jobs"), scheduler)
-    return Comparison(plan.axis.name, plan.axis.values, _network_in_words(plan, beds), studies)
+    return Comparison(plan.axis.name, plan.axis.values, _network_in_words(plan, entries, beds), studies)
 
 
 def _with_whole_entries(axis: Axis, entries: list[Entry], beds: list[Testbed]) -> Axis:
@@ -125,9 +125,11 @@ def _with_whole_entries(axis: Axis, entries: list[Entry], beds: list[Testbed]) -
     return replace(axis, values=sorted({round(share * smallest.d) / smallest.d for share in axis.values}))
 
 
-def _network_in_words(plan: Plan, beds: list[Testbed]) -> str:
+def _network_in_words(plan: Plan, entries: list[Entry], beds: list[Testbed]) -> str:
     network = plan.network
-    parts = [f"{' or '.join(str(n) for n in sorted({bed.problem.n for bed in beds}))} workers"]
+    parts = [" or ".join(counted(n, "worker") for n in sorted({bed.problem.n for bed in beds}))]
+    parts += [f"gossip on the graph {plan.runs['topology']}"] if any("gossip" in e.words for e in entries) else []
+    parts += [f"{plan.runs['sampled']} of them sampled"] if "sampled" in plan.runs else []
     parts += [f"{name} {value_in_words(name, value)}" for name, value in plan.axis.fixed.items()]
     parts.append(f"{value_in_words('latency', units.seconds(network['compute'], 'compute'))} a gradient")
     parts.append(f"{units.with_prefix(units.size_bytes(network['size'], 'size'), 'B')} a vector")

@@ -45,7 +45,7 @@ class Comparison(Plain):
 
     @property
     def verdict(self) -> str:
-        """One of "consistent", "disagrees" and "untested".  The first is no proof."""
+        """One of "consistent", "disagrees" and "inconclusive".  The first is no proof."""
         return text.verdict(self.studies)
 
     @property
@@ -62,7 +62,7 @@ class Comparison(Plain):
         """For a test file: AssertionError unless every method was tested against a bound, and agrees with it."""
         __tracebackhide__ = True
         untested = {study.method for study in self.studies} - {s.method for s in self.studies if s.is_tested}
-        if self.objections or untested:
+        if not self.ok or untested:
             raise AssertionError("\n".join(text.head(self.studies)))
 
     def __str__(self) -> str:

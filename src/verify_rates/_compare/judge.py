@@ -7,10 +7,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 import numpy as np
+import sympy as sp
 
 from verify_rates._compare.runner import Promise, Runner, Settings
 from verify_rates._compare.testbeds import Testbed
-from verify_rates._compare.words import settings_in_words
+from verify_rates._compare.words import condition_in_words, settings_in_words
 from verify_rates.theory._seconds.law import Law
 
 
@@ -21,13 +22,13 @@ class Judge:
     Attributes
     ----------
     hyper : what the user has fixed.
-    tested : the runs that were held against the bound.
+    tested : the runs that were held against the bound, each with the name of its problem.
     """
 
     runner: Runner
     law: Law | None
     hyper: Mapping[str, float]
-    tested: set[str] = field(default_factory=set)
+    tested: dict[str, str] = field(default_factory=dict)
     objections: list[str] = field(default_factory=list)
     _is_exceeded: bool = False
 
@@ -53,13 +54,31 @@ class Judge:
         steps = self.runner.as_promised(bed, settings, eps, promise)
         if math.isnan(steps) or (self.law and not self.law.has_constants):
             return steps
-        self.tested.add(str([bed.identity, settings]))
+        self.tested[str([bed.identity, settings])] = bed.problem.name
         if steps > promise.steps and not self._is_exceeded:
             multiple = self.runner.excess(bed, settings, eps, promise)
             if multiple:
                 self._is_exceeded = True
                 self.objections.append(_above(bed, settings, promise, multiple))
         return steps
+
+    def diverges(self, settings: Settings, shortest: float) -> None:
+        """No constant saves a bound from runs that diverge at every step size."""
+        if not self._is_exceeded:
+            self._is_exceeded = True
+            chosen = f", with {settings_in_words(settings)}" if settings else ""
+            self.objections.append(
+                f"runs diverge on the hard function at every step size down to {shortest:.1g}{chosen}"
+            )
+
+    def unmet(self, values: Mapping[str, float]) -> list[str]:
+        """The bound's conditions that these constants violate."""
+        assert self.law is not None
+        letters = self.letters(values, {})
+        known = {name: value for name, value in letters.items() if name not in self.law.settings}
+        conditions = self.law.conditions
+        numbers = {one: known[str(one)] for each in conditions for one in each.free_symbols if str(one) in known}
+        return [condition_in_words(each) for each in conditions if each.subs(numbers) is sp.false]
 
 
 def _above(bed: Testbed, settings: Settings, promise: Promise, multiple: float) -> str:

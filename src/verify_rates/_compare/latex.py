@@ -8,15 +8,28 @@ from verify_rates._compare.result import Basis, Statement, Study
 from verify_rates._compare.text import kind
 from verify_rates.errors import Unsupported
 from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, width
-from verify_rates.theory.typeset.text import Block, Display, Latex, NewParagraph, Paragraph, Verbatim, text_in_latex
+from verify_rates.theory.typeset.text import (
+    Block,
+    Display,
+    Items,
+    Latex,
+    NewParagraph,
+    Paragraph,
+    Verbatim,
+    text_in_latex,
+)
 
 ASSUMED = (
     r"Each of the $n$ workers has an $L$-smooth function, which may be $\mu$-strongly convex. "
-    r"Its gradients are unbiased, with a variance of at most $\sigma^2$. "
-    r"The workers' gradients differ from their mean by at most $\zeta^2$ in mean square, and by $\zeta_\star^2$ at the "
-    r"minimiser. $D$ is the first squared distance, and $F_0$ the first gap. A round has $H$ steps, an average arrives "
-    r"$\tau$ rounds late, and a compressor has a squared relative error of at most $1 - \delta$."
+    r"Its gradients are unbiased and independent given the past, with a variance of at most $\sigma^2$. "
+    r"The workers' gradients differ from their mean by at most $\zeta^2$ in mean square, "
+    r"and by $\zeta_\star^2$ at the minimiser. $D$ is the first squared distance, and $F_0$ the first gap; "
+    r"all memories start at 0. A round has $H$ steps, and an average arrives $\tau$ rounds late."
 )
+COMPRESSORS = {
+    "contractive": r" needs $\mathbb E\|C(v) - v\|^2 \le (1 - \delta) \|v\|^2$ of its compressor.",
+    "unbiased": r" needs independent, unbiased compressors with $\mathbb E\|C(v) - v\|^2 \le (1/\delta - 1) \|v\|^2$.",
+}
 COSTS = (
     r"Here $T_{\mathrm{comp}}$ is the time of a gradient. $T_{\mathrm{lat}}$ and $T_{\mathrm{bw}}$ are the latency and "
     r"the transfers of a round, the latter divided by the share that is sent."
@@ -47,6 +60,9 @@ def _bounds(functions: str, quantity: str, group: dict[str, Statement]) -> Itera
     yield _display({name: statement.bound_latex for name, statement in group.items()})
     yield Paragraph("in expectation, under these conditions:")
     yield _display({name: r",\quad ".join(statement.region_latex) for name, statement in group.items()})
+    for name, statement in group.items():
+        if statement.compressor:
+            yield Paragraph("The bound of ", Verbatim(name), COMPRESSORS[statement.compressor])
 
 
 def _seconds(group: dict[str, Statement]) -> Iterator[Block]:
@@ -55,8 +71,8 @@ def _seconds(group: dict[str, Statement]) -> Iterator[Block]:
         return
     yield Paragraph(r"With the best step size and settings, the seconds to the accuracy $\epsilon$ are")
     yield _display(orders)
-    letters = dict.fromkeys(letter for statement in group.values() for letter in statement.letters_latex)
-    yield Paragraph(COSTS + (f" Further, {', '.join(f'${letter}$' for letter in letters)}." if letters else ""))
+    yield Paragraph(COSTS)
+    yield Items([Paragraph(Verbatim(name), ": ", group[name].remarks_latex) for name in orders])
 
 
 def _display(formulas: dict[str, str]) -> Display:

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
+from typing import get_type_hints
 
 import numpy as np
 
@@ -132,6 +133,11 @@ def _method(spec: MethodSpec) -> tuple[Method, dict[str, float]]:
         raise UsageError(
             f"delta is both the compressor's share and a parameter of {method.name}; rename the parameter."
         )
+    for name in ("H", "tau"):
+        if get_type_hints(method.hyper).get(name, int) is not int:
+            raise UsageError(
+                f"compare takes {name} for a count of steps; make it an int of {method.name}, or rename it."
+            )
     if "gamma" in hyper:
         raise UsageError(f"compare chooses gamma itself; leave it out of {method.name}.")
     numbers = {name: _number(value, name) for name, value in hyper.items()}

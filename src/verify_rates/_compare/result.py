@@ -14,6 +14,8 @@ class Growth(StrEnum):
     FLATTER = "flatter"  # the theorem may be loose, or the function not hard enough
     STEEPER = "steeper"  # the only one that speaks against the theorem
     UNCLEAR = "unclear"
+    SILENT = "no bound"  # the bound does not apply there, or promises nothing
+    UNREACHED = "not reached"  # by any run
 
 
 class Basis(StrEnum):
@@ -76,6 +78,10 @@ class Exponent:
     growth: Growth
 
     @property
+    def is_measured(self) -> bool:
+        return self.growth not in (Growth.SILENT, Growth.UNREACHED)
+
+    @property
     def name(self) -> str:
         return f"{self.letter} with {self.obstacle}" if self.obstacle else self.letter
 
@@ -105,16 +111,23 @@ class Gap:
 
 @dataclass(frozen=True)
 class Statement:
-    """A bound in letters on a quantity.  ``seconds`` has its order in seconds; ``letters_latex`` are those of it."""
+    """A bound in letters on a quantity.
+
+    Attributes
+    ----------
+    compressor : "contractive", "unbiased", or empty if the method has none.
+    seconds : the order in seconds, with its regimes.  In LaTeX, ``remarks_latex`` has all but the order.
+    """
 
     quantity: str
+    compressor: str
     bound: str
     region: list[str]
     seconds: str
     bound_latex: str
     region_latex: list[str]
     seconds_latex: str
-    letters_latex: list[str]
+    remarks_latex: str
 
 
 @dataclass(frozen=True)
@@ -127,7 +140,8 @@ class Study:
     origin : the claim's id; or why there is no theorem in letters.
     fixed : hyper-parameters that the bound sets to other values than their defaults.
     line : the bound's seconds and regime, also between the points.
-    runs_tested : runs at the bound's step size that were held against it.
+    unmet : conditions of the bound that the problem violates.
+    runs_tested, runs_on_data : runs at the bound's step size that were held against it; all, and those on the data.
     objections : what speaks against the bound.
     """
 
@@ -143,10 +157,18 @@ class Study:
     line: list[tuple[float, float, str]] = field(default_factory=list)
     exponents: list[Exponent] = field(default_factory=list)
     gap: Gap | None = None
+    unmet: list[str] = field(default_factory=list)
     runs_tested: int = 0
+    runs_on_data: int = 0
     objections: list[str] = field(default_factory=list)
 
     @property
+    def is_doubtful(self) -> bool:
+        """Whether some runs never reach the accuracy, and unknown constants leave open whether they should."""
+        return any(exponent.growth is Growth.UNREACHED for exponent in self.exponents) and self.basis is Basis.ORDER
+
+    @property
     def is_tested(self) -> bool:
-        """Whether anything could have spoken against a bound."""
-        return bool(self.runs_tested or any(exponent.growth is not Growth.UNCLEAR for exponent in self.exponents))
+        """Whether anything could have spoken against a bound, and no doubt is left."""
+        is_clear = (exponent.is_measured and exponent.growth is not Growth.UNCLEAR for exponent in self.exponents)
+        return bool(self.runs_tested or any(is_clear)) and not self.is_doubtful

@@ -38,6 +38,7 @@ CAP = 10  # multiple of the bound at which a run is cut for that test; this can 
 ROUNDING = 1e-6  # of a run without randomness
 FRESH = 10**6  # is added to the seed for runs that confirm a finding
 
+TAKES = ("last", "best", "mean", "mean_of_steps")
 Settings = Mapping[str, float]  # the hyper-parameters but gamma, and delta if the method compresses
 
 
@@ -58,11 +59,19 @@ MEASURES = {
 
 
 class Tuned(NamedTuple):
-    """The best step size, its steps (inf if none was found), and the steps with seeds that are drawn again."""
+    """The best step size, its steps, and the steps with seeds that are drawn again.
+
+    If none reaches the accuracy, the steps are inf.  The step size is then the shortest that was tried, if even that
+    diverges, and else NaN.
+    """
 
     gamma: float
     steps: float
     draws: list[float]
+
+    @property
+    def always_diverges(self) -> bool:
+        return math.isinf(self.steps) and not math.isnan(self.gamma)
 
 
 class Promise(NamedTuple):
@@ -214,7 +223,8 @@ class Runner:
 def error_in_words(measure: str | Measure, take: str) -> str:
     """What a bound is on."""
     name = measure if isinstance(measure, str) else measure.__name__
-    return f"the {'mean ' * take.startswith('mean')}{MEASURES[name].words}"
+    kind = "mean " if take.startswith("mean") else "least " if take == "best" else ""
+    return f"the {kind}{MEASURES[name].words}"
 
 
 def hyper_of(settings: Settings) -> dict[str, float]:
@@ -253,7 +263,7 @@ class _Tuning:
         """The step size, its steps, and their draws."""
         place = self._first_that_reaches()
         if math.isinf(self.needed[place]):
-            return [math.nan, math.inf]
+            return [self._gamma(place) if self.curves[place].diverged else math.nan, math.inf]
         strides = [0.5**half for half in range(1, halves + 1)]
         for move in (-1.0, *(sign * stride for stride in strides for sign in (-1, 1))):
             while self._steps(place + move) < GAIN * self.needed[place]:

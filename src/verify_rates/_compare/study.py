@@ -10,7 +10,7 @@ from functools import cached_property
 
 import numpy as np
 
-from verify_rates._compare.bounds import law_of, promise_of_rate, statement_of
+from verify_rates._compare.bounds import BOUNDED_STEPS, law_of, promise_of_rate, statement_of
 from verify_rates._compare.exponents import RANDOM_WORDS, exponents
 from verify_rates._compare.judge import Judge
 from verify_rates._compare.kept import Kept
@@ -130,7 +130,9 @@ class Studying:
             line=self._line(points),
             exponents=grown,
             gap=None if basis is Basis.ORDER else self._gap(points[len(values) // 2]),
+            unmet=self._unmet,
             runs_tested=len(self.judge.tested),
+            runs_on_data=sum(name != "hard" for name in self.judge.tested.values()),
             objections=self.judge.objections,
         )
 
@@ -189,6 +191,10 @@ class Studying:
 
     # --- the bound's side ---
 
+    @cached_property
+    def _unmet(self) -> list[str]:
+        return self.judge.unmet(self._values) if self.law else []
+
     def _best(self, value: float) -> Best:
         assert self.law is not None
         choices = {name: values for name, values in self._choices(value).items() if name in self.law.settings}
@@ -209,6 +215,8 @@ class Studying:
     def _rate(self, settings: Settings, promise: Promise | None = None) -> Promise:
         """``rate`` at numbers, at the promised step size or at its best one."""
         key = str([settings, promise])
+        if self.bed.convex and BOUNDED_STEPS & self.entry.words:
+            self._refusals[key] = "a step of bounded length has no linear rate"
         if key not in self._refusals:
             try:
                 return promise_of_rate(self.runner, self.bed, settings, self.eps, promise)
@@ -224,7 +232,7 @@ class Studying:
             return self._with_rate_alone(self._tuned_point(value, starts))
         best = self._best(value)
         if math.isinf(best.seconds):
-            return replace(self._tuned_point(value, starts), bound=math.inf)
+            return replace(self._tuned_point(value, starts), bound=math.nan if self._unmet else math.inf)
         settings = self.judge.complete(self._values, best.settings)
         promise = Promise(float(best.gamma), float(best.steps))
         point = self._tuned_point(value, [self._own(settings), *starts])
@@ -280,7 +288,8 @@ class Studying:
             best = neighbour
         pace = self._seconds_per_step(value, settings_at(best))
         low, high = np.percentile(tuned(best).draws or [math.nan], [2.5, 97.5]) * pace
-        return Point(value, seconds(best), float(low), float(high), self._own(settings_at(best)), tuned(best).gamma)
+        gamma = tuned(best).gamma if seconds(best) < math.inf else math.nan
+        return Point(value, seconds(best), float(low), float(high), self._own(settings_at(best)), gamma)
 
     def _gap(self, point: Point) -> Gap | None:
         if not all(map(math.isfinite, (point.bound, point.hard, point.tuned))):

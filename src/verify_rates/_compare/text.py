@@ -11,7 +11,7 @@ from itertools import groupby
 from verify_rates._compare.result import Basis, Gap, Growth, Study
 from verify_rates._compare.words import counted, settings_in_words, short, value_in_words
 
-CONSISTENT, DISAGREES, UNTESTED = "consistent", "disagrees", "untested"
+CONSISTENT, DISAGREES, INCONCLUSIVE = "consistent", "disagrees", "inconclusive"
 WIDTH = 116
 BOUNDS = {Basis.THEOREM: "proved", Basis.CLAIM: "claimed", Basis.ORDER: "order", Basis.RATE: "rate"}
 _GROWTHS = {
@@ -20,13 +20,18 @@ _GROWTHS = {
     Growth.FLATTER: "are flatter",
     Growth.UNCLEAR: "are unclear",
 }
+_UNMEASURED = {
+    Growth.SILENT: "its bound promises nothing there",
+    Growth.UNREACHED: "no run on the hard function reaches the accuracy there",
+}
 _ONE = {"agree": "agrees", "are steeper": "is steeper", "are flatter": "is flatter", "are unclear": "is unclear"}
 
 
 def verdict(studies: Sequence[Study]) -> str:
     if any(study.objections for study in studies):
         return DISAGREES
-    return CONSISTENT if any(study.is_tested for study in studies) else UNTESTED
+    is_tested = any(study.is_tested for study in studies)
+    return CONSISTENT if is_tested and not any(study.is_doubtful for study in studies) else INCONCLUSIVE
 
 
 def objections(studies: Sequence[Study]) -> list[str]:
@@ -55,10 +60,13 @@ def first_line(studies: Sequence[Study]) -> str:
     found = verdict(studies)
     if found == DISAGREES:
         return f"disagrees: the runs speak against {counted(sum(bool(s.objections) for s in studies), 'bound')}"
-    if found == UNTESTED:
-        return "untested: no bound could be held against the runs"
+    if any(study.is_doubtful for study in studies):
+        return "inconclusive: some runs never reach the accuracy, and the bound's constants are unknown"
+    if found == INCONCLUSIVE:
+        return "inconclusive: no bound could be held against the runs"
     passed = ["no run lies above its bound"] * any(study.runs_tested for study in studies)
-    passed += ["no exponent is steeper than the bound's"] * any(study.exponents for study in studies)
+    if any(exponent.is_measured for study in studies for exponent in study.exponents):
+        passed.append("no exponent speaks against a bound")
     return f"consistent: {', and '.join(passed)}"
 
 
@@ -66,8 +74,10 @@ def reasons(studies: Sequence[Study]) -> Iterator[str]:
     """Sentences on what was found, what was tested and what was not."""
     yield from (f"{objection}." for objection in objections(studies))
     if runs := sum(study.runs_tested for study in studies):
-        yield f"Tested: {counted(runs, 'setting')} at the bounds' own step sizes, on the data and on a hard function."
-    growths = Counter(exponent.growth for study in studies for exponent in study.exponents)
+        on_data = sum(study.runs_on_data for study in studies)
+        where = f"{on_data} on the data, and {runs - on_data} on a hard function"
+        yield f"Tested: {counted(runs, 'setting')} at the bounds' own step sizes; {where}."
+    growths = Counter(exponent.growth for study in studies for exponent in study.exponents if exponent.is_measured)
     if growths:
         parts = [
             f"{growths[g]} {_ONE[verb] if growths[g] == 1 else verb}" for g, verb in _GROWTHS.items() if growths[g]
@@ -104,8 +114,15 @@ def _limits(study: Study) -> Iterator[str]:
         yield f"{name} has `rate` at numbers, and no exponent is tested: {study.origin}"
     elif study.basis is Basis.RUNS:
         yield f"{name} has runs alone, and nothing is tested: {study.origin}"
-    elif all(math.isinf(point.bound) for point in study.points):
-        yield f"the bound of {name} does not apply, or never reaches this accuracy; only the hard function tests it"
+    if study.unmet:
+        yield f"the bound of {name} needs {', '.join(study.unmet)}, so only the hard function tests it"
+    elif study.statement and all(math.isinf(point.bound) for point in study.points):
+        yield f"the bound of {name} does not promise this accuracy, so only the hard function tests it"
+    for growth, reason in _UNMEASURED.items():
+        if letters := [exponent.name for exponent in study.exponents if exponent.growth is growth]:
+            yield f"no exponent of {name} in {', '.join(letters)} is tested, since {reason}"
+    if study.statement and study.statement.compressor == "unbiased":
+        yield f"{name} runs with scaled rand-k, since its bound needs an unbiased compressor"
     if any(math.isinf(point.tuned) for point in study.points):
         yield f"{name} does not reach the accuracy in runs, at any step size that was tried"
 
@@ -188,7 +205,8 @@ def details(axis: str, study: Study) -> str:
     lines = [f"{study.method}, {study.problem}"]
     if statement := study.statement:
         lines.append(f"  after k rounds, {statement.quantity} is at most {statement.bound}")
-        lines.append(f"  for {', '.join(statement.region)}")
+        compressor = [f"the compressor is {statement.compressor}"] if statement.compressor else []
+        lines.append(f"  if {', '.join([*statement.region, *compressor])}")
         lines.append(textwrap.indent(statement.seconds, "  "))
     cells = [[axis, "limited by", "settings", "tuned settings", "bound", "rate", "hard", "data", "tuned"]]
     for point in study.points:

@@ -5,9 +5,13 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory.letters.units import with_prefix
+
+if TYPE_CHECKING:
+    from sympy import Rel
 
 _PARTS_OF_A_SECOND = (("s", 1.0), ("ms", 1e-3), ("us", 1e-6))
 
@@ -42,6 +46,11 @@ def value_in_words(axis: str, value: float) -> str:
 def settings_in_words(settings: Mapping[str, float]) -> str:
     """As ``delta=0.267 tau=2``."""
     return " ".join(f"{name}={value:{'.0f' if value % 1 == 0 else '.3g'}}" for name, value in settings.items())
+
+
+def condition_in_words(condition: Rel) -> str:
+    """An equation is written with its sign too."""
+    return f"{condition.lhs} = {condition.rhs}" if condition.is_Equality else str(condition)
 
 
 def problem_in_words(problem: Oracle) -> str:

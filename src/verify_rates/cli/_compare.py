@@ -24,7 +24,7 @@ with later():
     from verify_rates._compare import call
     from verify_rates.plots import figures
 
-EXIT_CODES = {"consistent": 0, "disagrees": 1, "untested": 4}
+EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 
 
 @main.command()
@@ -78,7 +78,7 @@ def compare(
     A method may fix its parameters, as 'slowmo(beta=0.5)'. The step size, H, tau and delta are chosen for each network.
     Finished runs are kept, so the same command continues after an interrupt.
 
-    Exits with 1 if the runs disagree with a bound, and with 4 if no bound could be tested.
+    Exits with 1 if the runs disagree with a bound, and with 4 if the verdict is inconclusive.
     """
     load_all(files)
     given = {name: value for name, value in options.items() if value not in (None, ())}

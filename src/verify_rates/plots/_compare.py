@@ -155,7 +155,7 @@ def _seconds(axes: Axes, result: Comparison, study: Study, group: Sequence[Study
     _regimes(axes, study, colour)
     remark = ": disagrees" if study.objections else ": runs alone" if study.basis is Basis.RUNS else ""
     if study.statement and any(other.accuracy != study.accuracy for other in group):
-        remark += f"\n{study.statement.quantity}"
+        remark += f"\n{study.accuracy.partition(' is ')[0]}"
     axes.set_title(_name(study) + remark, color=house.RED if study.objections else colour)
     axes.margins(0.05, 0.12)
     axes.grid(False)
@@ -196,10 +196,10 @@ def _regimes(axes: Axes, study: Study, colour: str) -> None:
 
 
 def _gap_figure(result: Comparison, width: float) -> Figure:
-    groups = [group for group in by_problem(result.studies) if any(s.exponents or s.gap for s in group)]
+    groups = [group for group in by_problem(result.studies) if any(_has_exponents(s) or s.gap for s in group)]
     if not groups:
         raise Unsupported("the figure of exponents and gap: no method has a bound that reaches the accuracy")
-    has_exponents = any(study.exponents for study in result.studies)
+    has_exponents = any(map(_has_exponents, result.studies))
     has_gap = any(study.gap for study in result.studies)
     count = len(groups[0])
     height = max(1.7, 0.6 + LINE_HEIGHT * max(2.2 * count, 3.0 * count * has_exponents))
@@ -225,12 +225,16 @@ def _gap_figure(result: Comparison, width: float) -> Figure:
     return figure
 
 
+def _has_exponents(study: Study) -> bool:
+    return any(exponent.is_measured for exponent in study.exponents)
+
+
 def _exponents(axes: Axes, group: Sequence[Study]) -> None:
     """A column for each letter, and in it the methods side by side."""
-    names = [name for name in LETTERS if any(e.name == name for study in group for e in study.exponents)]
+    names = [name for name in LETTERS if any(e.name == name and e.is_measured for s in group for e in s.exponents)]
     for column, name in enumerate(names):
         found = [(e, colour) for study, colour in zip(group, COLOURS, strict=False) for e in study.exponents]
-        found = [(exponent, colour) for exponent, colour in found if exponent.name == name]
+        found = [(exponent, colour) for exponent, colour in found if exponent.name == name and exponent.is_measured]
         step = 0.8 / max(3, len(group))
         for place, (exponent, colour) in enumerate(found):
             _exponent(axes, column + step * (place - (len(found) - 1) / 2), 0.45 * step, exponent, colour)
