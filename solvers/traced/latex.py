@@ -92,6 +92,7 @@ class Names(NamedTuple):
     kept : the queues that must keep their names.
     has_values : whether all hyper-parameters are fixed, so that the rule need not say for which of them it holds.
     drawn : the number of workers that a mean is over, if these are a sample.
+    renamed : pairs of a hyper-parameter, or n, and the name that a paper has for it.
     """
 
     own: str = "f"
@@ -100,6 +101,12 @@ class Names(NamedTuple):
     kept: tuple[str, ...] = ()
     has_values: bool = False
     drawn: str = ""
+    renamed: tuple[tuple[str, str], ...] = ()
+
+    def symbol_of(self, name: str, usual: str) -> str:
+        """The paper's symbol for a name, or else the usual one."""
+        theirs = dict(self.renamed).get(name)
+        return usual if theirs is None else f"{{{symbol(theirs)}}}"
 
 
 USUAL_NAMES = Names()
@@ -305,7 +312,7 @@ class _Path:
         if op == "field":
             return Term(_indexed(field_symbol(node.value), node.type, "^t"))
         if op in ("h", "t"):
-            return Term(parameter_symbol(node.value) if op == "h" else "t")
+            return Term(self.names.symbol_of(node.value, parameter_symbol(node.value)) if op == "h" else "t")
         if op == "const":
             return _constant(node.value)
         return self._arithmetic(op, *node.args) or self._word(node)
@@ -354,7 +361,9 @@ class _Path:
         if op == "mean" and _pools(self.graph, args[0]):
             return self.terms[args[0]]
         if op == "mean":
-            size, workers = (f"{{{self.names.drawn}}}", rf"{{i \in {DRAWN}}}") if self.names.drawn else ("n", "i")
+            size, workers = self.names.symbol_of("n", "n"), "i"
+            if self.names.drawn:
+                size, workers = f"{{{self.names.drawn}}}", rf"{{i \in {DRAWN}}}"
             summand = self.of(args[0], Binding.PRODUCT)
             return Term(rf"\tfrac1{size} \textstyle\sum_{workers} {summand}", Binding.PRODUCT)
         if op in ("gossip", "push"):
@@ -404,7 +413,8 @@ class _Path:
             kind = self.graph.nodes[source.args[1]].type
             if self.names.any_delays:
                 return Term(rf"\textstyle\sum_{{j \to t}} {_indexed(message.letter, kind, '^j')}", Binding.SUM)
-            return Term(_indexed(message.letter, kind, f"^{{{message.time(TAU)}}}"))
+            time = message.time(self.names.symbol_of("tau", TAU))
+            return Term(_indexed(message.letter, kind, f"^{{{time}}}"))
         queue, newest = map(self.of, source.args)
         if self.graph.nodes[place].value:
             return Term(rf"\operatorname{{oldest}}({queue})")

@@ -59,8 +59,33 @@ def test_a_report_shows_the_letters_of_the_paper():
     left, definition = formula_rows(claim)
     assert r"\frac1{T}\sum_{t<{T}}" in left and r"B_{1} \eta" in left
     assert definition == r"B_{1} &= \frac{L \sigma^{2}}{r}"
-    assert ("N", "workers (n)") in letters_as_typed(claim)
+    assert ("N", "workers (our n)") in letters_as_typed(claim)
     assert formula_rows(replace(claim, bound="F0/N")) == [formula_rows(theorem("F0/N", letters={}, lets={}))[0]]
+
+
+@pytest.mark.slow
+def test_a_letter_has_one_meaning_in_the_whole_report(tmp_path):
+    claim = vr.Claim(
+        "mine.1",
+        "The paper's H is the smoothness, and its K are the local steps.",
+        method="local_sgd",
+        measure="function_gap",
+        letters={"H": "L", "K": "H", "M": "n", "R": "N/H", "eta": "gamma", "B": "sqrt(R2)"},
+        bound="H*B**2/(100*K*R)",
+        setting=vr.Setting(functions="smooth_convex", per_worker=True, shared_minimiser=True),
+        grid=vr.product(H=1, K=3, M=2, N=3, eta=0.5),
+        source="derived",
+    )
+    report = vr.check([claim])
+    words = report["mine.1"].counterexample
+    assert "with eta = 0.5, K = 3." in words
+    assert words.endswith("for H = 1, M = 2, R = 1, B = 1.")
+    assert ("R", "rounds") in letters_as_typed(claim)
+    page = vr.write_html(report, tmp_path / "report.html").read_text(encoding="utf-8")
+    assert "the functions are H-smooth and convex" in page
+    rule = page.partition("The algorithm")[2].partition("Its code")[0]
+    assert all(f"<mi>{letter}</mi>" in rule for letter in "KMη")
+    assert "<mi>H</mi>" not in rule
 
 
 @pytest.mark.parametrize(

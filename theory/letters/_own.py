@@ -104,6 +104,19 @@ def _written_out(text: str, meanings: Mapping[str, str]) -> str:
     return written
 
 
+def renamings(letters: Mapping[str, str]) -> dict[str, str]:
+    """For each of our letters that a paper has changed, the name to show beside the paper's.
+
+    One that the paper uses for something else, and has no name for, is marked as ours.
+
+    >>> renamings({"n": "H", "H": "L"})
+    {'n': 'n_ours', 'H': 'n', 'L': 'H'}
+    """
+    named = {meaning.strip(): name for name, meaning in letters.items() if meaning.strip().isidentifier()}
+    taken = {name: f"{name}_ours" for name in letters if name not in named}
+    return taken | named
+
+
 def with_our_keys(values: Mapping[str, Value], letters: Mapping[str, str]) -> dict[str, Value]:
     """Definitions, a point or a domain, with each of the paper's letters under our name."""
     renamed: dict[str, Value] = {}

@@ -17,8 +17,10 @@ from verify_rates.theory.claims import Setting
 from verify_rates.theory.letters.table import LETTERS
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 
+_CONVEX = Setting("smooth_convex").functions
 _FUNCTIONS = {
     "smooth_strongly_convex": "every worker's function is L-smooth and μ-strongly convex (μ = 0: convex)",
+    _CONVEX: "the functions are L-smooth and convex",
     "smooth": "the functions are L-smooth and bounded below, not necessarily convex",
 }
 _COMPRESSORS = {
@@ -35,9 +37,10 @@ def assumptions(setting: Setting) -> str:
     'the functions are L-smooth and bounded below, not necessarily convex; 10 workers; exact gradients'
     """
     subject = "the function is of the class" if len(setting.terms) == 1 else "the problem is the sum"
+    constants = "L is that" if setting.functions == _CONVEX else "L and μ are those"
     told = [
         _FUNCTIONS.get(setting.functions, f"{subject} {setting.functions.replace('_', ' ')}"),
-        "L and μ are those of every worker's function, not of the average" if setting.per_worker else "",
+        f"{constants} of every worker's function, not of the average" if setting.per_worker else "",
         "any number of workers" if setting.n == "any" else f"{setting.n} worker{'' if setting.n == 1 else 's'}",
         _COMPRESSORS.get(setting.compressor, ""),
         "all workers' functions have a common minimiser" if setting.shared_minimiser else "",

@@ -17,7 +17,7 @@ from verify_rates.pages.words import number, prose, tex
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.graph import Untraceable
-from verify_rates.solvers.traced.latex import Rule, update_rule
+from verify_rates.solvers.traced.latex import USUAL_NAMES, Names, Rule, update_rule
 from verify_rates.solvers.words import RUNS_IT
 from verify_rates.theory.letters.table import LETTERS
 from verify_rates.theory.quadratic.transfer import quadratic
@@ -80,12 +80,12 @@ def code_of(m: Method) -> str:
     return "\n\n\n".join(source_of(f).rstrip() for f in (*helpers, m.step))
 
 
-def rule_of(m: Method, noisy: bool = False) -> Rule | None:
+def rule_of(m: Method, noisy: bool = False, names: Names = USUAL_NAMES) -> Rule | None:
     """The update rule for all hyper-parameters, or else for typical ones; None if the trace does not show it."""
     h = m.hypers(**_at(m)[0])
     for moving in ([name for name in h._fields if name != "tau"], []):
         with suppress(Untraceable, Unsupported, UsageError):
-            rule = update_rule(m.program, h, noisy, moving)
+            rule = update_rule(m.program, h, noisy, moving, names)
             if len(rule.rows) <= MAX_RULE_ROWS or not moving:
                 return rule
     return None

@@ -46,10 +46,11 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.pages import mathml
 from verify_rates.pages.evidence import assumptions, refuting
 from verify_rates.pages.methods import code_of, rule_of
-from verify_rates.pages.words import as_typed, formula_rows, letters_as_typed, tex, typeset
+from verify_rates.pages.words import as_typed, formula_rows, in_own_letters, letters_as_typed, renamed_in, tex, typeset
 from verify_rates.plots.canvas import new_figure
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method, methods
+from verify_rates.solvers.traced.latex import Names
 from verify_rates.support.plain import no_formula
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, claims
 from verify_rates.theory.letters.symbols import parse
@@ -202,7 +203,7 @@ def _theorem(claim: Claim) -> str:
         meanings.insert(0, mathml.inline(r"\bar x") + ": the workers' mean model")
     facts = {
         "Conditions": conditions,
-        "Assumptions": escape(assumptions(claim.setting)),
+        "Assumptions": escape(in_own_letters(claim, assumptions(claim.setting))),
         "Letters": "; ".join(meanings),
         "As typed": f"<code>{escape('; '.join(filter(None, [inequality, point(typed.lets)])))}</code>",
     }
@@ -224,20 +225,22 @@ def _algorithm(claim: Claim, unfolded: bool) -> str:
     method = methods().get(claim.method)
     if method is None:
         return ""
+    names = Names(renamed=tuple(renamed_in(claim).items()))
     heading = f"<summary>The algorithm: <code>{escape(method.name)}</code></summary>"
-    return f"<details{' open' * unfolded}>{heading}{_rule_and_code(method, claim.setting.noise)}</details>"
+    return f"<details{' open' * unfolded}>{heading}{_rule_and_code(method, claim.setting.noise, names)}</details>"
 
 
 @lru_cache(maxsize=256)  # many claims share a method
-def _rule_and_code(method: Method, noisy: bool) -> str:
+def _rule_and_code(method: Method, noisy: bool, names: Names) -> str:
     code = f"<pre class=wide>{escape(code_of(method))}</pre>"
-    rule = rule_of(method, noisy)
+    rule = rule_of(method, noisy, names)
     if rule is None:
         return code
     others = ", and 0 in the other fields" if len(method.start) < len(method.kinds) else ""
     start = f"the start is {' = '.join(method.start)} = x0{others}"
     meanings = "; ".join([*map(mathml.sentence, rule.meanings), escape(start)])
-    return f"{mathml.aligned(rule.rows)}<p>Here {meanings}.</p><details><summary>Its code</summary>{code}</details>"
+    summary = "Its code, in our letters" if names.renamed else "Its code"
+    return f"{mathml.aligned(rule.rows)}<p>Here {meanings}.</p><details><summary>{summary}</summary>{code}</details>"
 
 
 def _counterexample(r: Result, check: Check, files: str) -> str:

@@ -13,7 +13,7 @@ import sympy as sp
 
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import CONTRACTION, Claim
-from verify_rates.theory.letters._own import OwnLetters, Texts
+from verify_rates.theory.letters._own import ROUNDS, OwnLetters, Texts, renamings
 from verify_rates.theory.letters.functions import NamedSequence
 from verify_rates.theory.letters.symbols import _as_typed, parse
 from verify_rates.theory.letters.table import LETTERS
@@ -227,10 +227,24 @@ def typeset(claim: Claim, text: str) -> str:
     return tex(_as_typed(text, () if own is None else {*own, *own.typed.lets}))
 
 
+def renamed_in(claim: Claim) -> dict[str, str]:
+    """Our letters that have another name in those formulas."""
+    return renamings(_own_letters(claim) or {})
+
+
+def in_own_letters(claim: Claim, text: str) -> str:
+    """A sentence about the standard constants, in the letters of those formulas."""
+    renamed = {_GREEK.get(ours, ours): _GREEK.get(name, name) for ours, name in renamed_in(claim).items()}
+    return re.sub(r"\b[Lμδω]\b", lambda found: renamed.get(found[0], found[0]), text)
+
+
 def _steps_in(claim: Claim) -> str:
     """The paper's letter for the number of steps."""
     own: dict[str, str] = _own_letters(claim) or {}
     names = [_named(name) for name, meaning in own.items() if meaning.strip() == "N"]
+    rounds = [name for name, meaning in own.items() if meaning.replace(" ", "") == ROUNDS]
+    if rounds and not names:
+        return f"{{{_named(renamings(own).get('H', 'H'))} {_named(rounds[0])}}}"
     if names or "N" in own:
         return "{" + next(iter(names), r"N_{\mathrm{steps}}") + "}"
     return "N"
@@ -244,9 +258,20 @@ def letters_as_typed(claim: Claim) -> list[tuple[str, str]]:
     rows = []
     for name in dict.fromkeys([*own, *sorted(own.typed.names & LETTERS.keys() - own.typed.lets.keys())]):
         ours = own.get(name, name).strip()
-        meaning = _meaning(ours) if ours in LETTERS else ours
-        rows.append((_named(name), f"{meaning} ({ours})" if ours in LETTERS and ours != name else meaning))
+        rows.append((_named(name), _explained(name, ours)))
     return rows
+
+
+def _explained(name: str, ours: str) -> str:
+    """What a paper's letter means, if ``ours`` is its formula in our letters."""
+    if ours in LETTERS:
+        return _meaning(ours) if ours == name else f"{_meaning(ours)} (our {ours})"
+    if ours.replace(" ", "") == ROUNDS:
+        return "rounds"
+    root = re.fullmatch(r"sqrt\((\w+)\)", ours)
+    if root and root[1] in LETTERS:
+        return f"the root of the {_meaning(root[1])}"
+    return f"our {ours}"
 
 
 def _meaning(letter: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Sequence
+from contextlib import suppress
 
 from verify_rates.checks.base.records import Json
 from verify_rates.checks.reports._counterexamples.example import Example
@@ -12,15 +13,18 @@ from verify_rates.checks.reports._counterexamples.on_parabolas import on_parabol
 from verify_rates.checks.reports._counterexamples.on_runs import on_run
 from verify_rates.checks.reports._counterexamples.source import function_text, words_in
 from verify_rates.checks.reports._counterexamples.words import COMMON, DRAW_WORKERS, defined
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.traced.graph import Graph, Untraceable
 from verify_rates.solvers.traced.measure import all_graphs
 from verify_rates.solvers.words import Kind
 from verify_rates.theory.claims import Claim
+from verify_rates.theory.letters._own import NAME, renamings
+from verify_rates.theory.letters.symbols import parse
 
 MOST_STEPS, MOST_NUMBERS = 3e7, 3e9  # of a script: its steps, and these times its workers; about ten minutes
 LONG_RUN = 1e5  # steps from which a script says that it will take a while
 SHOWN_OF_SCHEDULE = 3
+SIZE_OF_START = {"distance": "R2", "function_gap": "F0"}
 
 HEAD = """\
 import itertools
@@ -80,26 +84,36 @@ def example_of(claim: Claim, witness: Json) -> Example:
 def in_words(claim: Claim, witness: Json) -> str:
     """The counterexample as a review would state it.  Raises Unsupported if the witness is no run."""
     example = example_of(claim, witness)
-    hyper = ", ".join(f"{name} = {_shown(value)}" for name, value in example.hyper.items())
+    renamed = renamings(claim.letters)
+    hyper = ", ".join(f"{renamed.get(name, name)} = {_shown(value)}" for name, value in example.hyper.items())
     of_the_bound = {"L", "mu", *claim.unknown_constants} - example.hyper.keys()
-    letters = [f"{name} = {value:.6g}" for name, value in witness["point"].items() if name in of_the_bound]
+    constants = {renamed.get(name, name): value for name, value in witness["point"].items() if name in of_the_bound}
+    letters = [f"{name} = {value:.6g}" for name, value in (constants | _own_values(claim, witness, example)).items()]
     value, bound = _told_apart(float(witness["value"]), float(witness["bound"]))
     trials = witness.get("trials", 1)
     sample = f" (the mean of {trials} runs)" if trials > 1 else ""
     return (
         f"Take {example.problem}. Run {example.method.name}{hyper and ' with '}{hyper}. "
         f"After {example.steps:,} step{'s' * (example.steps > 1)} the left side is {value}{sample}, "
-        f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}"
-        f"{_in_own_letters(claim, {**witness['point'], **example.hyper, 'N': example.steps})}."
+        f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}."
     )
 
 
-def _in_own_letters(claim: Claim, values: Json) -> str:
-    """The values of the letters that the paper names differently."""
-    values = {**values.get("problem", {}), **values}
-    ours = {name: meaning.strip() for name, meaning in claim.letters.items()}
-    known = [f"{name} = {_shown(values[letter])}" for name, letter in ours.items() if letter in values]
-    return f" (in the paper's letters, {', '.join(known)})" if known else ""
+def _own_values(claim: Claim, witness: Json, example: Example) -> dict[str, float]:
+    """The values of the paper's own letters, as far as the witness has them, without the hyper-parameters."""
+    point = witness["point"]
+    values = {**point.get("problem", {}), **point, **example.hyper, "N": example.steps}
+    asked = (witness.get("instance") or {}).get("statement", {})
+    if str(asked.get("initial")) in SIZE_OF_START:
+        values.setdefault(SIZE_OF_START[asked["initial"]], asked["initial_value"])
+    numbers = {name: value for name, value in values.items() if isinstance(value, int | float)}
+    own = {}
+    for name, meaning in claim.letters.items():
+        if meaning.strip() not in example.hyper and numbers.keys() >= set(NAME.findall(meaning)):
+            with suppress(UsageError, TypeError):  # a letter that the bound does not read may have no real value
+                formula = parse(meaning)
+                own[name] = float(formula.subs({letter: numbers[letter.name] for letter in formula.free_symbols}))
+    return own
 
 
 def _shown(value: float | list[float]) -> str:
