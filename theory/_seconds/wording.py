@@ -185,7 +185,8 @@ class Wording:
         for name, terms in self._regimes.items():
             for first in range(0, len(terms), TERMS_IN_A_ROW):
                 label = "" if first else rf"\text{{{name}:}}\quad"
-                yield f"{label} &" + r",\quad ".join(term.latex() for term in terms[first : first + TERMS_IN_A_ROW])
+                row = (_written(term, latex=True) for term in terms[first : first + TERMS_IN_A_ROW])
+                yield f"{label} &" + r",\quad ".join(row)
 
 
 def _simplest(term: Monomial) -> tuple[int, float, str]:
@@ -193,7 +194,8 @@ def _simplest(term: Monomial) -> tuple[int, float, str]:
 
 
 def _written(term: Monomial, latex: bool) -> str:
-    return term.latex() if latex else term.text()
+    """On a page, a plain V is the Lyapunov function."""
+    return term.latex().replace(r"\mathtt{V}", r"\mathcal{V}") if latex else term.text()
 
 
 def _extreme(which: str, terms: Sequence[Monomial], latex: bool) -> str:
