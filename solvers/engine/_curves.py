@@ -13,7 +13,8 @@ from verify_rates.solvers.engine.plan import Plan, Trial
 
 STAYS = 1.5  # a run stops at this multiple of the step from which it is accurate
 FEWEST_STEPS = 32  # of a run that stops
-HOPELESS = 1e30  # a run stops if its measure grows by this factor
+HOPELESS = 1e30  # a run stops if its measure is so many times above its start and the accuracy
+SETTLED = 1.25  # a run goes on while the workers' squared differences grow by more than this in a quarter
 
 FEWEST_RECORDS = 8  # that can show a drift
 FAR_APART = 100  # the factor by which the workers' squared differences grow in a drift
@@ -59,23 +60,55 @@ class Stop:
         known = self.record + 1
         each = [curves(self.plan, trial.values[:known], trial.sums[:known], 0) for trial in trials]
         mean = np.mean(each, axis=0)
-        if self.step == self.plan.steps or not mean[-1] < (HOPELESS * abs(mean[0]) or math.inf):
+        accuracy = self.plan.until or 0.0
+        if self.step == self.plan.steps or not mean[-1] < HOPELESS * max(abs(mean[0]), accuracy):
             return self.record
-        return self._first_from(STAYS * self.plan.records[accurate_from(mean, self.plan.until or 0.0)])
+        record = self._first_from(STAYS * self.plan.records[accurate_from(mean, accuracy)])
+        differences = np.array([trial.differences[:known] for trial in trials])
+        if record <= self.record and _may_drift(self.plan, differences):
+            return self._first_from(STAYS * self.step)
+        return record
+
+
+def _peaks(plan: Plan, differences: np.ndarray) -> np.ndarray:
+    """(quarters, trials) the largest differences, without the growth that a rising schedule explains."""
+    steps = np.maximum(plan.records[: differences.shape[1]] - 1, 0)
+    for name in plan.moving:
+        largest = np.maximum.accumulate(np.abs(plan.table[:, plan.method.hyper._fields.index(name)]))[steps]
+        differences = differences / np.where(largest > 0, largest / largest[-1], 1) ** 2
+    quarters = np.array_split(differences, min(4, len(steps)), axis=1)
+    return np.array([quarter.max(axis=1) for quarter in quarters])
+
+
+def _grow_steadily(plan: Plan, differences: np.ndarray) -> np.ndarray:
+    """For each trial, whether its differences grow by a factor in every step.
+
+    They start at 0, and local steps let them grow by a power of t, so their size alone says nothing.
+    Heavy tails make a few trials look so by chance, so half of them must.
+    """
+    if differences.shape[1] < FEWEST_RECORDS:
+        return np.zeros(len(differences), bool)
+    peaks = _peaks(plan, differences)
+    before, last = np.log(peaks[2:] / peaks[1:3])
+    doubles = (np.minimum(before, last) > math.log(2)) & (peaks[1] > 0)
+    is_steady = last > np.minimum(STEADY * before, math.log(FAR_APART))
+    grows = doubles & is_steady & (peaks[3] > FAR_APART * peaks[0])
+    return grows & (np.mean(grows | np.isinf(peaks[3])) >= 1 / 2)
+
+
+def _may_drift(plan: Plan, differences: np.ndarray) -> bool:
+    """Whether the workers' differences still grow, and only a longer run can tell a drift."""
+    if not plan.models or _grow_steadily(plan, differences).any():
+        return False
+    before, last = np.median(_peaks(plan, differences)[-2:], axis=1)
+    return bool(last > SETTLED * before)
 
 
 @np.errstate(all="ignore")
 def drift_apart(plan: Plan, differences: np.ndarray, final: np.ndarray) -> np.ndarray:
-    """For each trial, whether its workers' differences (trials, records) grow by a factor in every step.
-
-    They start at 0, and local steps let them grow by a power of t, so their size alone says nothing.
-    """
+    """For each trial, whether its workers' differences (trials, records) grow exponentially, beyond rounding."""
     if not plan.models or differences.shape[1] < FEWEST_RECORDS:
         return np.zeros(len(differences), bool)
-    peaks = np.array([quarter.max(axis=1) for quarter in np.array_split(differences, 4, axis=1)])
-    before, last = np.log(peaks[2:] / peaks[1:3])
-    doubles = (np.minimum(before, last) > math.log(2)) & (peaks[1] > 0)
-    is_steady = last > np.minimum(STEADY * before, math.log(FAR_APART))
+    latest = np.array_split(differences, 4, axis=1)[-1].max(axis=1)
     sizes = np.square(plan.split(final)[plan.models[0]][:, 0]).sum(axis=1)
-    is_large = (peaks[3] > FAR_APART * peaks[0]) & (peaks[3] > ROUNDING * sizes)
-    return (doubles & is_steady & is_large) | np.isinf(peaks[3])
+    return (_grow_steadily(plan, differences) & (latest > ROUNDING * sizes)) | np.isinf(latest)

@@ -144,6 +144,32 @@ def test_local_steps_are_no_drift(method, more):
     assert not run.growing.any()
 
 
+def test_a_step_size_that_warms_up_is_no_drift():
+    run = vr.simulate("d_psgd", "quadratic(zeta2_star=1)", {"gamma": "0.000001*1.1**t"}, engine="numpy", **RING)
+    assert not run.growing.any()
+
+
+def test_heavy_tails_are_no_drift():
+    problem = "quadratic(n=4, d=2, noise=student, tail=1.5, scale=1)"
+    run = vr.simulate("local_sgd", problem, {"gamma": 0.1, "H": 4}, steps=16, seeds=100, engine="numpy")
+    assert not run.drifts
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize(("gamma", "drifts"), [(1, True), (0.7, True), (0.5, False)])
+def test_a_run_does_not_stop_before_a_drift_shows(engine, gamma, drifts):
+    options = RING | {"steps": 2000, "until": 1e-3, "engine": engine}
+    run = vr.simulate("d_psgd", "quadratic(zeta2_star=1)", {"gamma": gamma}, **options)
+    assert run.drifts == drifts
+    assert run.steps[-1] < 200
+
+
+def test_a_measure_that_starts_at_a_rounding_error_is_not_hopeless():
+    problem = "quadratic(n=2, d=2, sigma2=1, radius=1e-17)"
+    options = {"steps": 300, "until": 1e-6, "measures": ["distance"], "engine": "numpy"}
+    assert simulate("gd", problem, {"gamma": 0.1}, **options).steps[-1] == 300
+
+
 @pytest.mark.slow
 def test_sweep_and_figures_choose_no_step_that_drifts(tmp_path):
     problem = "--problem quadratic(zeta2_star=1,n=8)"
