@@ -9,6 +9,7 @@ from late_and_local import Late, Local, Models, Momentum, found
 import verify_rates as vr
 from verify_rates.theory.lyapunov._find_theorem import search
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
+from verify_rates.theory.lyapunov._state_theorem.answer import formula_from
 
 ONE_WORKER = {"functions": "smooth", "sigma2": 1, "n": 1}
 
@@ -115,6 +116,14 @@ def test_a_constant_without_a_proof_keeps_its_number_and_its_conjecture(monkeypa
     assert "delta" not in formula.stated.parameters
     assert "no letter for delta: a planted failure" in str(formula)
     assert "conjectured for all 0 < delta <= 1, 0 < gamma <= c delta/L: " in str(formula)
+    assert "that conjecture is about ef_sgd; c is some small number" in str(formula)
+
+
+@pytest.mark.slow
+def test_a_conjecture_beside_a_theorem_says_what_it_fixes():
+    found = vr.rate(rounds_its_momentum, {"gamma": 0.1, "beta": 0.5}, **ONE_WORKER).formula().found
+    beside = found._replace(conjecture=found.finding._replace(certificate=None))
+    assert "that conjecture is about rounds_its_momentum with beta = 0.5; " in str(formula_from(beside))
 
 
 @pytest.mark.exhaustive

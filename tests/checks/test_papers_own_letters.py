@@ -128,6 +128,36 @@ def test_a_definition_or_an_equation_ties_them(tie):
     assert require_ties(theorem("F0/T", **{"letters": {}, "lets": {}, "when": ()} | tie)) is None
 
 
+@pytest.mark.parametrize(
+    ("bound", "fields"),
+    [
+        ("H*F0/N", {"lets": {"L": "H"}}),
+        ("L*R**2/N", {"when": ("V0 <= R**2",)}),
+        ("F0/(eta*N)", {"lets": {"a": "eta/L", "gamma": "a"}}),
+        ("F0/T", {"when": ("T <= N",)}),
+        ("F0/T", {"lets": {"T": "R*4", "N": "T"}}),
+        ("F0/N + sigma", {"when": ("sigma2 <= sigma**2",)}),
+        ("(tau + 1/tau)*F0/N", {"domain": {"tau": (1, 4)}}),
+    ],
+)
+def test_a_letter_with_a_meaning_of_its_own_is_not_refused(bound, fields):
+    assert require_ties(theorem(bound, "gd", **{"letters": {}, "lets": {}, "when": ()} | fields)) is None
+
+
+def test_no_formula_is_translated_twice():
+    claim = theorem("F0/T", letters={"T": "N", "N": "n"}, lets={}, when=("T >= 2",))
+    with pytest.raises(UsageError, match="in our letters already, so N cannot mean n"):
+        replace(claim, bound="2*F0/T", letters={"T": "N", "N": "n"})
+    assert replace(claim, bound="2*F0/T", letters={"T": "N"}).when == ("N >= 2",)
+
+
+@pytest.mark.exhaustive
+def test_a_witness_that_leaves_an_unnamed_default_raises_a_question():
+    fields = {"letters": {}, "lets": {"p": "1", "H": "1"}, "when": ("gamma <= 1/L",), "setting": NOISY}
+    report = vr.check([theorem("2*F0/(gamma*N) + L*gamma*sigma2", "fedavg", **fields)])
+    assert "With the method's defaults (lets={'alpha': '1.0'}) no counterexample was found" in str(report)
+
+
 def test_the_catalogue_ties_its_letters():
     bounds = [claim for claim in claims().values() if claim.bound and not (claim.check or claim.not_checkable)]
     assert {require_ties(claim) for claim in bounds} == {None}
@@ -202,6 +232,17 @@ def test_the_expectation_over_samples_is_exact(case, only_drawn_ones_move):
     assert enclose(run)[0] == pytest.approx(expected, rel=1e-12)
     values = sample(run, 20_000, 0, 1e9).values
     assert abs(values.mean() - expected) < 5 * values.std() / np.sqrt(values.size)
+
+
+@pytest.mark.slow
+def test_a_sample_of_all_workers_has_the_worst_case_of_no_sample():
+    def lower(**sample):
+        problem = {"functions": "smooth", "measure": "grad_norm", "initial": "function_gap", "n": 2, "sigma2": 1}
+        worst = vr.worst_case("gd", {"gamma": 0.1}, steps=2, **problem, **sample)
+        assert worst.instance.replay() == pytest.approx(worst.lower, rel=1e-4)
+        return worst.lower
+
+    assert lower(sampled=2) == pytest.approx(lower(), rel=1e-4)
 
 
 @pytest.mark.exhaustive

@@ -35,6 +35,11 @@ def test_no_worker(monkeypatch):
         list(side_by_side(abs, [1], 1, empty.scheduler_address))
 
 
+def test_an_old_dask_without_the_error_of_a_closed_client(monkeypatch):
+    monkeypatch.delattr(distributed.client, "ClosedClientError", raising=False)  # it came with 2025.4
+    test_no_worker(monkeypatch)
+
+
 @pytest.mark.exhaustive
 def test_a_lost_scheduler():
     with distributed.LocalCluster(n_workers=1, **LOOPBACK) as workers:

@@ -11,6 +11,7 @@ from PIL import Image
 
 import verify_rates as vr
 from verify_rates.cli import main
+from verify_rates.guaranteed.assumptions import class_of
 
 NOISY = "quadratic(n=4, d=6, mu=0.2, sigma2=0.1, zeta2_star=0.5, radius=3)"
 LOGISTIC = "logistic(data=breast_cancer, n=4, lam=0.1, batch=4, shards=label)"
@@ -90,7 +91,11 @@ def test_the_class_has_the_constants_of_each_worker():
         ({"hyper": {"gamma": "1/(t+2)"}}, "gamma follows a schedule"),
         ({"hyper": {"gamma": 2.5}}, "diverges"),
         ({"method": "ef_sgd", "compressor": "sign"}, "not contractive"),
-        ({"method": "adam"}, "give d"),
+        (
+            {"method": "bi2clip_norm", "problem": "quadratic(n=1, d=2)", "hyper": {"gamma": 0.2, "high": 1}},
+            "bounded length",
+        ),
+        ({"method": "loscar", "compressor": "topk:2"}, "with a known probability"),
     ],
 )
 def test_a_failed_assumption_is_named_and_no_bound_is_drawn(arguments, reason):
@@ -99,6 +104,18 @@ def test_a_failed_assumption_is_named_and_no_bound_is_drawn(arguments, reason):
     axes = history.plot(Figure().subplots(), guarantee=True)
     assert [line.get_label() for line in axes.lines] == ["function_gap"]
     assert "No guarantee" in axes.get_xlabel()
+
+
+def test_the_class_has_the_dimension_of_the_run():
+    assert class_of(run("adam", steps=1, seeds=1).setup).arguments["d"] == 6
+
+
+@pytest.mark.slow
+def test_the_mask_of_rand_k_has_a_guarantee():
+    proved = vr.guarantee(run("loscar", hyper={"gamma": 0.02}, compressor="randk:3"), worst_cases=[2])
+    assert proved.rate.statement["mask"] == 0.5
+    assert (proved.mean <= proved.bound).all()
+    assert "no worst case at step 2" in str(proved)
 
 
 def test_a_rate_from_the_fixed_point_is_not_drawn_from_the_start(monkeypatch):

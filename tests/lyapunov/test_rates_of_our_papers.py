@@ -78,6 +78,8 @@ def test_runs_with_a_sparse_mask_stay_under_its_rate_and_beat_that_of_a_dense_on
     assert "the workers share each mask" in str(sparse)
     assert "compressor" not in str(sparse)
     assert "share each mask" in str(sparse.latex())
+    assert "Lemma (masks)" in str(sparse.latex())
+    assert "the certificate" not in str(sparse.latex()).lower()
 
 
 class State(NamedTuple):

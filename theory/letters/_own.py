@@ -31,6 +31,12 @@ class Texts(NamedTuple):
         return {name for text in texts if isinstance(text, str) for name in NAME.findall(text)}
 
 
+class _Translated(str):
+    """A formula that has been put into our letters.  It must not be translated again."""
+
+    __slots__ = ()
+
+
 class OwnLetters(dict[str, str]):
     """A paper's letters with their meanings, after a claim's formulas were put into ours."""
 
@@ -96,12 +102,17 @@ def translated(typed: Texts, letters: Mapping[str, str], of_method: Collection[s
 def _written_out(text: str, meanings: Mapping[str, str]) -> str:
     def meaning(found: re.Match[str]) -> str:
         own = meanings.get(found[0], found[0])
+        if isinstance(text, _Translated) and own != found[0]:
+            raise UsageError(
+                f"{text[:40]!r} is in our letters already, so {found[0]} cannot mean {own}; "
+                "with new letters, type bound, lets and when anew."
+            )
         return own if own.isidentifier() else f"({own})"
 
     written = NAME.sub(meaning, text) if isinstance(text, str) else text
     if len(str(written)) > MAX_CHARS:
         raise UsageError(f"{text[:40]!r} has more than {MAX_CHARS} characters with its constants written out.")
-    return written
+    return _Translated(written) if written != text else text
 
 
 def renamings(letters: Mapping[str, str]) -> dict[str, str]:

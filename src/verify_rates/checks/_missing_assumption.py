@@ -10,8 +10,8 @@ from verify_rates.checks.base.records import Json
 from verify_rates.checks.base.verdicts import PASSES, Check, judge
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.claims import Claim
-from verify_rates.theory.letters._own import WHOLE_ROUNDS
+from verify_rates.theory.claims import Claim, Point
+from verify_rates.theory.letters._own import WHOLE_ROUNDS, Texts
 from verify_rates.theory.quadratic.parabolas import Parabolas
 from verify_rates.theory.worst_case.instances.instance import Instance
 
@@ -43,6 +43,9 @@ def _violated(claim: Claim, witness: Json) -> Iterator[Added]:
     def with_condition(words: str, condition: str) -> Added:
         return Added(words, condition, replace(claim, when=(*claim.when, condition)))
 
+    if defaults := _left_defaults(claim, point):
+        typed = {name: str(value) for name, value in defaults.items()}
+        yield Added("the method's defaults", f"lets={typed}", replace(claim, lets={**typed, **claim.lets}))
     has_rounds = "H" in get_method(claim.method).hyper._fields and {"H", "N"} <= point.keys()
     if has_rounds and point["N"] % point["H"]:
         yield with_condition("whole rounds", WHOLE_ROUNDS)
@@ -53,6 +56,14 @@ def _violated(claim: Claim, witness: Json) -> Iterator[Added]:
         yield with_condition("identical functions", "zeta2_sup == 0")
     if point.get("sampled", problem.n) < problem.n:
         yield with_condition("all workers in every round", "sampled == n")
+
+
+def _left_defaults(claim: Claim, point: Point) -> dict[str, float]:
+    """The defaults that the claim does not speak of, if the witness has left one."""
+    named = Texts(claim.bound, claim.lets, claim.when).names | {*claim.lets, *claim.domain}
+    defaults = get_method(claim.method).hyper._field_defaults
+    unnamed = {name: value for name, value in defaults.items() if name not in named}
+    return unnamed if any(point.get(name, value) != value for name, value in unnamed.items()) else {}
 
 
 class _Workers(NamedTuple):

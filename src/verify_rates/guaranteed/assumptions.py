@@ -15,6 +15,7 @@ from verify_rates.errors import whole
 from verify_rates.problems.sums import Sum, as_term
 from verify_rates.problems.terms import Term
 from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.compressors.common import RandK
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.kinds import check_kinds, every_word, may_need_dimension
 from verify_rates.solvers.oracle import Compressor, Oracle
@@ -50,6 +51,7 @@ class Arguments(TypedDict, total=False):
     sampled: int
     delays: str
     d: int
+    mask: float
 
 
 @dataclass(frozen=True)
@@ -89,6 +91,8 @@ def class_of(setup: Setup) -> ClassOfRun:
     if "compress" in words:
         classes = [_class_of_compressor(compressor, problem.d) for compressor in _compressors_of(setup)]
         arguments["compressor"] = classes[0] if len(classes) == 1 else TwoWay(*classes)
+    if "masked" in words:
+        arguments["mask"] = _share_of_mask(setup)
     if may_need_dimension(setup.method, setup.method.hypers(**setup.hyper)):
         arguments["d"] = problem.d
     if "gossip" in words:
@@ -168,6 +172,12 @@ def _class_of_compressor(compressor: Compressor, d: int) -> dict[str, float]:
             rounded = _down if name == "delta" else _up
             return {name: rounded(constants[name])}
     raise Unmet(f"the compressor {compressor.name} is not contractive, not unbiased and not absolute")
+
+
+def _share_of_mask(setup: Setup) -> float:
+    if type(setup.compressor) is not RandK:
+        raise Unmet("a rate needs a mask that keeps every entry with a known probability, as that of rand-k does")
+    return _down(setup.compressor.k / setup.problem.d)
 
 
 def _spectrum(setup: Setup) -> tuple[float, float]:

@@ -16,7 +16,7 @@ from verify_rates.theory.lyapunov.readable._weights import NamedWeights
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset import numbers
-from verify_rates.theory.typeset._page import SUPPLEMENT, expected, theorem
+from verify_rates.theory.typeset._page import CHECKED, SUPPLEMENT, expected, theorem
 from verify_rates.theory.typeset.setting import Setting
 from verify_rates.theory.typeset.text import Block, Display, Environment, Paragraph
 
@@ -89,7 +89,7 @@ def _argument(setting: Setting, proof: ScheduleProof) -> Environment:
     levels = "$B_k$ and $C_k$" if settling else "$B_k$"
     opening = Paragraph(
         f"Write {names} after $k$ {unit}. The certificate has numbers {levels}, and ${level}_k$ is at most the "
-        rf"theorem's right side. {SUPPLEMENT} For all $k \ge 0$,"
+        rf"theorem's right side. {CHECKED} {SUPPLEMENT} For all $k \ge 0$,"
     )
     closing = Paragraph(rf"By induction, ${E}{last}_k \le {level}_k$ for all $k$.")
     return Environment("proof", [*_definitions(setting, proof), opening, Display([f"&{row}" for row in rows]), closing])

@@ -131,7 +131,7 @@ class RateFormula:
         notes: list[str] = []
         if stated.certificate and not stated.said.every_H:
             notes += remarks(found.finding.statement, stated.bound)
-        notes += _kept_numbers(found)
+        notes += _kept_numbers(found, stated)
         if len(found.several) > 1:
             values = listed(list(map(str, found.several)))
             notes += [f"proved at {integer_of(found.finding.sketch.question)} = {values}, each with its own constants"]
@@ -177,15 +177,17 @@ class RateFormula:
         return self.latex(proof=False).markdown if self.ok else None
 
 
-def _kept_numbers(found: Found) -> list[str]:
+def _kept_numbers(found: Found, stated: Theorem) -> list[str]:
     """What has kept numbers from becoming letters, and a conjecture in which they are."""
     by_reason: dict[str, list[str]] = {}
     for name, why in found.kept.items():
         by_reason.setdefault(why.rstrip("."), []).append("the sample's share" if name == SHARE else name)
     notes = [f"no letter for {listed(names)}: {why}" for why, names in by_reason.items()]
     wider = formula_from(Found(found.conjecture, {})) if found.conjecture else None
-    if wider and wider.ok:
+    if wider and wider.stated:
+        own = [line for line in wider.stated.assumptions[1:] if line not in stated.assumptions]
         notes.append(f"conjectured for all {', '.join(wider.region)}: {wider.inequality}")
+        notes.append(f"that conjecture is about {'; '.join([wider.stated.assumptions[0], *own])}")
     return notes
 
 

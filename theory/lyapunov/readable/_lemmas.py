@@ -32,6 +32,12 @@ PROXIMAL = (
     rf"$(1 - 8\,b^2 L^2)\,\mathbb E\|x_J - x_0\|^2 \le 2\,T(v, b)$, where ${SIZE}W$. "
 )
 ONE_STEP = "So a round is one step along that mean, and the lemma joins the assumptions' inequalities."
+MASK = (
+    r"Lemma (masks). A shared mask $M$ gives $M v_i = M \bar v + M e_i$, where $e_i = v_i - \bar v$. "
+    r"The first part cancels before it reaches a model or a gradient, so all fields below are meant without it. "
+    r"The second has $\mathbb E\|M e_i - e_i\|^2 \le (1 - p)\,\mathbb E\|e_i\|^2$, if each entry is kept with a "
+    r"probability of at least $p$."
+)
 IN_FLIGHT = (
     r"Lemma (delays). Write the message of round $k$ as $\phi_k + \xi_k + \pi_k - \pi_{k+1}$, where $\xi_k$ are "
     r"its fresh draws, and $\pi$ is @p. Then the sum $S_k$ of the messages in flight has "
@@ -72,4 +78,5 @@ def lemmas_of(scripted: ScriptedRound, is_mean: bool) -> list[Block]:
     """Those that the proof about this round uses."""
     texts = [_of_local_steps(scripted)] if scripted.setting.summed is not None else []
     texts += [_of_delays(is_mean, scripted.setting.any_delays)] if scripted.keeps_sums else []
+    texts += [MASK] if scripted.setting.mask else []
     return list(map(NewParagraph, texts))

@@ -277,8 +277,9 @@ def downlink(record: Record) -> Iterator[Sentence]:
 def independence(record: Record) -> Iterator[Sentence]:
     """Independence given the past is not enough: a distribution that follows the others' draws can beat the bound."""
     if record.constant("sigma2") or record.unbiased or record.data.get("drawing"):
+        draws = "all other random draws" if record.data.get("mask") else "random draws"
         yield Sentence(
-            "random draws are independent across workers and calls; a worker's distribution may depend only on "
+            f"{draws} are independent across workers and calls; a worker's distribution may depend only on "
             "the step, and on that worker's own points and earlier draws"
         )
     if record.data.get("coins"):

@@ -327,8 +327,8 @@ TABLE = (
         Analysis.RATE,
         "For masked: the least probability with which the mask keeps an entry; k/d for rand-k.",
         says=Sentence(
-            "the workers share each mask; it is drawn anew, and keeps every entry with a probability of at least @",
-            "the workers share each mask; it is drawn anew, and keeps every entry with a probability of at least $@$",
+            "the workers share each mask; given the past, it keeps every entry with a probability of at least @",
+            "the workers share each mask; given the past, it keeps every entry with a probability of at least $@$",
         ),
         parse=_mask,
         of_scripts=True,

@@ -60,7 +60,9 @@ def _layout(instance: Recording) -> _Layout:
     counts = (layout.corners, instance.statement["n"], *layout.sizes, *(draw.horizon for draw in draws))
     if not all(type(count) is int and count >= 0 for count in counts):
         raise UsageError(MALFORMED)
-    workers_differ = instance.modes or {"groups", "apart", "sampled"} & instance.statement.keys()
+    statement = instance.statement
+    all_take_part = statement.get("sampled", statement["n"]) == statement["n"]
+    workers_differ = instance.modes or {"groups", "apart"} & statement.keys() or not all_take_part
     fits = layout.corners >= FAIR and sum(layout.sizes) <= min(instance.dimension)
     if workers_differ or instance.random or not fits or not layout.is_causal:
         raise UsageError(MALFORMED)

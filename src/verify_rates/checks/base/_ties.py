@@ -10,6 +10,8 @@ from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import Claim, Point
 
 PARTS = {"sampled": "n", "k": "d"}  # the first is at most the second
+START = {"V0", "R2", "F0"}
+OF_THE_PROBLEM = {"L", "mu", "G2", "zeta2_star", "zeta2_sup", *START}  # a letter that defines one has another meaning
 
 
 class Twin(NamedTuple):
@@ -34,21 +36,34 @@ TWINS = {
 def require_ties(claim: Claim) -> None:
     """UsageError for a letter that no run knows, and that a search would move apart from the one that it means."""
     hyper = get_method(claim.method).hyper._fields
-    definitions = [names_in(text) | {name} for name, text in claim.lets.items()]
-    equations = [names_in(text) for text in comparisons(claim.when) if " == " in text]
-    used = names_in(claim.bound).union(*definitions, *map(names_in, claim.when))
+    used = names_in(claim.bound).union(*map(names_in, (*claim.lets.values(), *claim.when)))
     for name in sorted(used & TWINS.keys() - {*claim.lets, *hyper, *claim.domain}):
         meaning, partners = TWINS[name]
         if name == "sigma" and "sigma2" not in used:  # alone it is the noise
             continue
-        partners = (*partners, *hyper) if name == "eta" else partners
-        defines = any(name in names_in(claim.lets[partner]) for partner in partners if partner in claim.lets)
-        equals = any(name in names and (len(names) == 1 or not names.isdisjoint(partners)) for names in equations)
-        if not (defines or equals):
+        if not _is_tied(claim, name, {*partners, *(hyper if name == "eta" else ())}):
             raise UsageError(
                 f"claim {claim.id}: nothing ties {name} to the run of {claim.method}, whose steps are N; "
-                f"say what it is, as in letters={{'{name}': '{meaning}'}}."
+                f"say what it is, as in letters={{'{name}': '{meaning}'}}, or give a free {name} its range in domain."
             )
+
+
+def _is_tied(claim: Claim, name: str, partners: set[str]) -> bool:
+    """Whether the letter defines a partner or a constant of the problem, or a condition compares it with one."""
+    followers = {name}
+    for defined, text in claim.lets.items():
+        if followers & names_in(text):
+            followers.add(defined)
+    if followers & (partners | OF_THE_PROBLEM):
+        return True
+    meant = names_in(TWINS[name].meaning) | START
+    for comparison in comparisons(claim.when):
+        names = names_in(comparison)
+        is_equation = " == " in comparison and (len(names) == 1 or names & partners)
+        is_limit = len(names) > 1 and names - followers <= meant
+        if names & followers and (is_equation or is_limit):
+            return True
+    return False
 
 
 def impossible(values: Point) -> str:
