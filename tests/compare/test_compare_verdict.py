@@ -166,3 +166,9 @@ def test_an_accuracy_must_last():
 def test_a_running_mean_from_few_records_is_exact_on_a_line():
     terms = np.linspace(10, 1, 13)[None]
     assert running_mean(terms[:, ::4], 4)[0, 1:] == pytest.approx([terms[0, :k].mean() for k in (4, 8, 12)])
+
+
+def test_tuning_takes_no_step_at_which_the_workers_drift_apart():
+    bed = Testbed(get_problem("quadratic(n=8, zeta2_star=1)"), convex=True, target=1e-3)
+    runner = Runner(get_method("d_psgd"), "distance", "last", options={"topology": "ring", "engine": "numpy"})
+    assert runner.tuned(bed, {}, runner.eps(bed)).gamma == 0.5  # the ring is stable up to 2/3

@@ -28,6 +28,7 @@ RECORDS = 200  # of one run
 MEAN_RECORDS = 10  # over the target: with fewer, the first trapezoid spoils a running mean
 SHORT_RUN = 1000  # steps; a longer run has a smaller and quieter step, and gets fewer seeds
 FEWEST_SEEDS = 3
+SHOWS_DRIFT = 200  # the fewest steps of a run that tunes gossip
 LONG_RUN = 20_000  # steps; at the short step of a theorem, one seed then suffices until it lies above the bound
 MOST_HALVINGS = 24  # of the step size, in search of one that reaches the accuracy
 PATIENCE = 27  # a run is given up after so many times the steps of exact gradient descent
@@ -155,10 +156,12 @@ class Runner:
         """Longer and longer runs, until one is accurate or diverges, or has stalled after ``patience`` steps."""
         most = min(most, MOST_STEPS)
         steps = min(first + 4 * lag_of(settings), most)
+        if patience and "topology" in self.options:
+            steps = max(steps, SHOWS_DRIFT)
         while True:
             seeds = min(self.seeds, max(FEWEST_SEEDS, int(self.seeds * SHORT_RUN / steps)))
             is_quiet = not self._is_random(bed, settings) or (steps > LONG_RUN and not patience)
-            curve = self._curve(bed, settings, gamma, eps, steps, 1 if is_quiet else seeds)
+            curve = self._curve(bed, settings, gamma, eps, steps, 1 if is_quiet else seeds, tunes=patience > 0)
             has_stalled = 0 < patience <= steps and curve.stalled
             if curve.needed() < math.inf or steps >= most or curve.diverged or has_stalled:
                 return curve
@@ -193,8 +196,12 @@ class Runner:
         seeds: int,
         seed: int | None = None,
         every_term: bool = False,
+        tunes: bool = False,
     ) -> Curve:
-        """With a ``seed`` of its own, a run ends exactly after its steps; else at the next record."""
+        """With a ``seed`` of its own, a run ends exactly after its steps; else at the next record.
+
+        To tuning, workers that drift apart have diverged.  A bound is only about the measure.
+        """
         period = _period(settings)
         term = 1 if self.take in ("best", "mean_of_steps") else period
         records = max(RECORDS, MEAN_RECORDS / bed.target) if self.is_mean else RECORDS
@@ -216,6 +223,8 @@ class Runner:
         (values,) = history.values.values()
         highest = DIVERGED * values[0, 0]
         measured = np.nan_to_num(values, nan=highest).clip(0, highest)
+        if tunes and history.drifts:
+            measured[:, 1:] = highest
         errors = running_mean(measured, every // term) if self.is_mean else measured
         return Curve(history.steps, measured, errors, eps, period)
 
