@@ -198,7 +198,9 @@ def _first(program: Blocks, cost: np.ndarray | None, near: Iterate | None) -> It
     if near is None:
         values = np.ones(program.is_used.shape)
         diagonals = np.where(program.is_used, FIRST_SLACK**-0.5, 1.0)
-        return Iterate(np.zeros(program.count), diagonals[:, :, None] * np.eye(values.shape[1]), values, np.zeros(0))
+        return Iterate(
+            np.zeros(program.count), diagonals[:, :, None] * np.eye(program.orders.max()), values, np.zeros(0)
+        )
     if cost is None:
         return near
     widening = 10 * abs(cost @ near.y) / (near.values[program.is_used] ** 2).sum() or 1.0  # of the gap; the slacks stay

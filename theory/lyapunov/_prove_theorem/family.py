@@ -369,7 +369,7 @@ class Family:
         scalings = centre.iterate.scalings.copy()
         shape = list(self._orders), list(self.unknowns)
         has_changed = False
-        for k in np.flatnonzero(least < CROOKED):
+        for k in np.flatnonzero(least < CROOKED).tolist():
             root, order = centre.root(k), self._orders[k]
             has_changed |= self._straighten_piece(self.live[k], [root], [centre])
             scalings[k, :order, :order] = root * np.sqrt(centre.iterate.values[k, :order, None])

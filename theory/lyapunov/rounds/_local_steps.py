@@ -100,7 +100,7 @@ class LocalSteps:
 
     def _weighted(self) -> list[Call]:
         m, r = self.fading, self.fade
-        W = self.H if self.H == 1 else (1 - r**self.H) / (1 - r)
+        W = self.H if self.H == 1 else (1 - r ** int(self.H)) / (1 - r)
         move = _sum(*((W * c, {self.twins.get(k, k): ONE}) for k, c in self._move(m).items()))
         self.ends[m] = _sum((1, {m: ONE}), (1, move))
         drift = _sum((self.point.get(m, 0), move))
