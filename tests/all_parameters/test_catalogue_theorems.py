@@ -76,3 +76,10 @@ def test_scaffnew_skips_all_but_a_root_of_its_rounds():
     formula = vr.rate("scaffnew", {"gamma": 0.005, "p": 0.5}, **STRONG).formula()
     assert [(limit**1).text() for limit in formula.stated.bound.limits] == ["1/L", "p^2/mu"]
     assert_prints_its_certificate(formula)
+
+
+@pytest.mark.slow
+def test_gradient_tracking_has_no_heterogeneity_in_its_floor():
+    formula = vr.rate("gradient_tracking", {"gamma": 0.005}, mixing=0.5, **NONCONVEX).formula()
+    assert formula.standing == "proved", formula.why
+    assert not any(term.power("zeta2_sup") for term in formula.stated.bound.floor)
