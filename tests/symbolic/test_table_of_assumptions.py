@@ -20,7 +20,12 @@ from verify_rates.theory.typeset.text import Latex
 from verify_rates.theory.worst_case.question import statement_of
 
 OF_A_COMMAND = {"pairs", "files", "as_json", "certificate", "latex", "proof", "formula", "formula_seconds"}
-ONLY_IN_A_SHELL = {"worst-case": {"instance", "plot"}, "rate": set(), "contraction": {"horizon", "sublinear"}}
+NETWORK = {"compute", "latency", "bandwidth", "size", "collective", "measured"}  # in Python, of in_seconds
+ONLY_IN_A_SHELL = {
+    "worst-case": {"instance", "plot"},
+    "rate": {"help_all", *NETWORK},
+    "contraction": {"horizon", "sublinear"},
+}
 ONLY_IN_PYTHON = {"worst-case": set(), "rate": set(), "contraction": {"Delta2"}}  # it is refused, with a reason
 
 
