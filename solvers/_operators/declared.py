@@ -214,7 +214,7 @@ def _own_fields(operator: type[Operator]) -> tuple[Field[object], ...]:
     return own
 
 
-own_fields: Callable[[type[Operator]], tuple[Field[object], ...]] = lru_cache(maxsize=256)(_own_fields)
+own_fields = cast("Callable[[type[Operator]], tuple[Field[object], ...]]", lru_cache(maxsize=256)(_own_fields))
 
 
 def _no_field(operator: type[Operator], name: str) -> UsageError:
