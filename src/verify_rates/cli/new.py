@@ -87,6 +87,7 @@ CLAIMS = [
             "O(F0/(gamma*N) + L*gamma*sigma2/(p*n) + L*gamma*H*(1-p)*zeta2_sup/(p*n)"
             " + L**2*gamma**2*H*sigma2 + L**2*gamma**2*H**2*zeta2_sup)"
         ),
+        # To keep the letters of the paper, add for example letters={{"T": "N", "tau": "H"}}.
         lets={{"alpha": "1"}},  # definitions, such as a step size; whatever is left open may have any value
         when=("gamma <= 1/(8*L*H)", "gamma <= p*n/(8*L*H)"),
         # For convex functions, write functions="smooth_strongly_convex".
