@@ -32,7 +32,7 @@ COMPRESSORS = {
 }
 COSTS = (
     r"Here $T_{\mathrm{comp}}$ is the time of a gradient. $T_{\mathrm{lat}}$ and $T_{\mathrm{bw}}$ are the latency and "
-    r"the transfers of a round, the latter divided by the share that is sent."
+    r"the transfers of a round, the latter divided by the share that is sent. $M$ is the maximum in an order."
 )
 
 
