@@ -142,6 +142,7 @@ FEWER = {
     "fedsplit": 20,
     "slowmo": 60,
     "co2": 120,
+    "scaffold_sampled": 120,  # its mean control variate tends to 0, and keeps the roundings of the workers' ones
     "cold": 120,
     "cold_from_x0": 120,
     **dict.fromkeys(
