@@ -33,6 +33,7 @@ from verify_rates.theory.worst_case.symbols import symbols_of
 
 MANY_CORNERS = 10**9  # of a draw; any two of them are all but orthogonal
 MAX_ROUNDS = 12  # of adding rows
+STALLED = 0.1  # below this share of the wider program's value, a path's instance is doubted
 # The work of one step along the path is the larger side of the rows times the square of the smaller one.
 USUAL_WORK = 6e9  # seconds a solve; beyond it the instance is a quadratic
 MAX_WORK = 2e11  # minutes a solve; the limit where an accuracy is asked for
@@ -213,9 +214,20 @@ def _instance(question: Question, corners: int, wider: Solution | None = None) -
         if path is None:
             return None
         instance = _at_the_end_of(path, replace(program, conic=growing.conic))
-        if math.isfinite(instance.lower) and not growing.grow(instance.z):
-            return instance
+        if not math.isfinite(instance.lower) or growing.grow(instance.z):
+            return None
+        may_have_stalled = wider is not None and 0 < instance.lower < STALLED * wider.lower
+        return _solved_whole(instance, growing) if may_have_stalled else instance
     return None
+
+
+def _solved_whole(instance: Solution, growing: _Growing) -> Solution:
+    """A better instance of the same program, if a whole solve has one.  The path may stall where workers are many."""
+    with _as_an_attempt():
+        whole = solution_of(instance.program)
+        if whole.lower > instance.lower and not growing.grow(whole.z):
+            return whole
+    return instance
 
 
 def _at_the_end_of(path: Path, program: Program) -> Solution:
