@@ -37,17 +37,20 @@ _log = logging.getLogger(__name__)
 
 def _variants(sketch: Sketch) -> Iterator[Sketch]:
     """The quickest first.  A method such as EF21 makes its progress in the gap, and not in the distance."""
-    question = sketch.question
-    mixes = Word.GOSSIP in ScriptedRound(question).words and not question.setting.consensus
+    question, setting = sketch.question, sketch.question.setting
+    radius = max(map(abs, setting.mixing)) if setting.consensus and setting.mixing else None
+    any_matrices = replace(sketch, question=question.assuming(mixing=None))
+    if radius == 1:  # such a spectrum says little, and the theorem without it covers more graphs
+        yield any_matrices
+    mixes = Word.GOSSIP in ScriptedRound(question).words and not setting.consensus
     for one_matrix in sorted({sketch.one_matrix, mixes}):
         own = replace(sketch, one_matrix=one_matrix)
         yield own
         if sketch.take is Take.LAST:
             measure = "function_gap" if question.measure == "distance" else question.measure
             yield replace(own, question=replace(question, measure=measure), scales_mu=True)
-    setting = question.setting
-    if setting.consensus and setting.mixing and max(map(abs, setting.mixing)) <= 1:  # their symmetry may be in the way
-        yield replace(sketch, question=question.assuming(mixing=None))
+    if radius is not None and radius < 1:  # their symmetry may be in the way
+        yield any_matrices
 
 
 def _shorter(law: StepLaw) -> Iterator[StepLaw]:
