@@ -18,6 +18,9 @@ NO_BOUNDS = {"quadratic", "timeline", "traffic", "simulate", "certify_rate"}
 QUICK_METHODS = {"gd", "ef_sgd", "local_sgd", "d_psgd", "proximal_gradient"}  # every analysis, in `make test`
 # The method diverges.  99c607a itself finds a V with a factor above 1 on some processors, and none on others.
 BY_LUCK = {"contraction-choco_gossip", "certify_contraction-choco_gossip"}
+# One release gives these constants differently on two processors, mostly in the fourth digit.  5d3a062 was recorded
+# without AVX-512 and the others with it, so the largest of their answers counts.
+BY_PROCESSOR = {"sublinear"}
 SLOW_SECONDS = 0.25  # of the release; a longer question is exhaustive
 
 
@@ -45,7 +48,11 @@ def cases():
         answers = {release: line["answer"] for release, line in by_release.items()}
         if latest["question"]["function"] == "timeline" and "compressor" in latest["question"]["arguments"]:
             answers.pop("d4890b8", None)  # it charged too little for the download of a sparse sum
-        yield pytest.param(latest["question"], answers, id=name, marks=marks(latest))
+        mark = marks(latest)
+        if latest["question"]["function"] in BY_PROCESSOR:
+            mark = mark if len(answers) > 1 else pytest.mark.exhaustive
+            answers = dict([max(answers.items(), key=lambda item: item[1]["upper"])])
+        yield pytest.param(latest["question"], answers, id=name, marks=mark)
 
 
 def losses(function, before, now):
