@@ -817,7 +817,7 @@ def test_keys_know_all_that_is_compiled_into_a_function(tmp_path):
     )
     assert told.returncode == 0, told.stderr
     count, *missed = told.stdout.splitlines()
-    assert not missed and int(count.split()[0]) > 20, told.stdout
+    assert not missed and int(count.split()[0]) > len(families()), told.stdout
 
 
 def test_a_function_made_twice_in_one_process_is_not_mixed_up():
