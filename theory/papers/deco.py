@@ -383,10 +383,9 @@ def best_order(theorem: str) -> Found:
     """Check the stored theorem, eliminate the step size, tau and delta, and compare the rule with what is left."""
     law = law_of_theorem(stored_theorem(theorem))
     order = InSeconds(law, Network(compute=1, latency=1, bandwidth=1, size=4096)).order
-    rule = {
-        "delta": [Monomial(), Monomial({"T_comp": 1, "T_bw": -1})],
-        "tau": [Monomial(), Monomial({"T_lat": 1, "T_comp": -1})],
-    }
+    one = Monomial()
+    T_comp, T_bw, T_lat = (Monomial({name: 1}) for name in ("T_comp", "T_bw", "T_lat"))
+    rule = {"delta": [one, T_comp / T_bw], "tau": [one, T_lat / T_comp]}
     return Found.count(int(not order.is_reached_by(rule)), 1, proves=True)
 
 
