@@ -202,6 +202,8 @@ class Rate(Subject):
             self._inside(places)
             self._add(run, places, [0] * function + [-probability])
         run.initial = Form([], [(1, distance)]) if self.problem.convex else Form([(1, run.point(x))], [])
+        if self.with_norm:
+            run.initial.squares.append((1 if self.problem.convex else self.problem.L / 2, x))
         return run.settle(multipliers, "start")
 
     def descent(self, count: int, multipliers: object, choice: int = 0) -> Number:

@@ -103,6 +103,8 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
     else:
         start, floor = {"D": bound["constant"], "1": bound["offset"]}, {"1": bound["floor"]}
     D = "|x_0 - x*|^2" if subject.problem.convex else "f(x_0) - inf f"
+    if subject.with_norm:
+        D += " + |x_0|^2" if subject.problem.convex else " + L/2 |x_0|^2"
     problem = {name: copy.deepcopy(value) for name, value in fields["problem"].items() if value is not None}
     return Accepted(
         method=about["method"],

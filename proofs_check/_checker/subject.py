@@ -12,10 +12,11 @@ Rounds may differ:
     summed        the first of two steps is taken H - 1 times (``steps/summed.py``)
 
 "take" says whether the last state is bounded, the mean over the rounds, or that over all steps.  A mean with the
-"lag" 1 is taken after the steps, not before them.  Three more fields are optional:
+"lag" 1 is taken after the steps, not before them.  Four more fields are optional:
 
     one matrix    every gossip has the same matrix
     initial       D is this form of the first state, which may be any state inside the spans
+    norm of x_0   D has the further term |x_0|^2, or L/2 |x_0|^2 for nonconvex functions
     of the move   the measure reads the change of the state in a round
 """
 
@@ -142,6 +143,9 @@ class Subject:
             (form,) = self.initial.forms
             _need(not form.values and all(c >= 0 for c, _ in form.squares), "D is a sum of squares")
             _need(self.problem.convex and not self.first_steps, "such a D needs x*, and no first round")
+        self.with_norm = "norm of x_0" in data
+        if self.with_norm:
+            _need(data["norm of x_0"] is True and not self.initial, "the norm of x_0 is added to the usual D")
 
     @property
     def usual_measure(self) -> str | None:

@@ -80,7 +80,7 @@ def _round(scripted: ScriptedRound) -> Data:
     """The problems and the scripts.  Their numbers may be fractions or functions."""
     fields: Data = {
         "problem": _problem(scripted.setting) | problem_of(scripted.operators, scripted.setting),
-        "start": scripted.start,
+        "start": [int(name in scripted.method.start) for name in scripted.names],
         "measure": _script(scripted.measure),
     }
     steps = scripted.all_steps
@@ -96,6 +96,8 @@ def _round(scripted: ScriptedRound) -> Data:
         fields["problem"]["tau"] = str(scripted.question.hyper._asdict()["tau"])
     if scripted.initial:
         fields["initial"] = _script(scripted.initial)
+    elif scripted.copies:
+        fields["norm of x_0"] = True
     if scripted.measures_moves:
         fields["of the move"] = True
     if scripted.first_steps:

@@ -3,12 +3,6 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, compress, gossip, grad
 
-NO_RATE = {
-    "cold": (
-        "its estimates start at 0, so its first error grows with the norm of the minimiser; cold_from_x0 has a rate"
-    ),
-}
-
 
 class State(NamedTuple):
     x: PerWorker  # (n, d) every worker's model
@@ -33,9 +27,3 @@ def cold(s, w, h, t):
     known = s.v + m
     p = h.eta * (known - gossip(w, known))
     return State(x=y - p, v=s.v + h.beta * m, e=s.e + p)
-
-
-@method(state=State, hyper=Hyper, start=("x", "v"), paper="cold")
-def cold_from_x0(s, w, h, t):
-    """The same with estimates that start at x0.  From x0 = 0 it takes the steps of cold."""
-    return cold(s, w, h, t)

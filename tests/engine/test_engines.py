@@ -128,7 +128,6 @@ GENTLE = {
     "mt_dao_sgdm": {"p_x": 0.3, "beta_1": 0.9, "omega_1": 0.5, "p_1": 0.4, "beta_2": 0.5, "omega_2": 0.3, "p_2": 0.5},
     "co2": {"gamma": 0.02},
     "cold": {"eta": 0.02, "s": 0.7},
-    "cold_from_x0": {"eta": 0.02, "s": 0.7},
 }
 FEWER = {
     **dict.fromkeys(
@@ -144,7 +143,6 @@ FEWER = {
     "co2": 120,
     "scaffold_sampled": 120,  # its mean control variate tends to 0, and keeps the roundings of the workers' ones
     "cold": 120,
-    "cold_from_x0": 120,
     **dict.fromkeys(
         ("nids", "exact_diffusion"), 120
     ),  # they keep a sum at 0, whose roundings grow with the square of the steps

@@ -294,8 +294,8 @@ def test_a_smoothness_that_does_not_fit_is_refused(problem, sentence):
 
 
 def test_a_field_that_should_start_at_the_model_is_named():
-    with pytest.raises(vr.Unsupported, match=r"v should start at x_0.*start=\('x', 'v'\)"):
-        vr.rate("cold", {"gamma": 0.1}, mu=0.1, n=4, delta=0.5, mixing=0.5, sigma2=1)
+    found = vr.rate("cold", {"gamma": 1, "eta": 0.05}, mu=0.1, n=4, delta=0.9, mixing=0.5, zeta2_star=1)
+    assert "the last term pays for starting v at 0 and not at x_0" in str(found)
 
 
 def test_a_cold_start_is_blamed_and_not_the_method():

@@ -22,7 +22,7 @@ BY_WORD |= {word: {"d": 4} for word in ("sign", "clip", "orthogonalise", "sqrt")
 
 
 def has_a_rate(method):
-    if method.name == "cold_from_x0":  # its dual step must be small beside the loss of its compressor
+    if method.name == "cold":  # its dual step must be small beside the loss of its compressor
         return vr.rate(method, {"gamma": 1, "eta": 0.05}, delta=0.9, mixing=0.5, **CONVEX).factor < 0.96
     hyper = {name: 0.5 for name in method.hyper._fields if name not in method.hyper._field_defaults}
     hyper |= {"gamma": 0.005} | ({"H": 2} if "H" in method.hyper._fields else {})
@@ -41,12 +41,6 @@ def test_a_method_has_a_rate_or_its_page_says_what_is_missing(method):
     assert has_a_rate(method) != bool(why_no_rate(method))
     if why_no_rate(method):
         assert "| rate for every number of steps | no |" in method_section(method)
-
-
-def test_the_two_starts_of_cold_agree_from_the_origin():
-    options = {"steps": 5, "compressor": "topk:3", "topology": "ring"}
-    cold, warm = (vr.simulate(name, "quadratic", {"gamma": 0.1}, **options) for name in ("cold", "cold_from_x0"))
-    np.testing.assert_equal(cold.final, warm.final)
 
 
 def test_a_mask_that_keeps_all_gives_local_sgd():

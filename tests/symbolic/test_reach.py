@@ -115,7 +115,6 @@ def test_states_that_no_run_reaches_cost_the_rate():
 
 SMALL = {"gamma": 0.05, "beta": 0.5, "eta": 0.5, "a": 0.5, "b": 0.5}  # L = 1, mu = 0.1
 OWN = {"cold": {"gamma": 0.5, "eta": 0.1, "beta": 1.0}}  # its dual step must be small beside the loss of its compressor
-OWN["cold_from_x0"] = OWN["cold"]
 DELTA = 0.9
 WHY = {
     "choco_gossip": "it reads no gradient and keeps the mean",

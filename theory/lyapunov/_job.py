@@ -20,6 +20,7 @@ from verify_rates.theory.lyapunov.proof.rate_program import ACCURACY, Take
 from verify_rates.theory.lyapunov.rate_answer import advice, rate_of, statement_of
 from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rate_without_noise import covers, rate_without_noise
+from verify_rates.theory.lyapunov.rounds._copies import OriginMatters, about_the_origin, copies_in
 from verify_rates.theory.lyapunov.rounds._fixed_point import RESIDUAL, CentredRound
 from verify_rates.theory.lyapunov.rounds._summed import summed_question
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question, with_smooth_samples
@@ -120,6 +121,7 @@ class Job:
     item_by_item: bool = False  # also for a long queue, and for many outcomes
     step_by_step: bool = False  # also where the way of long rounds is quicker
     as_claimed: bool = False  # D must be the usual one
+    copies: tuple[str, ...] = ()  # of the model, which start at 0
 
     def question(self, hyper: Hyper) -> tuple[Question, Take]:
         """The question at another step size."""
@@ -134,7 +136,7 @@ class Job:
         if _needs_summed_round(question, take):
             summed = ScriptedRound(summed_question(question, getattr(question.hyper, "H", 1)))
             return Bounds(summed, take, self.goal)
-        may_chain = not (self.one_matrix or self.step_by_step) or question.steps > MAX_STEPS
+        may_chain = not (self.one_matrix or self.step_by_step or self.copies) or question.steps > MAX_STEPS
         chained = long_bounds(question, take, self.goal, self.ahead or 0) if may_chain else None
         if chained:
             return chained
@@ -150,10 +152,18 @@ class Job:
     def _round(self, question: Question) -> ScriptedRound:
         form = (question, self.ahead or 0, self.one_matrix, self.item_by_item)
         if self.as_claimed or not question.setting.minimiser:
-            return ScriptedRound(*form)
-        centred = CentredRound(*form, pays_heterogeneity=bool(self.goal.rounds or self.goal.target))
+            return ScriptedRound(*form, copies=self.copies)
+        centred = CentredRound(*form, copies=self.copies, pays_heterogeneity=bool(self.goal.rounds or self.goal.target))
         corrects_gossip = Word.GOSSIP in centred.words and not question.setting.consensus and centred.is_thorough
         return replace(centred, one_matrix=True) if corrects_gossip else centred
+
+    def with_copies(self, hyper: Hyper) -> Job:
+        """For a round that depends on the origin: the job whose start pays for that.  Unsupported if none can."""
+        scripted = self.bounds(hyper).round
+        is_whole = self.asked.steps <= MAX_STEPS and not scripted.keeps_sums
+        if not (is_whole and (copies := copies_in(scripted))):
+            raise Unsupported(about_the_origin(scripted)) from None
+        return replace(self, copies=copies)
 
     def attempts(self, hyper: Hyper) -> Iterator[Job]:
         """The quicker ways first: a chain of storages, a structured V, and one that reads no matrix or later point."""
@@ -194,6 +204,10 @@ class Job:
                 _ = bounds.program(bounds.shape(Fraction(1, 2) if self.take is Take.LAST else ONE)).inequalities
         except LongRound:
             raise
+        except OriginMatters:
+            if copies_in(bounds.round):
+                raise
+            return True
         except Unsupported:
             return True
         return False

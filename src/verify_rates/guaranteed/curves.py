@@ -159,7 +159,7 @@ def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases
     try:
         of_run = class_of(setup)
         proved = _rate(history, setup, of_run, claim)
-        answer = _beside_runs(history, setup, proved, of_run.start)
+        answer = _beside_runs(history, setup, proved, of_run.start + _norm_of_start(setup, proved))
     except (Unmet, Unsupported) as why:
         return Guarantee(history, why=str(why).rstrip("."))
     if _skips_start(proved) and (claim is not None or horizons):
@@ -208,12 +208,20 @@ def _rate(history: History, setup: Setup, of_run: ClassOfRun, claim: Claim | Non
         except (Unsupported, UsageError) as why:
             reason = str(why)
             continue
-        if "D" in proved.statement:
+        if "D" in proved.statement and Key.COPIES not in proved.statement:
             raise Unmet("its rate counts from the method's fixed point, and nothing bounds the heterogeneity at x*")
         if proved.ok:
             return proved
         reason = f"{proved.status}: {proved.why}"
     raise Unmet(reason)
+
+
+def _norm_of_start(setup: Setup, proved: Rate) -> float:
+    """What copies of the model add to D or F0, if they start at 0."""
+    if Key.COPIES not in proved.statement:
+        return 0.0
+    weight = proved.statement["L"] / 2 if proved.statement["functions"] == "smooth" else 1.0
+    return weight * float(np.sum(setup.x0**2))
 
 
 def _skips_start(proved: Rate) -> bool:

@@ -62,6 +62,9 @@ class ScriptsOfRound(Protocol):
     @property
     def has_coins(self) -> bool: ...
 
+    @property
+    def copies(self) -> Sequence[str]: ...
+
 
 class Feature(NamedTuple):
     """It shows in the question and its take, or in the round, or by one of its words."""
@@ -159,6 +162,11 @@ FEATURES = (
         "a first round that differs from the others",
         dict.fromkeys((LONG, EVERY_H, EVERY_TAU), ALL_ROUNDS_ALIKE),
         in_round=lambda round: round.first_steps,
+    ),
+    Feature(
+        "copies of the model that start at 0",
+        dict.fromkeys((LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU), "name them in start=, so that they start at x_0"),
+        in_round=lambda round: round.copies,
     ),
     Feature("proximal steps", {LONG: "its inequalities know gradients alone"}, words=(Word.PROX,)),
     Feature(

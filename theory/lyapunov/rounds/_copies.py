@@ -1,4 +1,7 @@
-"""Which fields must start at x_0, so that a round does the same wherever the origin is."""
+"""Which fields are copies of the model, so that a round does the same wherever the origin is.
+
+A copy that starts at 0 begins ``||x_0||`` away from the model.  Only the start of a rate has to pay for that.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts._products import NOTHING
 from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, SAMPLES, Call
@@ -32,20 +36,31 @@ class OriginMatters(Unsupported):
     """The inequalities of a round read x* itself."""
 
 
+def copies_in(scripted: ScriptedRound) -> tuple[str, ...]:
+    """The fewest fields that start at 0 and must move along with the model.  None need to, or none would help."""
+    method = scripted.method
+    others = [name for name in method.kinds if name not in method.start]
+    choices = (copies for count in range(MOST_COPIES + 1) for copies in itertools.combinations(others, count))
+    return next((copies for copies in choices if _moves_along(scripted, {*method.start, *copies})), ())
+
+
+def start_them_at_the_model(method: Method, copies: Collection[str]) -> str:
+    """The remedy."""
+    start = tuple(name for name in method.kinds if name in {*method.start, *copies})
+    return f"{' and '.join(copies)} should start at x_0 and not at 0: write start={start} in @vr.method"
+
+
 def about_the_origin(scripted: ScriptedRound) -> str:
     """Why a round that depends on the origin is refused, with the remedy."""
     method = scripted.method
-    others = [name for name in method.kinds if name not in method.start]
-    for count in range(MOST_COPIES + 1):
-        for copies in itertools.combinations(others, count):
-            if _moves_along(scripted, {*method.start, *copies}):
-                start = tuple(name for name in method.kinds if name in {*method.start, *copies})
-                remedy = f"{' and '.join(copies)} should start at x_0 and not at 0: write start={start} in @vr.method"
-                return f"{ORIGIN_MATTERS}; {remedy if copies else FROM_MINIMISER}"
+    if copies := copies_in(scripted):
+        return f"{ORIGIN_MATTERS}; {start_them_at_the_model(method, copies)}"
+    if _moves_along(scripted, method.start):
+        return f"{ORIGIN_MATTERS}; {FROM_MINIMISER}"
     if scripted.operators:
         return f"{ORIGIN_MATTERS}; {DECAY}"
     cause = SENDS_MODEL if any(v.mean for v in _misses(scripted, method.start).of_messages) else PLAIN_DECAY
-    return f"{ORIGIN_MATTERS}; {cause}" + f"; {MANY_COPIES}" * (len(others) > MOST_COPIES)
+    return f"{ORIGIN_MATTERS}; {cause}" + f"; {MANY_COPIES}" * (len(method.kinds) - len(method.start) > MOST_COPIES)
 
 
 class _Misses(NamedTuple):

@@ -40,6 +40,8 @@ def state_of(method: Method, names: Sequence[str], places: Sequence[Content]) ->
 class Places(abc.ABC):
     """The places of a method, and the directions in which its rounds can move a first state."""
 
+    copies: tuple[str, ...] = ()  # fields that follow the model, although they start at 0
+
     @property
     @abc.abstractmethod
     def method(self) -> Method:
@@ -69,8 +71,8 @@ class Places(abc.ABC):
 
     @cached_property
     def start(self) -> list[int]:
-        """1 for the places that start at x_0, and 0 for those that start at 0."""
-        return [int(name in self.method.start) for name in self.names]
+        """1 for the places that hold a point, and 0 for the others.  See :meth:`begun` for how they start."""
+        return [int(name in self.method.start or name in self.copies) for name in self.names]
 
     @property
     def model(self) -> int:
@@ -78,8 +80,12 @@ class Places(abc.ABC):
         return self.names.index("x")
 
     def first_state(self, x: Vec) -> list[Vec]:
-        """The state of a run that starts at x."""
+        """The state in which all points are x, and all else is 0."""
         return [x if starts else NOTHING for starts in self.start]
+
+    def begun(self, x: Vec, zero: Vec = NOTHING) -> list[Vec]:
+        """The state of a run that starts at x.  Its copies of the model start at the point ``zero``."""
+        return [zero if name in self.copies else v for name, v in zip(self.names, self.first_state(x), strict=True)]
 
     def _moved(self, world: RandomRound, spans: Spans, x: Vec) -> list[Vec]:
         """The first state at x, moved by any combination of the directions."""
@@ -100,10 +106,10 @@ class Places(abc.ABC):
         spans: Spans = ([], [])
         for steps in self._beginnings():
             world = self.world()
-            places = self.first_state(world.unknown(deviation=False))
+            places = first = self.begun(world.unknown(deviation=False))
             for step in steps:
                 places = world.run(step, places)
-            spans = self._widened(spans, [places])
+            spans = self._widened(spans, [first, places])
         while True:
             wider = self._after_a_round(spans)
             if wider == spans:

@@ -18,6 +18,7 @@ class Key:
     WARM_UP_ROUNDS: Final = "reached after rounds"
     MEAN_OVER: Final = "mean over"
     RESIDUAL_OF: Final = "residual of"
+    COPIES: Final = "copies that start at 0"
     EXACT_CALLS: Final = "exact calls"
     STATED: Final = "stated conditions"
     OWN_SAMPLE: Final = "own sample"
