@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import verify_rates as vr
+from verify_rates.theory.lyapunov._state_theorem.monomials import in_latex
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 from verify_rates.theory.lyapunov._stored import CLASSES, FOLDER, stored_names, stored_theorem
 
@@ -66,7 +67,8 @@ It counts the rounds to the accuracy $\epsilon$ with the best step size. A paper
 There are $n$ workers with $L$-smooth functions, and gradients have the variance $\sigma^2$. A compressor is contractive
 ($\delta$) or unbiased ($\omega$). The mixing matrix has its other eigenvalues in $[-s, s]$. $\beta$ is a momentum, and
 $p$ the method's probability of a sample or a coin. A round has $H$ local steps, and an average is $\tau$ rounds late.
-A sample has $m$ workers. The package holds these certificates, and checks each one before it uses it.
+A sample has $m$ workers, and $\alpha \ge 1$ is a server's step size.
+The package holds these certificates, and checks each one before it uses it.
 """
 HEADINGS = {
     "nonconvex": r"""## Nonconvex functions
@@ -100,6 +102,8 @@ def _remarks(theorem: Theorem) -> str:
     remarks = [", ".join(f"{name} = {theorem.written(value)}" for name, value in fixed.items())]
     remarks += ["bounds the gap"] * (theorem.measure == "function_gap")
     remarks += [rf"for $\epsilon \ge {theorem.bound.least_accuracy(latex=True)}$"] * bool(theorem.bound.lasting)
+    if condition := theorem.bound.large_enough(theorem.server_step, latex=True):
+        remarks.append(rf"the terms in ${in_latex(theorem.server_step)}$ drop out for ${condition}$")
     return "; ".join(filter(None, remarks))
 
 

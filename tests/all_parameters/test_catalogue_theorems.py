@@ -53,7 +53,7 @@ def test_many_workers_allow_a_longer_step_with_an_unbiased_compressor():
 def test_sampled_workers_count_with_their_probability():
     formula = vr.rate("fedavg", {"gamma": 0.005, "H": 1, "p": 0.5}, **NONCONVEX).formula()
     assert formula.standing == "proved", formula.why
-    assert "gamma L zeta2_sup/(p n)" in formula.inequality
+    assert "gamma L alpha zeta2_sup/(p n)" in formula.inequality
     assert formula.region[0] == "0 < p < 1"  # its step treats p = 1 apart
 
 

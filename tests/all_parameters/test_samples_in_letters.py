@@ -117,7 +117,7 @@ def test_the_bound_on_the_mean_is_no_identity():
 
 def test_a_step_that_treats_all_workers_apart_leaves_them_out():
     formula = vr.rate("fedavg", {"gamma": 0.1, "H": 1, "p": 0.5}, sampled=2, **NONCONVEX).formula()
-    assert formula.region[0] == "1 <= m < n"
+    assert "1 <= m < n" in formula.region
     assert "p = m/n" in str(formula) and "the step treats m = n apart" in str(formula)
     assert "0 < share < 1" in confirm(formula.certificate)
     with pytest.raises(Refused, match="parameters"):

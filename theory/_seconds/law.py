@@ -110,7 +110,9 @@ class Law:
         return {name: _plain(value) for name, value in self.hyper.items() if sp.S(value).is_number}
 
     def with_hyper(self, fixed: Mapping[str, float]) -> Law | None:
-        """The law at these hyper-parameters; None if it is about others."""
+        """The law at these hyper-parameters; None if it is about others.  A server step is 1 unless it is given."""
+        if self.theorem and (name := self.theorem.server_step) and name not in self.hyper:
+            fixed = {name: 1, **fixed}
         if any(name in self.numbers and not math.isclose(self.numbers[name], fixed[name]) for name in fixed):
             return None
         if not fixed.keys().isdisjoint(self.hyper.keys() - self.numbers.keys()):  # it ties them to another letter

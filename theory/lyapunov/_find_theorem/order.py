@@ -4,6 +4,7 @@
 2. In either, as many numbers as possible become letters (``widest.py``); tau is one of them.
 3. The limit of the step becomes a minimum of several, if that is proved (``sharper.py``).
 4. If H or tau has stayed a number, the same theorem at other values of it.
+5. With the time that is left, a server step becomes a letter (``server_step.py``).
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from verify_rates.theory.lyapunov._find_theorem.every_h import summed_sketch, wi
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import at_several, integer_of, within_reach
 from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
+from verify_rates.theory.lyapunov._find_theorem.server_step import with_server_step
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.widest import Attempts
@@ -75,7 +77,15 @@ def search(question: Question, take: Take, one_matrix: bool, seconds: float) -> 
     sketch = first_sketch(question, take, one_matrix)
     load_solver()
     with one_thread():
-        return _best(sketch, Clock(seconds))
+        clock = Clock(seconds)
+        return _for_server_steps(_best(sketch, clock), clock)
+
+
+def _for_server_steps(found: Found, clock: Clock) -> Found:
+    if not found.finding.certificate:
+        return found
+    (finding, *several), kept = with_server_step([found.finding, *found.several.values()], clock)
+    return Found(finding, dict(zip(found.several, several, strict=True)), {**found.kept, **kept}, found.conjecture)
 
 
 def _best(sketch: Sketch, clock: Clock) -> Found:

@@ -171,7 +171,10 @@ class RateFormula:
         The arguments are those of :func:`verify_rates.timeline`.  The result has the order with its regimes, the
         settings that reach it, ``latex()``, and ``best(constants, eps)`` for the numbers.
         """
-        return seconds_answer.InSeconds(proved.law_of_theorem(self._required), Network(**network))
+        law = proved.law_of_theorem(self._required)
+        if self.finding and (name := self._required.server_step):
+            law = law.with_hyper({name: getattr(self.finding.sketch.question.hyper, name)}) or law
+        return seconds_answer.InSeconds(law, Network(**network))
 
     def _repr_markdown_(self) -> str | None:
         return self.latex(proof=False).markdown if self.ok else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -61,10 +62,7 @@ class LetterBound:
 
     def limit(self, latex: bool = False) -> str:
         """Of the step size."""
-        texts = [limit.latex() if latex else limit.text() for limit in self.limits]
-        if len(texts) == 1:
-            return texts[0]
-        return rf"\min\bigl\{{{', '.join(texts)}\bigr\}}" if latex else f"min({', '.join(texts)})"
+        return _extreme("min", [limit.latex() if latex else limit.text() for limit in self.limits], latex)
 
     def terms(self, latex: bool = False) -> list[str]:
         """Of the bound."""
@@ -105,19 +103,39 @@ class LetterBound:
             terms += [_at(need, step) for step in (steps if need.power(STEP_SIZE) < 0 else steps[:1])]
         return [term for k, term in enumerate(terms) if term not in terms[:k]]
 
-    def complexity(self, latex: bool = False) -> str:
-        """The rounds to the accuracy eps, as O(...)."""
+    def complexity(self, latex: bool = False, large: str = "") -> str:
+        """The rounds to the accuracy eps, as O(...).  The terms in a letter that is ``large`` enough are left out."""
         written: Writer = Monomial.latex if latex else Monomial.text
-        total = " + ".join(written(term, False) for term in self.rounds)
+        rounds = [term for term in self.rounds if not term.power(large)]
+        total = " + ".join(written(term, False) for term in rounds)
         if not total:
             return ""
         if self.progress:
             first = [_at(_bare(term), _bare(self.limits[0])) / factor("eps") for term in self.start]
             argument = " + ".join(written(term, False) for term in first)
             left, right, log = (r"\bigl(", r"\bigr)", r"\log") if latex else ("(", ")", "log")
-            total = f"{left}{total}{right}" if len(self.rounds) > 1 else total
+            total = f"{left}{total}{right}" if len(rounds) > 1 else total
             total += f" {log}{left}{argument}{right}"
         return rf"O\Bigl({total}\Bigr)" if latex else f"O({total})"
+
+    def large_enough(self, name: str, latex: bool = False) -> str:
+        """From where on the complexity's terms in this letter are at most the others.  Nothing if there is no such end.
+
+        A term is at most the sum of two others once it is at most their geometric mean.  The shortest condition counts.
+        """
+        falling = [term for term in self.rounds if term.power(name)]
+        pairs = itertools.combinations_with_replacement((term for term in self.rounds if term not in falling), 2)
+        means = [(first * second) ** Fraction(1, 2) for first, second in pairs]
+        if not (falling and means) or any(term.power(name) > 0 for term in falling):
+            return ""
+        ends = []
+        for term in falling:
+            larger = term * (factor("H") / factor("H - 1")) ** term.power("H - 1")
+            options = (factor(name) * (larger / mean) ** (-1 / Fraction(term.power(name))) for mean in means)
+            ends.append(min(options, key=lambda end: len(end.powers)))
+        texts = list(dict.fromkeys(end.latex() if latex else end.text() for end in ends))
+        start = rf"{in_latex(name)} \ge " if latex else f"{name} >= "
+        return start + _extreme("max", texts, latex)
 
     def least_accuracy(self, latex: bool = False) -> str:
         """Twice the lasting floor."""
@@ -132,6 +150,12 @@ def of_local_steps(term: Monomial, count: str, share: str | None) -> Monomial:
     """
     of_share = (factor("H - 1") / factor("H") / factor(share)) ** term.power(share) if share else ONE
     return term * of_share * factor(count, term.power(STEP_SIZE) - term.power("sigma2"))
+
+
+def _extreme(word: str, texts: Sequence[str], latex: bool) -> str:
+    if len(texts) == 1:
+        return texts[0]
+    return rf"\{word}\bigl\{{{', '.join(texts)}\bigr\}}" if latex else f"{word}({', '.join(texts)})"
 
 
 def _bare(term: Monomial) -> Monomial:

@@ -35,4 +35,7 @@ def _complexity(wording: Wording) -> Iterator[Block]:
     if bound.rounds:
         accuracy = rf"\ge {bound.least_accuracy(latex=True)}" if bound.lasting else "> 0"
         rounds = f"${bound.complexity(latex=True)}$ {wording.unit}"
-        yield Paragraph(rf"With the best step size, {rounds} reach any accuracy $\epsilon {accuracy}$.")
+        text = rf"With the best step size, {rounds} reach any accuracy $\epsilon {accuracy}$."
+        if condition := bound.large_enough(wording.server_step, latex=True):
+            text += f" For ${condition}$, that is ${bound.complexity(latex=True, large=wording.server_step)}$."
+        yield Paragraph(text)

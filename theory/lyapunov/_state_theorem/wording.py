@@ -27,6 +27,7 @@ from verify_rates.theory.worst_case.question import Question
 
 UNKNOWN_CONSTANTS = "c is some small number and C some large one; neither depends on a parameter"
 INDICES = ("j", "t", "eps")
+COUNTS = ("tau", "H")
 SHOWN_STEPS = 2  # of a round, so that the update rule has both kinds of steps
 
 
@@ -140,13 +141,19 @@ class Wording:
         """r at these values."""
         return sum(term.at(values) for term in self._region.terms(self.fade))
 
+    @property
+    def server_step(self) -> str:
+        """The hyper-parameter that may be any number from 1 on, if there is one."""
+        names = (name for name, one in self.parameters.items() if one == Interval(name, 0, ONE, None))
+        return next((name for name in names if name in self.hyper and name not in COUNTS), "")
+
     def ties(self) -> dict[str, sp.Expr]:
         """The hyper-parameters that follow another letter."""
         return {name: self.hyper[name] for name in self.open_hypers if self.hyper[name] != symbol(name)}
 
     def whole_numbers(self) -> Iterator[str]:
         """The letters that count something."""
-        yield from (f"{name} is a whole number" for name in ("tau", "H") if name in self.parameters)
+        yield from (f"{name} is a whole number" for name in COUNTS if name in self.parameters)
         if (size := self._region.size) is None:
             return
         whole = f"{size} and the number n of workers are whole numbers"
@@ -189,6 +196,12 @@ class Wording:
             return ""
         accuracy = f"eps >= {bound.least_accuracy()}" if bound.lasting else "eps"
         return f"with the best gamma, {bound.complexity()} {self.unit} reach {accuracy}"
+
+    @property
+    def with_long_server_step(self) -> str:
+        """The complexity that is left then, if that has fewer terms."""
+        condition = self.bound.large_enough(self.server_step)
+        return condition and f"for {condition}, that is {self.bound.complexity(large=self.server_step)}"
 
     @property
     def given_hypers(self) -> str:
