@@ -319,7 +319,7 @@ class Ansatz:
         basis = program.solutions.basis
         rows = [basis[self._numbers[unknown], :-1] / guess for unknown, guess in self.guesses.items()]
         cost = np.sum(rows, axis=0) if np.any(rows) else None
-        best = interior_point(program.blocks, cost, near=centre) or interior_point(program.blocks, cost)
+        best = interior_point(program.blocks, cost, near=centre)
         if best is None:
             raise NoProof("the polynomials leave no room for rounding")
         for digits in DIGITS:

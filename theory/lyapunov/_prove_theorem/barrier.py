@@ -9,13 +9,14 @@ and each solve starts from the one before.  The directions are those of Nesterov
 
 from __future__ import annotations
 
+import enum
 from collections.abc import Sequence
 from functools import cache, cached_property
 from typing import NamedTuple
 
 import numpy as np
 from scipy import sparse
-from scipy.linalg import lapack, qr
+from scipy.linalg import blas, lapack, qr
 
 from verify_rates.support.later import later
 from verify_rates.theory.formulas.field import check_time
@@ -28,6 +29,8 @@ FIRST_SLACK = 1e3
 MAX_STEPS = 90
 MAX_STALLS = 6  # steps in a row that are shorter than STALL
 STALL = 0.02
+SHORT, LONG = 0.13, 0.3  # steps
+MAX_WARNINGS = 2  # short steps in a row, in which the duals show ever more clearly that there is no solution
 TO_BORDER = 0.9
 RESIDUAL = 0.02  # over the least slack
 OFF_CENTRE = 0.1
@@ -35,6 +38,11 @@ LEAST_CENTRING = 0.05
 REGULARISATION = 1e-11
 MOST_GROWTH = 1e6  # of a Cholesky factor's inverse; beyond, the normal equations have lost too many digits
 TINY = np.finfo(float).tiny
+
+
+class _Failure(enum.Enum):
+    EMPTY = enum.auto()  # the blocks seem to have no solution
+    LOST = enum.auto()
 
 
 class Iterate(NamedTuple):
@@ -46,12 +54,18 @@ class Iterate(NamedTuple):
     y: np.ndarray
     scalings: np.ndarray
     values: np.ndarray
-    inverse_root: np.ndarray  # of the barrier's Hessian
+    root: np.ndarray  # of the barrier's Hessian, an upper triangle
 
     def slacks(self) -> np.ndarray:
         """Of all blocks, padded."""
         roots = np.linalg.inv(self.scalings) * np.sqrt(self.values)[:, None, :]
         return roots @ np.swapaxes(roots, 1, 2)
+
+    def widths(self, rows: np.ndarray) -> np.ndarray:
+        """How far each of these linear forms in y can move inside the region."""
+        if not len(self.y):
+            return np.zeros(len(rows))
+        return np.linalg.norm(blas.dtrsm(1.0, self.root, rows.T, trans_a=True), axis=0)
 
 
 def triangle_size(order: int) -> int:
@@ -71,6 +85,7 @@ class Blocks:
         self.orders = np.array(orders, np.int64)
         self.table = table
         self.count = table.shape[1] - 1  # of the unknowns
+        self.probe = np.cos(np.arange(self.count) ** 2)  # a vector without a pattern, to show how large an inverse is
         self.is_used = np.arange(self.orders.max()) < self.orders[:, None]  # in padded values
         self.sizes = self.orders * (self.orders + 1) // 2
         block, i = np.nonzero(self.is_used)
@@ -126,7 +141,7 @@ class _Newton:
         self.mu = self.gap / len(self.values)
         self.primal = self._times(point.y, constant=1.0) - self.here
         self.dual = cost - self._transposed_times(self.here)
-        self.inverse_root = self._inverse_root() if program.count else np.zeros((0, 0))
+        self.root = self._root() if program.count else np.zeros((0, 0))
 
     def _times(self, y: np.ndarray, constant: float = 0.0) -> np.ndarray:
         product = np.zeros(len(self.here))
@@ -138,25 +153,24 @@ class _Newton:
         blocks.add_product(self.program.pattern, self.scaled, product, vector, True)
         return product[:-1]
 
-    def _inverse_root(self) -> np.ndarray:
-        """Of A'A.  Cholesky's factor is quick, and that of QR keeps twice the digits."""
+    def _root(self) -> np.ndarray:
+        """The upper triangle R with R'R = A'A.  Cholesky's factor is quick, and that of QR keeps twice the digits."""
         count = self.program.count
-        gram = np.zeros((count + 1, count + 1))
+        gram = np.zeros((count, count))
         blocks.add_gram(self.program.pattern, self.scaled, gram)
-        gram = gram + gram.T
-        norms = np.sqrt(np.diag(gram)[:-1]) + TINY
-        root, has_failed = lapack.dpotrf(gram[:-1, :-1] / norms / norms[:, None])
-        if not has_failed:
-            inverse, _ = lapack.dtrtri(root)
-            if np.abs(inverse).max() < MOST_GROWTH:
-                return inverse / norms[:, None]
+        squares = np.diag(gram) + TINY
+        root, has_failed = lapack.dpotrf(gram.T, clean=False, overwrite_a=True)
+        norms = np.sqrt(squares)
+        if not has_failed and np.abs(norms * blas.dtrsv(root, self.program.probe)).max() < MOST_GROWTH:
+            return root
         stacked = np.zeros((len(self.here) + count, count + 1), order="F")
         stacked[self.program.places_of_scaled] = self.scaled
         stacked = stacked[:, :-1]
-        stacked /= norms
-        stacked[-count:] = REGULARISATION * np.eye(count)
-        inverse, _ = lapack.dtrtri(qr(stacked, mode="raw", overwrite_a=True, check_finite=False)[1])
-        return inverse / norms[:, None]
+        stacked[-count:] = np.diag(REGULARISATION * norms)
+        return np.asfortranarray(qr(stacked, mode="raw", overwrite_a=True, check_finite=False)[1])
+
+    def _over_root(self, vector: np.ndarray, transposed: bool = False) -> np.ndarray:
+        return blas.dtrsv(self.root, vector, trans=transposed) if len(vector) else vector
 
     @property
     def is_feasible(self) -> bool:
@@ -168,7 +182,11 @@ class _Newton:
 
     @property
     def dual_residual(self) -> float:
-        return float(np.linalg.norm(self.dual @ self.inverse_root) / self.mu**0.5)
+        return float(np.linalg.norm(self._over_root(self.dual, transposed=True)) / self.mu**0.5)
+
+    def pairing(self, dX: np.ndarray) -> float:
+        """Of the blocks at y and the moved duals, over the gap.  Such duals show by a value below 0 that no y fits."""
+        return float((self.primal + self.here) @ (self.here + dX)) / self.gap
 
     def longest(self, move: np.ndarray, most: float) -> float:
         """The length at which a move reaches the border, or ``most``."""
@@ -178,7 +196,7 @@ class _Newton:
         """The moves of the unknowns, the slacks and the duals, with one step of refinement."""
         dy, dS = np.zeros(self.program.count), self.primal
         for _ in range(2):
-            dy += self.inverse_root @ ((self._transposed_times(aim - dS) - self.dual) @ self.inverse_root)
+            dy += self._over_root(self._over_root(self._transposed_times(aim - dS) - self.dual, transposed=True))
             dS = self._times(dy) + self.primal
         return dy, dS, aim - dS
 
@@ -208,37 +226,47 @@ def _first(program: Blocks, cost: np.ndarray | None, near: Iterate | None) -> It
     return near._replace(scalings=near.scalings * factors[:, :, None] ** 0.25, values=near.values * factors**0.5)
 
 
-def _walk(program: Blocks, cost: np.ndarray | None, point: Iterate, steps: int) -> Iterate | None:
-    stalls = 0
+def _walk(program: Blocks, cost: np.ndarray | None, point: Iterate, steps: int) -> Iterate | _Failure:
+    stalls = long_steps = warnings = 0
+    before = -np.inf
     for _ in range(steps):
         check_time()
         newton = _Newton(program, np.zeros(program.count) if cost is None else cost, point)
         is_near = cost is None or (newton.gap < GAP * abs(cost @ point.y) and newton.dual_residual < 1)
         has_arrived = is_near and newton.is_feasible
         if has_arrived and newton.is_centred and (cost is not None or newton.dual_residual < OFF_CENTRE):
-            return point._replace(inverse_root=newton.inverse_root * newton.mu**0.5)
+            return point._replace(root=newton.root / newton.mu**0.5)
         dy, dS, dX = newton.direction(newton.centring() if has_arrived else newton.corrected())
         primal_length, dual_length = (TO_BORDER * newton.longest(move, 1 / TO_BORDER) for move in (dS, dX))
         stalls = stalls + 1 if primal_length < STALL else 0
+        long_steps += primal_length > LONG
+        pairing = newton.pairing(dX)
+        warnings = warnings + 1 if primal_length < SHORT and pairing < min(before, -1) else 0
+        before = pairing
+        if warnings == MAX_WARNINGS and long_steps > 1:
+            return _Failure.EMPTY
         if stalls > MAX_STALLS or not np.isfinite(dy).all():
             break
-        point = Iterate(point.y + primal_length * dy, point.scalings.copy(), point.values.copy(), point.inverse_root)
+        point = Iterate(point.y + primal_length * dy, point.scalings.copy(), point.values.copy(), point.root)
         if not blocks.rescale(program.orders, point.scalings, point.values, primal_length * dS, dual_length * dX):
             break
-    return None
+    return _Failure.LOST
 
 
 def interior_point(
-    program: Blocks, cost: np.ndarray | None = None, near: Iterate | None = None, steps: int = MAX_STEPS
+    program: Blocks, cost: np.ndarray | None = None, near: Iterate | None = None, warm_steps: int = MAX_STEPS
 ) -> Iterate | None:
-    """None if none is found.
+    """None if none is found.  A walk that is lost on its way from ``near`` begins again without it.
 
     >>> between = Blocks([1, 1], sparse.csr_array([[1.0, 0.0], [-1.0, 1.0]]))
     >>> interior_point(between).y.round(1)
     array([0.5])
     """
     with np.errstate(all="ignore"):
-        return _walk(program, cost, _first(program, cost, near), steps)
+        end = _walk(program, cost, _first(program, cost, near), warm_steps) if near else _Failure.LOST
+        if end is _Failure.LOST:
+            end = _walk(program, cost, _first(program, cost, None), MAX_STEPS)
+    return end if isinstance(end, Iterate) else None
 
 
 @cache

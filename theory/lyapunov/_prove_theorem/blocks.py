@@ -82,7 +82,7 @@ def scale(
 
 @compiled
 def add_gram(pattern: Pattern, scaled: np.ndarray, out: np.ndarray) -> None:
-    """Add a matrix G with ``G + G' = A'A``, where A has the scaled matrices of each unknown as a column."""
+    """Add the lower triangle of A'A, where A has the scaled matrices of each unknown as a column, but no constant."""
     offset = 0
     for b, order in enumerate(pattern.orders):
         active = pattern.active[pattern.starts[b] : pattern.starts[b + 1]]
@@ -90,9 +90,10 @@ def add_gram(pattern: Pattern, scaled: np.ndarray, out: np.ndarray) -> None:
         own = scaled[offset : offset + size * len(active)].reshape(len(active), size)
         products = np.dot(own, own.T)
         for i in range(len(active)):
-            out[active[i], active[i]] += products[i, i] / 2
-            for j in range(i):
-                out[active[i], active[j]] += products[i, j]
+            for j in range(i + 1):
+                row, column = max(active[i], active[j]), min(active[i], active[j])
+                if row < len(out):
+                    out[row, column] += products[i, j]
         offset += own.size
 
 

@@ -240,15 +240,12 @@ class Family:
         blocks = self._blocks_at(logs, basis)
         if relaxed:
             blocks = blocks.relaxed(relaxed)
-        iterate = None
-        if near:
-            first = near.iterate._replace(y=near.values[[self._numbers[unknown] for unknown in free[:-1]]])
-            iterate = interior_point(blocks, cost, first, MAX_STEPS if prices else WARM_STEPS)
-        iterate = iterate or interior_point(blocks, cost)
+        first = near and near.iterate._replace(y=near.values[[self._numbers[unknown] for unknown in free[:-1]]])
+        iterate = interior_point(blocks, cost, first, MAX_STEPS if prices else WARM_STEPS)
         if not iterate:
             raise NoProofAtPoint("at some parameters no V of this form has the bound")
         values = basis @ np.append(iterate.y, 1)
-        widths = np.linalg.norm(basis[:, :-1] @ iterate.inverse_root, axis=1)
+        widths = iterate.widths(basis[:, :-1])
         return Centre(iterate, logs, self._orders, values, np.hypot(values, widths) + np.finfo(float).tiny)
 
     def value(self, unknown: Unknown, centre: Centre) -> float:
