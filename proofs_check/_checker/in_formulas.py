@@ -18,7 +18,7 @@ from verify_rates.proofs_check._checker.algebra.region import Piece
 from verify_rates.proofs_check._checker.algebra.vectors import Number
 from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.problem import ERRORS, Problem
-from verify_rates.proofs_check._checker.steps.scripts import WORDS
+from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS
 from verify_rates.proofs_check.checker import _keys, _list, _need
 
 
@@ -34,12 +34,20 @@ def evaluated(data: object, values: Values) -> object:
 def script_at(script: object, values: Values) -> dict[str, object]:
     """A script with the value of every formula."""
     data = _keys(script, ("calls", "vectors", "forms"), "a script")
-    calls = []
-    for call in _list(data["calls"], "calls"):
-        word, *details = _list(call, "a call")
-        _need(word in (*WORDS, "delay", "value"), f"a call here must be one of {', '.join(WORDS)}, delay")
-        calls.append([word, *(evaluated(detail, values) for detail in details)])
+    calls = [_call_at(call, values) for call in _list(data["calls"], "calls")]
     return {"calls": calls} | {name: evaluated(data[name], values) for name in ("vectors", "forms")}
+
+
+def _call_at(call: object, values: Values) -> list[object]:
+    """Its word, an operator's name and a relation are no formulas."""
+    word, *details = _list(call, "a call")
+    _need(word in (*ALL_WORDS, "value"), f"a call here must be one of {', '.join(ALL_WORDS)}")
+    if word == "operate":
+        argument, spec, *rest = details
+        name, *numbers = _list(spec, "an operator")
+        at_values = [name, *(evaluated(number, values) for number in numbers)]
+        return [word, evaluated(argument, values), at_values, *(evaluated(detail, values) for detail in rest)]
+    return [word, *(detail if detail in ("<=", "==") else evaluated(detail, values) for detail in details)]
 
 
 def scripts_at(scripts: object, values: Values) -> list[dict[str, object]]:
@@ -94,7 +102,7 @@ class DeferredRun(Run):
         self.remainders.append(Remainder(what, self.forms(), self.names, dict(self.charged)))
         if not self.problem.in_letters:
             return self.charges()
-        for name in self.charged.keys() - {"D"}:
+        for name in self.charged.keys() - {"D", self.problem.operators.letter}:
             _need(name in ERRORS and name in self.problem.constants, f"the certificate has no {name}")
         return 0, 0
 

@@ -35,6 +35,7 @@ class Accepted(NamedTuple):
     ----------
     is_usual_measure : the script is the distance, the gap or the squared gradient that ``measure`` names.
     parameters : the region, beside L > 0.  Empty at numbers.
+    scale : one more parameter, which may be any positive number.
     problem : the fields that assume something.  An error that may have any value is its own name.
     assumptions : the same in words, with what the steps assume.
     D : in words.
@@ -68,6 +69,7 @@ class Accepted(NamedTuple):
     units: dict[str, int]
     every_H: EveryH | None
     lemmas: list[str]
+    scale: str | None = None
 
     @property
     def in_letters(self) -> bool:
@@ -77,7 +79,8 @@ class Accepted(NamedTuple):
     @property
     def sentence(self) -> str:
         """All of it."""
-        region = f"for all {', '.join(['L > 0', *map(str, self.parameters)])}: " * self.in_letters
+        scales = [f"{name} > 0" for name in ("L", self.scale) if name]
+        region = f"for all {', '.join([*scales, *map(str, self.parameters)])}: " * self.in_letters
         parts = [f"{region}{_inequality(self)}, for every k >= {self.first}, of {_method(self)}"]
         parts += ["t counts steps from 0"] * bool(self.decay)
         parts += [f"D = {self.D}", f"for {in_one_phrase(self.assumptions)}"]
@@ -130,6 +133,7 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
         units=in_letters.units if in_letters else {},
         every_H=in_letters.every_H if in_letters else None,
         lemmas=_lemmas(subject),
+        scale=in_letters.scale if in_letters else None,
     )
 
 

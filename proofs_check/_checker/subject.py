@@ -73,10 +73,11 @@ class Subject:
 
     def _read_steps(self, data: dict) -> None:
         kind = kind_of(data)
-        _need(not (kind and _present(data["problem"], operators.FIELDS)), "this format has no operators")
-        _need(kind in (None, "parameters") or not self.problem.tau, "this format has no call of delay")
-        self.operate = () if kind else ("operate",)
-        words = (*WORDS, *self.operate, *(() if kind else STATING), *["delay"] * bool(self.problem.tau))
+        has_all_words = kind in (None, "parameters")
+        _need(has_all_words or not _present(data["problem"], operators.FIELDS), "this format has no operators")
+        _need(has_all_words or not self.problem.tau, "this format has no call of delay")
+        self.operate = ("operate",) * has_all_words
+        words = (*WORDS, *self.operate, *STATING * has_all_words, *["delay"] * bool(self.problem.tau))
         self.steps = [Script(step, self.places, words) for step in _list(data["steps"], "steps")]
         _need(1 <= len(self.steps) <= MAX_STEPS, f"a round has 1 to {MAX_STEPS} steps")
         self.first_steps = [Script(step, self.places, words) for step in _list(data.get("first", []), "first")]

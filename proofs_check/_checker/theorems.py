@@ -9,6 +9,11 @@ where start and floor are sums of D and of the errors, each times a formula.  SG
 The checker sees that all formulas scale with L (``steps/units.py``), so that it may take L = 1.  With "summed" it sees
 that H scales away too (``steps/every_h.py``).  The pieces must cover the region (``algebra/region.py``).  On each piece
 it makes the sums (``in_formulas.py``), and compares the multiples of D and of each error with those of the bound.
+
+A "scale", such as a threshold, is taken to be 1 too.  The constants of operators count like one more error, "1" or "d".
+So normalised SGD has, for every r > 0 and 0 < gamma <= r/L,
+
+    "bound": {"factor": "1", "start": {"D": "1/gamma"}, "floor": {"1": "2*r", "sigma2": "1/(n*r)"}}.
 """
 
 from __future__ import annotations
@@ -24,6 +29,7 @@ from verify_rates.proofs_check._checker.algebra.region import (
     covers,
     parameters_of,
     piece_of,
+    scale_of,
     steps_of,
 )
 from verify_rates.proofs_check._checker.algebra.scalars import Scalar, is_shown
@@ -41,8 +47,8 @@ from verify_rates.proofs_check._checker.rates import Rate
 from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.every_h import EveryH, Scaling, scaling_of
 from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, ERRORS, _present
-from verify_rates.proofs_check._checker.steps.scripts import WORDS, Script
-from verify_rates.proofs_check._checker.steps.units import POINT, VALUE, Units
+from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS, WORDS, Script
+from verify_rates.proofs_check._checker.steps.units import OF_LENGTHS, Units
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check.checker import _keys, _list, _need
 
@@ -75,35 +81,38 @@ class Scaled(NamedTuple):
     units: dict[str, int]
     every_H: EveryH | None
     scaling: Scaling | None
+    scale: str | None = None
 
 
 def units_of_bound(certificate: dict, units: Units) -> dict[str, int]:
     """The unit that the multiple of D and of each error must have.  Refused unless the step scales with L."""
     data, problem = _at(certificate, units.values), certificate["problem"]
     places = len(data["start"])
-    steps = [Script(step, places, (*WORDS, "delay")) for step in (*data["steps"], *data.get("first", []))]
+    steps = [Script(step, places, ALL_WORDS) for step in (*data["steps"], *data.get("first", []))]
     units.follow(data["start"], steps)
-    of_letters = {"D": VALUE if problem["functions"] == "smooth" else POINT}
+    stretch = units.stretch
+    of_letters = {"D": stretch.value if problem["functions"] == "smooth" else 2 * stretch.point}
+    if "scale" in certificate:
+        of_letters["d" if "d" in problem else "1"] = 0
     for name in ERRORS:
         if problem.get(name) == name:
-            of_letters[name] = units.of_errors() if name == "Delta2" else ASSUMPTIONS[name].unit
-    of_measure = units.of_measure(Script(data["measure"], places, ("full_grad", "value")), places)
+            of_letters[name] = units.of_errors() if name == "Delta2" else ASSUMPTIONS[name].unit * stretch.gradient
+    of_measure = units.of_measure(Script(data["measure"], places, ("full_grad", "value", "operate")), places)
     return {name: of_measure - unit for name, unit in of_letters.items()}
 
 
-def scaled(certificate: dict) -> Scaled:
-    """Refused unless all formulas of the statement have their units.  No proof is read."""
-    parameters = parameters_of(certificate["parameters"])
-    _need(parameters.keys().isdisjoint(ERRORS), "a parameter needs a name of its own, not that of an error")
-    units = Units({name: parameter.unit for name, parameter in parameters.items()})
-    for number, (name, unit, low, highs) in enumerate(parameters.values()):
+def _with_units(certificate: dict, units: Units) -> tuple[Subject, dict[str, int]]:
+    """Refused unless all formulas have their units.  Also returns those of the bound's multiples."""
+    earlier = list(scale_of(certificate))
+    for name, _, low, highs in parameters_of(certificate["parameters"]).values():
         for limit in (low, *highs):
-            units.require(limit.formula, unit, f"a limit of {name}", list(parameters)[:number])
+            units.require(limit.formula, units.of_names[name], f"a limit of {name}", earlier)
+        earlier.append(name)
     for formula in certificate["about"]["hyper"].values():
         value_of(formula, units.values)
     subject = Subject(_at(certificate, units.values), units.values)
     for name, formula, unit in subject.problem.formulas:
-        units.require(formula, unit, name)
+        units.require(formula, unit * units.stretch.L, name)
     bound = _keys(certificate["bound"], ("factor", "start", "floor"), "bound")
     coins = [*certificate.get("coins", ()), *certificate.get("first coins", ())]
     for formula in (*coins, *certificate.get("summed", ())[1:], bound["factor"]):
@@ -112,8 +121,21 @@ def scaled(certificate: dict) -> Scaled:
     for name, formula in (*bound["start"].items(), *bound["floor"].items()):  # type: ignore[attr-defined]
         _need(name in needed, "the bound has a constant that is not assumed")
         units.require(formula, needed[name], f"the bound's multiple of {name}")
+    return subject, needed
+
+
+def scaled(certificate: dict) -> Scaled:
+    """Refused unless all formulas of the statement have their units, and their degrees.  No proof is read."""
+    parameters, scales = parameters_of(certificate["parameters"]), scale_of(certificate)
+    of_names = {name: parameter.unit for name, parameter in parameters.items()} | dict.fromkeys(scales, 1)
+    letters = (*ERRORS, *_present(certificate["problem"], ("d",)))
+    _need(of_names.keys().isdisjoint(letters), "a parameter needs a name of its own, not that of an error")
+    subject, needed = _with_units(certificate, Units(of_names))
+    for name, degrees in scales.items():
+        _with_units(certificate, Units(degrees | {name: 1}, OF_LENGTHS))
     if "summed" not in certificate:
-        return Scaled(subject, parameters, needed, None, None)
+        return Scaled(subject, parameters, needed, None, None, next(iter(scales), None))
+    _need(not scales, "a summed round has no second scale")
     scaling = _scaling(certificate, subject, list(parameters))
     m = scaling.layout.fading
     fade = dict(certificate["steps"][0]["vectors"][m - 1][MEAN]).get(m, "0") if m else "0"
@@ -140,7 +162,8 @@ class RateOnPiece(Rate):
     """The inequalities on one piece.  Their numbers are functions on its box."""
 
     def __init__(self, certificate: dict, proof: dict) -> None:
-        self.piece = piece_of(parameters_of(certificate["parameters"]), steps_of(proof["steps"]))
+        parameters = parameters_of(certificate["parameters"])
+        self.piece = piece_of(parameters, steps_of(proof["steps"]), list(scale_of(certificate)))
         self.variables = self.piece.values | self.piece.variables  # the statement may not use the latter
         self.remainders: list[Remainder] = []
         data = _at(certificate, self.piece.values)
@@ -194,6 +217,7 @@ def _check_bound(bound: dict, rate: RateOnPiece) -> None:
     slower = factor - rate.factors[0]
     _need(is_shown(slower) if rate.take == "last" else not slower, "the multipliers prove a larger factor")
     letters = ["D", *(name for name in ERRORS if rate.problem.constants.get(name))]
+    letters.append(rate.problem.operators.letter)
     all_choices = itertools.product(range(len(rate.laws)), repeat=len(rate.factors))
     for name, choices in itertools.product(letters, all_choices):
         start, floor = (value_of(bound[part].get(name, "0"), values) for part in ("start", "floor"))

@@ -77,6 +77,17 @@ def parameters_of(entries: object) -> dict[str, Parameter]:
     return parameters
 
 
+def scale_of(certificate: dict) -> dict[str, dict[str, int]]:
+    """Its second scale, if it has one, with the degree of each parameter."""
+    if "scale" not in certificate:
+        return {}
+    data = _keys(certificate["scale"], ("name", "degrees"), "the scale")
+    names = list(parameters_of(certificate["parameters"]))
+    degrees = _keys(dict.fromkeys(names, 0) | cast(dict, data["degrees"]), names, "the degrees")
+    _need(all(type(e) is int and abs(e) <= MAX_UNIT for e in degrees.values()), f"a degree is whole, up to {MAX_UNIT}")
+    return {_name(data["name"], names): cast("dict[str, int]", degrees)}
+
+
 def _name(name: object, taken: Sequence[str]) -> str:
     if not isinstance(name, str) or not re.fullmatch(NAME, name) or name in (*RESERVED, *taken):
         raise Refused(f"a parameter or a variable needs a name of its own, not {str(name)[:40]!r}")
@@ -126,8 +137,8 @@ class Piece(NamedTuple):
     values: dict[str, Scalar]
 
 
-def piece_of(parameters: dict[str, Parameter], steps: Sequence[Step]) -> Piece:
-    """Take the steps."""
+def piece_of(parameters: dict[str, Parameter], steps: Sequence[Step], scales: Sequence[str] = ()) -> Piece:
+    """Take the steps.  The ``scales`` are 1, as L is."""
     bindings = [step for step in steps if step[0] in BINDINGS]
     _need(sorted(step[1] for step in bindings) == sorted(parameters), "a piece gives every parameter one variable")
     ends = _ends(parameters, steps)
@@ -140,7 +151,7 @@ def piece_of(parameters: dict[str, Parameter], steps: Sequence[Step]) -> Piece:
             history.insert(0, {name: v for name, v in later.items() if name != step[2]})
         else:
             history.insert(0, later | {step[1]: _replaced(step, later)})
-    values: dict[str, Scalar] = {"L": Fraction(1)}
+    values: dict[str, Scalar] = dict.fromkeys(("L", *scales), Fraction(1))
     for step, current in zip(steps, history, strict=False):
         if step[0] in BINDINGS:
             values[step[1]] = _bound(parameters[step[1]], step, current, values)

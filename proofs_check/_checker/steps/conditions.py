@@ -399,7 +399,7 @@ class Run(Running):
 
     def _stated(self, w: Fraction, inequality: Inequality) -> None:
         constant, terms = inequality
-        self.charged["1"] += w * constant
+        self.charged[self.problem.operators.letter] += w * constant
         for c, u, v in terms:
             self.product(-w * c, u, v)
 
@@ -410,6 +410,7 @@ class Run(Running):
         self._stated(w, self.operated.two_calls(*numbers))
 
     def _noisy_call(self, w: Fraction, k: int, number: int) -> None:
+        _need(not self.problem.in_letters, "a noisy call is not linear in sigma2")
         self._stated(w, self.operated.noisy_call(k, number, self.problem.constant("sigma2"), self.problem.n or 1))
 
     def _value_in_norm(self, w: Fraction, i: int, j: int, side: int) -> None:
@@ -428,7 +429,7 @@ class Run(Running):
         self._called(k, "require")
         form, requirement = self.required[k]
         self.form(w, form)
-        self.charged["1"] += w * requirement.bound
+        self.charged[self.problem.operators.letter] += w * requirement.bound
 
     def _required_equal(self, w: Fraction, k: int) -> None:
         self._required(w, k)

@@ -18,6 +18,7 @@ An operator gives u for the argument v; r is the smaller side of v as a matrix, 
 
 from __future__ import annotations
 
+import enum
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -81,6 +82,7 @@ class Known(NamedTuple):
     ----------
     compared : the name and the numbers of a maximiser, and its argument.
     mean : if it draws, the factors of the argument's mean and deviation in the result's mean.
+    centred : its unknown is the difference from the mean of the argument.
     ball : a norm with the number of rows, and a bound on the result in it.
     """
 
@@ -94,6 +96,7 @@ class Known(NamedTuple):
     mean: tuple[Number, Number] | None = None
     ball: tuple[tuple[str, Number], Number] | None = None
     clips: bool = False
+    centred: bool = False
 
 
 def _at_most(limit: Number, *vectors: Vector) -> Inequality:
@@ -170,7 +173,11 @@ def _within_spread(kappa: Number, v: Vector, error: Vector) -> Inequality:
 
 def _robust_mean(_: Callable[[], int], kappa: Fraction) -> Known:
     _need(kappa >= 0, "kappa is negative")
-    return Known(lambda a: [_within_spread(kappa, a.v, less(a.u, (a.v[0], {})))], repeats=False, pools=True)
+
+    def each(a: Slots) -> list[Inequality]:
+        return [_within_spread(kappa, a.v, less(a.u, (a.v[0], {})))]
+
+    return Known(each, repeats=False, pools=True, centred=True)
 
 
 def _vote(d: Callable[[], int]) -> Known:
@@ -233,3 +240,29 @@ BUILT_IN: dict[str, Callable[..., Known]] = {
     "adam_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=False),
     "corrected_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=True),
 }
+
+
+class Grows(enum.Enum):
+    """What a positive multiple of the argument does to the result."""
+
+    NEVER = enum.auto()  # nothing
+    ALIKE = enum.auto()  # it gives that multiple
+    UP_TO_1 = enum.auto()  # no rule holds, so the argument must have no unit
+
+
+# Those of theorems for all parameters.  Their products do not depend on d, and each constant is at most d times that
+# of d = 1.
+IN_LETTERS = {
+    "sign": Grows.NEVER,
+    "normalise": Grows.NEVER,
+    "vote": Grows.NEVER,
+    "on_ball": Grows.UP_TO_1,
+    "on_box": Grows.UP_TO_1,
+    "robust_mean": Grows.ALIKE,
+}
+
+
+def growth_of(name: object) -> Grows:
+    """Refused for an operator that no theorem may have."""
+    _need(name in IN_LETTERS, f"with parameters, an operator is one of {', '.join(IN_LETTERS)}")
+    return IN_LETTERS[str(name)]

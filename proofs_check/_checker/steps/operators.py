@@ -14,6 +14,9 @@ which it is compared, and 2 for the operator at the argument without its noise. 
 
 Here x_i - x_j is a combination of results that are bounded in the problem's norm, which gives its length rho.
 For example, a step along a sign vector has the length gamma in the max norm.  ``known.py`` has the inequalities.
+
+A theorem for all parameters may have "d": "d".  Its bound is then linear in d, as it is in sigma2, and the constants of
+the inequalities are charged to that letter.  Otherwise they are charged to "1".
 """
 
 from __future__ import annotations
@@ -29,6 +32,7 @@ from verify_rates.proofs_check._checker.steps.known import (
     Number,
     Slots,
     Vector,
+    growth_of,
     less,
     linear,
     with_noise,
@@ -99,8 +103,13 @@ def _declared(data: dict) -> Known:
 class Operators:
     """What a problem says about operators."""
 
-    def __init__(self, problem: dict) -> None:
-        self.d = fraction(problem["d"], "d") if "d" in problem else None
+    def __init__(self, problem: dict, in_letters: bool = False) -> None:
+        self.in_letters = in_letters
+        if in_letters:
+            is_plain = problem.get("d", "d") == "d" and problem.keys().isdisjoint(("norm", "operators"))
+            _need(is_plain, "a theorem has any dimension, the Euclidean norm and no declared operator")
+        self.letter = "d" if in_letters and "d" in problem else "1"
+        self.d = fraction("1" if in_letters else problem["d"], "d") if "d" in problem else None
         _need(self.d is None or (self.d >= 1 and self.d.denominator == 1), "d must be a whole number")
         self.norm = None
         if "norm" in problem:
@@ -122,7 +131,9 @@ class Operators:
     def known(self, spec: Spec) -> Known:
         """The operator of a name and numbers."""
         name, *numbers = spec
-        if spec in self.declared:
+        if self.in_letters:
+            growth_of(name)
+        elif spec in self.declared:
             return self.declared[spec]
         _need(name in BUILT_IN, f"there is no operator {name!r}")
         return BUILT_IN[str(name)](self._dimension, *numbers)
@@ -130,7 +141,7 @@ class Operators:
     @property
     def clauses(self) -> list[str]:
         """For the proved sentence."""
-        clauses = [f"the dimension is {self.d}"] if self.d else []
+        clauses = [f"the dimension is {'d' if self.in_letters else self.d}"] if self.d else []
         if self.norm:
             name, rows = self.norm
             clauses.append(f"L is measured in the {name} norm" + f" of matrices with {rows} rows" * (name != "max"))
@@ -187,6 +198,8 @@ class Calls:
             others = own
         sides = (MEAN,) if common else (MEAN, DEVIATION)
         u = run.unknown((own, others), sides)
+        if known.centred:
+            u = linear((1, (arguments[0][MEAN], {})), (1, u))
         if known.mean:
             _need(not known.pools, "an operator may pool or draw, but not both")
             v = arguments[0]

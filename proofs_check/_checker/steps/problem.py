@@ -146,7 +146,7 @@ class Problem:
         self.alike = self.constants.get("zeta2_sup") == 0
         self.shares_gradients = self.alike or self.constants.get("zeta2_star") == 0  # of the objective, at x*
         self._read_links(data)
-        self.operators = operators.Operators(data)
+        self.operators = operators.Operators(data, self.in_letters)
         picked = _list(data.get("picked", []), "picked")
         _need(all(one in ("delays", "coins") for one in picked), "an adversary picks delays or coins")
         self.any_delays = "delays" in picked
@@ -166,7 +166,7 @@ class Problem:
         mu = self._number("mu", data["mu"], 1)
         if self.in_letters:
             _need(data["functions"] in SMOOTH and data["L"] == "L", "a theorem is about L-smooth functions")
-            _need(not _present(data, (*NAMING_FIELDS, *operators.FIELDS)), "a theorem has no sums and no operators")
+            _need(not _present(data, NAMING_FIELDS), "a theorem has no sums")
             _need(mu >= 0 and (self.convex or not mu), "it needs mu >= 0, and convex functions for a mu")
             own = FunctionClass(data["functions"], Fraction(1), Fraction(0))
         else:

@@ -21,7 +21,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     Vector,
 )
 from verify_rates.proofs_check._checker.steps import operators
-from verify_rates.proofs_check._checker.steps.stated import Requirement, requirement_of
+from verify_rates.proofs_check._checker.steps.stated import STATING, Requirement, requirement_of
 from verify_rates.proofs_check.checker import (
     _index,
     _keys,
@@ -37,6 +37,7 @@ COMPRESSIONS = ("compress", "compress_shared")
 MIXINGS = ("gossip", "new_gossip")
 SAMPLES = ("sample", "same_sample")
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, *MIXINGS, *SAMPLES)
+ALL_WORDS = (*WORDS, "delay", "operate", *STATING)  # of a step
 MAX_PLACES = 200
 
 
