@@ -13,17 +13,17 @@ from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
 from functools import cache
-from typing import cast
+from typing import NamedTuple, cast
 
 import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._checker.algebra.formulas import value_of
-from verify_rates.proofs_check._checker.algebra.region import parameters_of
+from verify_rates.proofs_check._checker.algebra.region import parameters_of, scale_of
 from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, is_shown
 from verify_rates.proofs_check._checker.formats import migrated
 from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, ERRORS
-from verify_rates.proofs_check._checker.steps.units import Units
+from verify_rates.proofs_check._checker.steps.units import OF_LENGTHS, Units
 from verify_rates.proofs_check._checker.theorems import units_of_bound
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
@@ -55,7 +55,7 @@ ENDS = {  # the low end and whether it is included; the same of the high end
 NUMBER = r"[-0-9/]+|\(.*"  # as the search prints a fraction, or a quotient of polynomials
 OF_THE_PROBLEM = {"mu": 1, "n": 0} | {name: row.unit for name, row in ASSUMPTIONS.items() if not row.is_error}  # units
 OF_LINKS = ("mixing", "downlink", "consensus")  # further formulas, in lists and fields
-SCALE = ("L_above", "L_below")
+SCALE = ("L_above", "L_below", "length_above", "length_below")
 UNITS = (0, -1, 1)  # that are tried for a parameter of a method
 SOME_WORKERS = 4
 SOME_VARIABLE = sp.Rational(1, 4)  # at which a question is asked, before functions take the place of its numbers
@@ -135,19 +135,22 @@ def _in_parameters(chart: Chart) -> Callable[[object], object]:
     return walk
 
 
-def _for_every_L(chart: Chart, units: Mapping[str, int]) -> Chart:
+def _for_every_L(chart: Chart, units: Mapping[str, int], degrees: Mapping[str, int]) -> Chart:
     """The method gets its parameters at any L, so a step that compares gamma with a number is noticed.
 
-    L is the quotient of two more parameters.
+    L is the quotient of two more parameters, and so is the size of lengths if there is a second scale.
     """
     statement = chart.statement
-    more = tuple(map(Parameter, SCALE))
-    scale = more[0].symbol / more[1].symbol
-    scaled = {one.name: one.symbol * scale ** units[one.name] for one in chart.parameters}
+    more = tuple(map(Parameter, SCALE if degrees else SCALE[:2]))
+    L_above, L_below, above, below = map(symbol, SCALE)
+    sizes = {
+        name: (L_above / L_below) ** unit * (above / below) ** degrees.get(name, 0) for name, unit in units.items()
+    }
+    scaled = {one.name: one.symbol * sizes[one.name] for one in chart.parameters}
     hyper = {
         name: substituted(v, scaled) for name, v in statement.values.items() if name in chart.question.hyper._fields
     }
-    limits = tuple(limit / scale for limit in statement.limits)
+    limits = tuple(limit * sizes[STEP_SIZE] for limit in statement.limits)
     values = {**statement.values, **hyper}
     return Chart(replace(statement, parameters=(*statement.parameters, *more), values=values, limits=limits))
 
@@ -176,7 +179,9 @@ def _traced(chart: Chart) -> Data:
     problem |= {name: name for name in ERRORS if problem.get(name) not in (None, "0")}
     if "consensus" in problem:  # it is that of a whole round
         problem["consensus"] = [problem["consensus"][0], "1"]
-    known = {"functions", "L", "picked", *OF_THE_PROBLEM, *OF_LINKS, *ERRORS}
+    if "d" in problem:
+        problem["d"] = "d"
+    known = {"functions", "L", "picked", "d", *OF_THE_PROBLEM, *OF_LINKS, *ERRORS}
     if unknown := [name for name in problem if name not in known]:
         raise Unsupported(f"a certificate for all parameters with {unknown[0]}")
     if problem["n"] == "any":
@@ -206,34 +211,68 @@ def _guesses(chart: Chart) -> Iterator[dict[str, int]]:
     }
     of_mu = {s.name for s in sp.Tuple(values.get("mu", 0), values.get("pl", 0)).free_symbols}
     names = [parameter.name for parameter in chart.parameters]
-    choices = [(1,) if {name} == of_mu else UNITS if name in hyper else (0,) for name in names]
+    scale = chart.statement.scale
+    choices = [(1,) if {name} in (of_mu, {scale}) else UNITS if name in hyper else (0,) for name in names]
+    is_length = scale and scale not in names  # a step of a fixed length has a free weight as its scale
     for units in itertools.product(*choices):
-        yield dict(zip(names, units, strict=True)) | {STEP_SIZE: -1}
+        yield dict(zip(names, units, strict=True)) | ({STEP_SIZE: 0, scale: 1} if is_length else {STEP_SIZE: -1})
+
+
+def _with_threshold(statement: RateStatement) -> RateStatement:
+    """Its scripts show where the threshold stands."""
+    if statement.scale not in statement.question.hyper._fields:
+        return statement
+    threshold = Parameter(str(statement.scale))
+    values = {**statement.values, threshold.name: threshold.symbol}
+    return replace(statement, parameters=(*statement.parameters, threshold), values=values)
+
+
+class _Scaling(NamedTuple):
+    """The powers of L and of a length: in each parameter, and in the bound's multiple of each letter."""
+
+    units: dict[str, int]
+    of_bound: dict[str, int]
+    degrees: dict[str, int]
+    degrees_of_bound: dict[str, int]
+
+
+def _scaling(chart: Chart, fields: Data) -> _Scaling:
+    scale = chart.statement.scale
+    named = fields | ({"scale": scale} if scale else {})
+    for units in _guesses(chart):
+        degrees = dict.fromkeys(units, 0) | {scale: 1, STEP_SIZE: 1 + units[STEP_SIZE]} if scale else {}
+        with suppress(Refused):
+            of_lengths = units_of_bound(named, Units(degrees, OF_LENGTHS)) if scale else {}
+            return _Scaling(units, units_of_bound(named, Units(units)), degrees, of_lengths)
+    raise Unsupported("a theorem for all L, if the step or the measure does not scale with L")
+
+
+def units_of(statement: RateStatement) -> dict[str, int]:
+    """The power of L in the bound's multiple of each letter.  Unsupported unless the step scales with L."""
+    chart = Chart(_with_threshold(without_roots(statement)))
+    return _scaling(chart, _traced(chart)).of_bound
 
 
 def stated(statement: RateStatement) -> Data:
     """The fields that say what is proved.  Unsupported for what a certificate cannot state."""
     statement = without_roots(statement)
     step_size = statement.values.get(STEP_SIZE, getattr(statement.question.hyper, STEP_SIZE, 1))
-    chart = Chart(replace(statement, limits=statement.limits or (sp.S.One * step_size,)))
+    chart = Chart(_with_threshold(replace(statement, limits=statement.limits or (sp.S.One * step_size,))))
     fields = _traced(chart)
-    for units in _guesses(chart):
-        with suppress(Refused):
-            of_bound = units_of_bound(fields, Units(units))
-            break
-    else:
-        raise Unsupported("a theorem for all L, if the step or the measure does not scale with L")
+    units, of_bound, degrees, degrees_of_bound = _scaling(chart, fields)
+    length = symbol(statement.scale) / L if statement.scale else sp.S.One
 
-    def with_L(value: sp.Expr, unit: int) -> str:
-        scaled = substituted(value, {name: symbol(name) / L**own for name, own in units.items()})
-        return formula(sp.Add(*(term * L**unit for term in sp.Add.make_args(scaled))))
+    def with_L(value: sp.Expr, unit: int, degree: int = 0) -> str:
+        sizes = {name: L**own * length ** degrees.get(name, 0) for name, own in units.items()}
+        scaled = substituted(value, {name: symbol(name) / size for name, size in sizes.items()})
+        return formula(sp.Add(*(term * L**unit * length**degree for term in sp.Add.make_args(scaled))))
 
     def limit(value: sp.Expr, is_included: bool, name: str) -> list[str]:
-        return ["<=" if is_included else "<", with_L(value, units[name])]
+        return ["<=" if is_included else "<", with_L(value, units[name], degrees.get(name, 0))]
 
-    left_out = _faces_left_out(_for_every_L(chart, units))
+    left_out = _faces_left_out(_for_every_L(chart, units, degrees))
     parameters: list[Data] = []
-    for name, kind, _ in chart.parameters:
+    for name, kind, _ in (one for one in chart.parameters if one.name != statement.scale):
         low, has_low, high, has_high = ENDS[kind]
         highs = [] if high is None else [limit(high, has_high and name not in left_out, name)]
         parameters.append({"name": name, "low": limit(low, has_low and name not in left_out, name), "highs": highs})
@@ -245,16 +284,27 @@ def stated(statement: RateStatement) -> Data:
             fields["problem"][name] = with_L(expression(fields["problem"][name], symbols), unit)
     bound: Data = {"factor": with_L(statement.factor, 0)}
     for part, terms in (("start", statement.start), ("floor", statement.floor)):
-        bound[part] = {str(name): with_L(term, of_bound[name]) for name, term in terms.items() if name in of_bound}
+        named = {_name_of(letter, fields): term for letter, term in terms.items()}
+        assumed = (name for name in named if name in of_bound)
+        bound[part] = {name: with_L(named[name], of_bound[name], degrees_of_bound.get(name, 0)) for name in assumed}
+    if statement.scale:
+        fields["scale"] = {"name": statement.scale, "degrees": {STEP_SIZE: degrees[STEP_SIZE]}}
     parameters = [parameter | {"unit": units[parameter["name"]]} for parameter in parameters]
     return fields | {"parameters": parameters, "lag": statement.lag, "take": str(statement.take), "bound": bound}
+
+
+def _name_of(letter: Letter, fields: Data) -> str:
+    return fields["problem"].get("d", "1") if letter is Letter.UNIT else str(letter)
 
 
 def statement_of(certificate: Data, method: str | Method | None, measure: Measure | None) -> RateStatement:
     """What an accepted certificate says about the method that it names, at L = 1."""
     certificate = migrated(certificate)
     *others, step_size = parameters_of(certificate["parameters"]).values()
-    symbols = {one.name: symbol(one.name) for one in (*others, step_size)} | {"L": sp.S.One}
+    symbols = {one.name: symbol(one.name) for one in (*others, step_size)}
+    scales = list(scale_of(certificate))
+    symbols |= dict.fromkeys(("L", *scales), sp.S.One)
+    letters = {_name_of(letter, certificate): letter for letter in Letter}
 
     def read(text: str) -> sp.Expr:
         return expression(text, symbols)
@@ -278,6 +328,8 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
     assumed: Data = {name: int(problem[name] == name) for name in ERRORS if problem.get(name) is not None}
     assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
     assumed |= dict.fromkeys(problem.get("picked", ()), "any")
+    if "d" in problem:
+        assumed["d"] = 1
     if "n" in about["hyper"]:  # a theorem then has one worker
         assumed["n"] = 1
     question = question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters)
@@ -293,10 +345,11 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
         values={name: value for name, value in varying(values).items() if name != STEP_SIZE},
         limits=limits,
         factor=read(bound["factor"]),
-        start={Letter(name): read(text) for name, text in bound["start"].items()},
-        floor={Letter(name): read(text) for name, text in bound["floor"].items()},
+        start={letters[name]: read(text) for name, text in bound["start"].items()},
+        floor={letters[name]: read(text) for name, text in bound["floor"].items()},
         lag=certificate["lag"],
         one_matrix="one matrix" in certificate,
+        scale=next(iter(scales), None),
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
-from verify_rates.proofs_check._checker.algebra.region import parameters_of
+from verify_rates.proofs_check._checker.algebra.region import parameters_of, scale_of
 from verify_rates.proofs_check._checker.check import check_rate, unproved
 from verify_rates.proofs_check._checker.formats import FORMAT, migrated
 from verify_rates.proofs_check._checker.in_formulas import Remainder, evaluated, scripts_at
@@ -82,7 +82,7 @@ def _read(fields: Data, certificate: Data) -> Data:
     A certificate may leave out more faces than the step treats apart.
     """
     own = parameters_of(certificate["parameters"])
-    values = Units({"H": 0} | {name: parameter.unit for name, parameter in own.items()}).values
+    values = Units(dict.fromkeys(("H", *own, *scale_of(certificate)), 0)).values
     region = []
     for name, unit, low, highs in parameters_of(fields["parameters"]).values():
         limits = list(zip([low, *highs], [own[name].low, *own[name].highs], strict=True))
@@ -93,6 +93,7 @@ def _read(fields: Data, certificate: Data) -> Data:
     problem = {name: value for name, value in fields["problem"].items() if value is not None}
     return {
         "parameters": region,
+        "scale": scale_of(fields),
         "about": about | {"hyper": evaluated(about["hyper"], values)},
         "problem": problem | {name: evaluated(problem.get(name), values) for name in FORMULAS},
         **{name: fields.get(name) for name in ("start", "take", "lag", "choices", "one matrix")},

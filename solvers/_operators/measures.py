@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple, Protocol
@@ -14,6 +15,7 @@ from verify_rates.support.later import later
 
 with later():
     from verify_rates.solvers.chunks import largest_divisor
+    from verify_rates.solvers.traced.latex import parameter_symbol
 
 PARAMETERS = {
     "grad_l1": (),
@@ -23,6 +25,7 @@ PARAMETERS = {
     "grad_clipped_entries": ("c",),
 }
 EXAMPLES = ("grad_l1", "grad_l2", "grad_nuclear(rows=8)", "grad_clipped(c=1)", "grad_clipped_entries(c=1)")
+IN_LETTERS = re.compile(r"(grad_clipped|grad_clipped_entries)\.(\w+)")
 GRADIENT = r"\nabla f(@)"
 
 
@@ -39,12 +42,14 @@ class Size(NamedTuple):
     Attributes
     ----------
     word, numbers : the size is the product of the gradient with its image under this word.
+    threshold : the hyper-parameter that stands for the last number, in a theorem for all its values.
     """
 
     word: str
     numbers: tuple[float, ...]
     text: str
     latex: str
+    threshold: str = ""
 
     def largest(self, length: float, d: int | None) -> float:
         """Over the gradients of this Euclidean length."""
@@ -72,11 +77,30 @@ def _parameters(spec: str) -> tuple[str, dict[str, float]]:
     return name, numbers
 
 
+def at_threshold(spec: object, name: str, value: float) -> str | None:
+    """A clipped size whose c is the value of this hyper-parameter, for all its values: ``grad_clipped.name``."""
+    if not size_of(spec) or IN_LETTERS.fullmatch(str(spec)):
+        return None
+    measure, numbers = _parameters(str(spec))
+    is_same = math.isclose(numbers.get("c", 0), value) and not numbers.get("low")
+    return f"{measure}.{name}" if is_same else None
+
+
 def size_of(spec: object) -> Size | None:
     """The size that a text such as ``grad_clipped(c=1)`` names; None for any other measure."""
-    if not isinstance(spec, str) or spec.replace(":", "(").partition("(")[0].strip() not in PARAMETERS:
+    if not isinstance(spec, str):
+        return None
+    if match := IN_LETTERS.fullmatch(spec):
+        name, threshold = match.groups()
+        size = _size(name, {"c": math.inf}, threshold, parameter_symbol(threshold))
+        return size._replace(threshold=threshold)
+    if spec.replace(":", "(").partition("(")[0].strip() not in PARAMETERS:
         return None
     name, numbers = _parameters(spec)
+    return _size(name, numbers, f"{numbers.get('c', 0):.10g}", _decimal(numbers.get("c", 0)))
+
+
+def _size(name: str, numbers: dict[str, float], c_in_text: str, c_in_latex: str) -> Size:
     c = numbers.get("c", 0)
     g = "grad f(@)"
     length = rf"\|{GRADIENT}\|"
@@ -88,14 +112,14 @@ def size_of(spec: object) -> Size | None:
         return Size("orthogonalise", (numbers["rows"], 0), f"||{g}||_nuclear", length + r"_{\mathrm{nuclear}}")
     if name == "grad_clipped_entries":
         entry = r"\lvert \partial_l f(@) \rvert"
-        text = f"[sum_l min(d_l f(@)^2, {c:.10g} |d_l f(@)|)]"
-        return Size("clip", (c,), text, rf"\textstyle\sum_l \min\{{{entry}^2, {_decimal(c)}\,{entry}\}}")
+        text = f"[sum_l min(d_l f(@)^2, {c_in_text} |d_l f(@)|)]"
+        return Size("clip", (c,), text, rf"\textstyle\sum_l \min\{{{entry}^2, {c_in_latex}\,{entry}\}}")
     if low := numbers.get("low", 0):
-        text = f"[||{g}|| min(max(||{g}||, {low:.10g}), {c:.10g})]"
-        latex = rf"{length} \min\{{\max\{{{length}, {_decimal(low)}\}}, {_decimal(c)}\}}"
+        text = f"[||{g}|| min(max(||{g}||, {low:.10g}), {c_in_text})]"
+        latex = rf"{length} \min\{{\max\{{{length}, {_decimal(low)}\}}, {c_in_latex}\}}"
         return Size("rescale", (low, c), text, latex)
-    text = f"[min(||{g}||^2, {c:.10g} ||{g}||)]"
-    return Size("rescale", (0, c), text, rf"\min\{{{length}^2, {_decimal(c)}\,{length}\}}")
+    text = f"[min(||{g}||^2, {c_in_text} ||{g}||)]"
+    return Size("rescale", (0, c), text, rf"\min\{{{length}^2, {c_in_latex}\,{length}\}}")
 
 
 def _decimal(number: float) -> str:
@@ -112,7 +136,11 @@ def measure_of(spec: str) -> Callable[[State, World, object], object]:
     def measure(s: State, w: World, h: object) -> object:
         typed = getattr(type(w), "literal", lambda number: number)
         g = w.mean(w.grad(w.consensus(s.x)))
-        return w.inner(g, getattr(w, size.word)(g, *map(typed, size.numbers)))
+        if not size.threshold:
+            return w.inner(g, getattr(w, size.word)(g, *map(typed, size.numbers)))
+        if not hasattr(h, size.threshold):
+            raise UsageError(f"the measure {spec} needs a hyper-parameter {size.threshold}.")
+        return w.inner(g, getattr(w, size.word)(g, *size.numbers[:-1], getattr(h, size.threshold)))
 
     measure.__name__ = spec
     measure.__doc__ = f"``{size.text.replace('@', 'x')}`` (at the mean model)."

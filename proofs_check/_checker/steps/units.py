@@ -18,13 +18,15 @@ L = c = 1 is one for every L and c.  ``known.py`` says how the operators scale.
 
 from __future__ import annotations
 
+import itertools
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from verify_rates.proofs_check._checker.algebra import polynomials
 from verify_rates.proofs_check._checker.algebra.formulas import value_of
 from verify_rates.proofs_check._checker.algebra.scalars import OPEN, Box, Factors, Quotient, Scalar
-from verify_rates.proofs_check._checker.algebra.vectors import Vector
+from verify_rates.proofs_check._checker.algebra.vectors import BOTH, Vector
 from verify_rates.proofs_check._checker.steps.known import Grows, growth_of
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, GRADIENTS, Call, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
@@ -164,11 +166,13 @@ class Units:
     def _of_form(
         self, of_values: Iterable[Number], squares: Iterable[tuple[Number, Vector]], registers: Mapping[int, int]
     ) -> set[int]:
-        units = {self.of(c) + self.stretch.value for c in of_values if c}
-        for c, v in squares:
-            if c and (unit := self._of_vector(v, registers)) is not None:
-                units.add(self.of(c) + 2 * unit)
-        return units
+        """The squares are multiplied out, since an inner product is written as two that mix its factors."""
+        products: dict[tuple[int, int, int], Number] = defaultdict(int)
+        for (c, v), side in itertools.product(squares, BOTH):
+            for k, m in itertools.product(v[side].keys() & registers.keys(), repeat=2):
+                products[side, k, m] += c * v[side][k] * v[side][m]
+        units = {self.of(c) + registers[k] + registers[m] for (_, k, m), c in products.items() if c}
+        return units | {self.of(c) + self.stretch.value for c in of_values if c}
 
     def _of_vector(self, v: Vector, registers: Mapping[int, int]) -> int | None:
         units = {self.of(c) + registers[k] for side in v for k, c in side.items() if c and k in registers}

@@ -18,6 +18,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov._find_theorem.every_h import summed_sketch, with_drift
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import at_several, integer_of, within_reach
 from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
+from verify_rates.theory.lyapunov._find_theorem.scale import with_scale
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
 from verify_rates.theory.lyapunov._find_theorem.server_step import with_server_step
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
@@ -68,6 +69,7 @@ def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:
     sketch = Sketch(unit, take, one_matrix=one_matrix, scales_mu=bool(question.setting.pl))
     for shared in shared_names(sketch):
         raise Unsupported(f"a formula uses {shared} for the problem; give the method's {shared} another name")
+    sketch = with_scale(sketch)
     sketch.require_readable()
     return sketch
 

@@ -4,7 +4,7 @@ The pace is how far a constant gradient of 1 moves the model in a round: gamma f
 momentum.  The bound begins with ``D/(pace k)``, or with ``(1 - pace mu/2)^k D``.
 
 The search has L = 1.  Units bring L back: gamma has the unit 1/L and sigma2 has L^2, so a term ``gamma sigma2`` of a
-squared gradient is ``gamma L sigma2``.
+squared gradient is ``gamma L sigma2``.  A threshold or a free weight is 1 too (``scale.py``).
 """
 
 from __future__ import annotations
@@ -12,12 +12,11 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from fractions import Fraction
 from functools import cached_property
 
 import sympy as sp
 
-from verify_rates.errors import Unsupported
+from verify_rates.proofs_check._writers.stating import units_of
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, expression_of, monomial, order_of, value_at
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
@@ -32,9 +31,8 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.random_round import Letter
-from verify_rates.theory.symbolic._scripts.script import COMPRESSIONS, GRADIENTS, Script, Word
 from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO
 from verify_rates.theory.worst_case.question import Question
 
 GAMMA, MU = map(symbol, (STEP_SIZE, "mu"))
@@ -43,6 +41,7 @@ SHARE = "share"  # of the workers that a sample of a fixed size has
 # The names that every theorem may use, as they stand in a product: before the method's own, and after them.
 FIRST = ("c", "C", STEP_SIZE, "L")
 LAST = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2", "D", "F0", "mu", "n", "k", "eps")
+FLOOR_OF_WEIGHT = sp.Integer(4)  # a proof with any other is one with this, for another weight
 Values = Mapping[str, sp.Expr | tuple[sp.Expr, sp.Expr]]
 Bound = Mapping[Letter, sp.Expr]
 
@@ -58,6 +57,7 @@ class Sketch:
     one_matrix: bool = False
     scales_mu: bool = False
     roots: frozenset[str] = frozenset()
+    scale: str | None = None
     kept: Mapping[str, str] = field(default_factory=dict, compare=False)  # why these numbers are no parameters
 
     def with_parameter(self, parameter: Parameter, values: Values) -> Sketch:
@@ -125,12 +125,14 @@ class Sketch:
         if setting.sampled:
             values["sampled"] = self.workers.symbol
         bare = RateStatement(self.question, self.take, self._rooted(parameters), values, limits, sp.S.One, {}, {})
-        return replace(bare, one_matrix=self.one_matrix)
+        return replace(bare, one_matrix=self.one_matrix, scale=self.scale)
 
     def statement(
         self, limits: tuple[sp.Expr, ...], start: Bound, floor: Bound, constants: Mapping[str, float] | None = None
     ) -> RateStatement:
         """Its factor makes half the progress that the flattest quadratic would allow a distance."""
+        if self.scale and self.scale not in self.question.hyper._fields:
+            floor = {**floor, Letter.UNIT: FLOOR_OF_WEIGHT}
         statement = replace(self._bare(limits), start=start, floor=floor, constants=constants or {})
         if self.take is not Take.LAST:
             return statement
@@ -177,68 +179,8 @@ class Sketch:
         return expression_of(size * leading, [GAMMA, *(parameter.variable for parameter in self._chart.parameters)])
 
     @cached_property
-    def units(self) -> dict[Letter | None, int]:
-        """The power of L by which each constant grows if the functions do, and for None that of the measure."""
-        round = self.round
-        units = _Units(round.start, self._chart.count)
-        for _ in range(len(round.names) + 1):
-            for step in (*round.first_steps, *round.all_steps):
-                units.follow(step)
-        of_letters: dict[Letter | None, int] = dict.fromkeys(Letter, 2)
-        of_letters[Letter.D] = int(not round.setting.minimiser)
-        if Letter.DELTA2 in self.letters:
-            of_letters[Letter.DELTA2] = 2 * (_only(units.compressed) or 0)
-        return of_letters | {None: units.of_measure(round.measure)}
-
-
-def _only(units: set[int]) -> int | None:
-    if len(units) > 1:
-        raise Unsupported("a theorem for all L, if the step adds lengths to gradients without the factor gamma")
-    return min(units, default=None)
-
-
-class _Units:
-    """A length has the unit 0, a gradient 1, and the step size -1."""
-
-    def __init__(self, start: list[int], count: int) -> None:
-        self.count = count
-        self.first_call = 1 + len(start)
-        self.places = {k: 0 for k, starts in enumerate([1, *start]) if starts}
-        self.compressed: set[int] = set()
-
-    def _of_number(self, c: Fraction) -> int:
-        point = [Fraction(1, 3 + k) for k in range(self.count)]
-        power = order_of(c, self.count)[0]
-        if value_at(c, [2 * point[0], *point[1:]]) != Fraction(2) ** power * value_at(c, point):
-            _only({power, power + 1})
-        return -power
-
-    def _of_vector(self, v: Vec, registers: Mapping[int, int]) -> set[int]:
-        return {self._of_number(c) + registers[k] for side in v.sides for k, c in side.items() if k in registers}
-
-    def _registers(self, script: Script) -> dict[int, int]:
-        registers = dict(self.places)
-        for k, call in enumerate(script.calls, self.first_call):
-            own = self._of_vector(call.argument, registers)
-            if call.word in (*GRADIENTS, Word.PROX):
-                _only(own | {0})
-                own = {int(call.word in GRADIENTS)}
-            if call.word in COMPRESSIONS:
-                self.compressed |= own
-            if (unit := _only(own)) is not None:
-                registers[k] = unit
-        return registers
-
-    def follow(self, step: Script) -> None:
-        registers = self._registers(step)
-        for k, v in enumerate(step.vectors, 1):
-            known = {self.places[k]} if k in self.places else set()
-            if (unit := _only(known | self._of_vector(v, registers))) is not None:
-                self.places[k] = unit
-
-    def of_measure(self, measure: Script) -> int:
-        registers = self._registers(measure)
-        (form,) = measure.forms
-        units = {self._of_number(c) + 1 for c in form.f.values()}
-        units |= {self._of_number(c) + 2 * unit for c, v in form.squares for unit in self._of_vector(v, registers)}
-        return _only(units) or 0
+    def units(self) -> dict[Letter, int]:
+        """The power of L by which each error grows if the functions do.  Unsupported unless the step scales with L."""
+        of_bound = units_of(self.unbounded)
+        of_measure = of_bound[Letter.D] + (not self.question.setting.minimiser)
+        return {letter: of_measure - of_bound[letter] for letter in self.letters}

@@ -10,7 +10,7 @@ For example, the limit ``min(u, v)`` needs two charts.  In the first, ``u = u' v
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
@@ -19,6 +19,8 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._operators.built_in import Normalise, Sign, Vote
+from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.traced.graph import Graph, Path
 from verify_rates.solvers.traced.measure import TracedMeasure, _exact_paths
@@ -41,7 +43,9 @@ from verify_rates.theory.lyapunov.rounds._summed import two_paths
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
 from verify_rates.theory.symbolic._scripts.random_round import Condition, Point, Products, RandomRound
+from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Word, Writer
 from verify_rates.theory.symbolic.assumptions.classes import get_class
+from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown as Wanted
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
@@ -70,6 +74,20 @@ class WorldInLetters(RandomRound):
     def _other_noise(self, first: Vec) -> Vec:
         """An unknown of its own, as in the checker."""
         return self.unknown()
+
+    def _for_operator(self, wanted: Wanted) -> Vec:
+        """One unknown, as in the checker."""
+        if not wanted.sees_all:
+            return super()._for_operator(wanted)
+        with self.past.knowing_all():
+            return self.unknown(deviation=not wanted.common)
+
+    def _stated(self, number: int, call: Call, v: Vec) -> Vec:
+        """The checker counts every free vector from 0."""
+        return super()._stated(number, call._replace(word=Word.FREE) if call.word in FREEING else call, v)
+
+    def _latest_noise(self, v: Vec, more: Sequence[Vec]) -> None:
+        """The bias of clipping is not linear in sigma2."""
 
     def _new_sample(self, p: Fraction) -> SampleMap:
         """The checker gives a sample a number among the unknowns, and a certificate names columns by these."""
@@ -131,6 +149,18 @@ class RoundInLetters(ScriptedRound):
         return False
 
     @property
+    def steady(self) -> None:
+        """The same holds of this basis."""
+
+    def _probes(self, writer: Writer) -> list[Vec]:
+        """V reads no result of an operator."""
+        return []
+
+    def _gives_slope(self, call: Call) -> bool:
+        """A result of a fixed length counts as a gradient of 1."""
+        return super()._gives_slope(call) or has_fixed_length(call.operator)
+
+    @property
     def centred_spans(self) -> Spans:
         """The directions of the state's unknowns.  None of them moves the virtual model."""
         start = {k: ONE for k, starts in enumerate(self.start) if starts}
@@ -139,6 +169,11 @@ class RoundInLetters(ScriptedRound):
             move = sum((c * direction.get(k, ZERO) for k, c in self.virtual.items()), ZERO)
             of_means.append(added(direction, scaled(start, move), -1))
         return of_means, self.spans[1]
+
+
+def has_fixed_length(operator: Operator | None) -> bool:
+    """Whether its result stays as it is when its argument grows."""
+    return isinstance(operator, (Sign, Normalise, Vote))
 
 
 def _names_in(*expressions: sp.Expr | tuple[sp.Expr, ...]) -> set[str]:

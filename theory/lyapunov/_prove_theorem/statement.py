@@ -82,6 +82,7 @@ class RateStatement:
     constants : unknown ones, with a guess at each.  The start and the floor are affine in them.
     one_matrix : all rounds have the same mixing matrix.
     ahead : as for :func:`verify_rates.rate`.  It concerns the proof alone.
+    scale : a second scale, which is 1 as L is: the name of the method's threshold, or of a free weight.
     """
 
     question: Question
@@ -96,6 +97,7 @@ class RateStatement:
     lag: int = 0
     one_matrix: bool = False
     ahead: int = 0
+    scale: str | None = None
 
     def with_constants(self, numbers: Mapping[str, Fraction]) -> RateStatement:
         """The statement in which the unknown constants are these."""

@@ -11,6 +11,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._operators.built_in import Normalise, OnBall, RobustMean, Sign, Vote
+from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.kinds import every_word
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.traced.graph import Graph
@@ -27,6 +29,7 @@ from verify_rates.theory.symbolic._scripts.script import (
 from verify_rates.theory.worst_case.question import Question
 
 SMOOTH = ("smooth", "smooth_strongly_convex")
+IN_LETTERS = (Sign, Normalise, Vote, OnBall, RobustMean)  # the operators of a theorem for all parameters
 OF_ALL_KINDS = frozenset({*GRADIENTS, *COMPRESSIONS, *MIXINGS, *SAMPLES, Word.LOCAL_REST, Word.DELAY})
 
 
@@ -65,6 +68,9 @@ class ScriptsOfRound(Protocol):
     @property
     def copies(self) -> Sequence[str]: ...
 
+    @property
+    def operators(self) -> Sequence[tuple[Operator, int]]: ...
+
 
 class Feature(NamedTuple):
     """It shows in the question and its take, or in the round, or by one of its words."""
@@ -88,7 +94,7 @@ def _has_own_measure(question: Question, _: str | None) -> bool:
 
 NUMBERS, LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU = RateKind
 ONE_SMOOTH_FUNCTION = "its inequalities are those of one smooth function"
-NO_UNIT = "their constants have no unit, so the proof does not scale with L"
+NO_INEQUALITIES = "its search has no inequalities for them"
 ALL_ROUNDS_ALIKE = "its proof takes all rounds to be alike"
 EQUAL_STEPS = "its proof takes the local steps to be equal"
 NEEDS_MU = "mu must be positive, since each local step has to contract"
@@ -176,12 +182,22 @@ FEATURES = (
     ),
     Feature(
         "signs, clipping or other operators",
-        {LETTERS: NO_UNIT, **dict.fromkeys((SCHEDULE, LONG, EVERY_H), "its search has no inequalities for them")},
+        dict.fromkeys((SCHEDULE, LONG, EVERY_H), NO_INEQUALITIES),
         words=(Word.OPERATE,),
     ),
     Feature(
+        "Adam, Muon, added noise, a lower threshold or your own operators",
+        {LETTERS: "it knows the units of signs, normalising, clipping and robust_mean alone"},
+        in_round=lambda round: not all(isinstance(operator, IN_LETTERS) for operator, _ in round.operators),
+    ),
+    Feature(
+        "L in the max norm or the spectral norm",
+        {LETTERS: "its bound counts the dimension in every term of a sign"},
+        lambda question, _: question.setting.norm,
+    ),
+    Feature(
         "inexact or implicit steps, line searches or stated conditions",
-        {LETTERS: NO_UNIT, **dict.fromkeys((SCHEDULE, LONG, EVERY_H), "its search has no inequalities for them")},
+        dict.fromkeys((SCHEDULE, LONG, EVERY_H), NO_INEQUALITIES),
         words=STATING,
     ),
 )

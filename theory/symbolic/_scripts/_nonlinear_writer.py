@@ -35,7 +35,8 @@ class NonlinearWriter(StatingWriter, ThroughOperate):
             return None
         ((register, factor),) = v.mean.items()
         call = self._call_of(register)
-        return call.argument if call and isinstance(call.operator, Sign) and call.argument.dev and factor > 0 else None
+        is_positive = isinstance(factor, Fraction) and factor > 0  # a formula may vanish at an end of its range
+        return call.argument if call and isinstance(call.operator, Sign) and call.argument.dev and is_positive else None
 
     def _before_the_sample(self, v: Vec) -> Call | None:
         """The call that would give v, if v is a vector on the workers of the latest sample and 0 on the others."""
