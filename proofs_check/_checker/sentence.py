@@ -36,6 +36,7 @@ class Accepted(NamedTuple):
     is_usual_measure : the script is the distance, the gap or the squared gradient that ``measure`` names.
     parameters : the region, beside L > 0.  Empty at numbers.
     scale : one more parameter, which may be any positive number.
+    operators : the name and the numbers of each that a step calls.
     problem : the fields that assume something.  An error that may have any value is its own name.
     assumptions : the same in words, with what the steps assume.
     D : in words.
@@ -70,6 +71,8 @@ class Accepted(NamedTuple):
     every_H: EveryH | None
     lemmas: list[str]
     scale: str | None = None
+    operators: tuple[tuple[str, ...], ...] = ()
+    states_conditions: bool = False
 
     @property
     def in_letters(self) -> bool:
@@ -109,6 +112,7 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
     if subject.with_norm:
         D += " + |x_0|^2" if subject.problem.convex else " + L/2 |x_0|^2"
     problem = {name: copy.deepcopy(value) for name, value in fields["problem"].items() if value is not None}
+    calls = (call for step in (*fields["steps"], *fields.get("first", ())) for call in step["calls"])
     return Accepted(
         method=about["method"],
         hyper=dict(about["hyper"]),
@@ -134,6 +138,8 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
         every_H=in_letters.every_H if in_letters else None,
         lemmas=_lemmas(subject),
         scale=in_letters.scale if in_letters else None,
+        operators=tuple(dict.fromkeys(tuple(call[2]) for call in calls if call[0] == "operate")),
+        states_conditions=subject.problem.states_conditions,
     )
 
 

@@ -344,9 +344,14 @@ class RobustMean(BuiltIn):
 
     @property
     def assumed(self) -> str:
+        return self.assumed_for(f"{float(self.kappa):.10g}")
+
+    @staticmethod
+    def assumed_for(kappa: str) -> str:
+        """With a number or a formula."""
         return (
             f"the workers are the honest ones; the squared distance of robust_mean from their mean is at most "
-            f"{float(self.kappa):.10g} times their variance, and it may depend on all that was drawn before it"
+            f"{kappa} times their variance, and it may depend on all that was drawn before it"
         )
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:

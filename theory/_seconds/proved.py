@@ -16,6 +16,8 @@ def law_of_theorem(theorem: Theorem) -> Law:
     """Its region, and the constants that it has at numbers, become the conditions."""
     if theorem.is_weighted:
         raise Unsupported("a theorem in seconds whose local steps have weights")
+    if theorem.said.scale:
+        raise Unsupported("a theorem in seconds whose step clips, normalises or takes signs")
     hyper = {name: value for name, value in theorem.hyper.items() if value != symbol(name) and name != STEP_SIZE}
     return Law(
         theorem.method,

@@ -146,7 +146,8 @@ def free_hypers(sketch: Sketch) -> dict[str, Fraction]:
     read: set[str] = set()
     for t in range(question.steps * (1 + ScriptedRound(question).first_rounds)):
         for graph, _ in question.method.program.exact_paths(at_exact(question.hyper, 0), t):
-            read = read.union(*(graph.reads[i] for i in (*graph.results, *graph.decisions)))
+            stated = [i for i, node in enumerate(graph.nodes) if node.op == Word.REQUIRE]
+            read = read.union(*(graph.reads[i] for i in (*graph.results, *graph.decisions, *stated)))
     read -= {STEP_SIZE, *RESERVED}
     return {name: value for name, value in question.hyper._asdict().items() if name in read and 0 < value < 1}
 

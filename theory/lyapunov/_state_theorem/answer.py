@@ -129,7 +129,8 @@ class RateFormula:
         stated, found = self._required, self.found
         assert found is not None
         notes: list[str] = []
-        if stated.certificate and not stated.said.every_H:
+        is_linear = not (stated.said.operators or stated.said.states_conditions or stated.said.scale)
+        if stated.certificate and is_linear and not stated.said.every_H:
             notes += remarks(found.finding.statement, stated.bound)
         notes += _kept_numbers(found, stated)
         if len(found.several) > 1:
@@ -207,6 +208,8 @@ def formula_from(found: Found) -> RateFormula:
         if instance := theorem.counterexample():
             raise FalseTheorem(f"a proved theorem is false as it would be printed, on {instance}: {theorem}")
         return RateFormula(Standing.PROVED, finding.why, theorem, found)
+    if finding.statement.scale:  # no parabola could test a conjecture
+        return RateFormula(Standing.NONE, f"nothing was proved: {finding.why.partition('; ')[2]}")
     try:
         conjecture = conjecture_of(finding.statement)
     except Unsupported as why:

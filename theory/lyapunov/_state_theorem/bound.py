@@ -175,7 +175,8 @@ def bound_of(region: Region) -> LetterBound:
         own = []
         for letter, multiple in multiples.items():
             name = "F0" if letter == "D" and said.problem["functions"] == "smooth" else letter
-            own += [(term * factor(name)).rounded_up() for term in region.terms(region.formula(multiple))]
+            size = ONE if name == "1" else factor(name)
+            own += [(term * size).rounded_up() for term in region.terms(region.formula(multiple))]
         return sorted(own, key=_order)
 
     (step_size,) = (parameter for parameter in said.parameters if parameter.name == STEP_SIZE)

@@ -17,6 +17,7 @@ from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, Sym, exp
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, substituted, symbol
 from verify_rates.theory.lyapunov._state_theorem.bound import of_local_steps
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.lyapunov._state_theorem.weight import candidates
 from verify_rates.theory.lyapunov._state_theorem.wording import Wording
 from verify_rates.theory.lyapunov.readable._lemmas import lemmas_of
 from verify_rates.theory.lyapunov.readable._lyapunov import Lyapunov
@@ -93,8 +94,9 @@ def _less(exponents: Sequence[int], least: Sequence[int]) -> tuple[int, ...]:
     return tuple(a - b for a, b in zip(exponents, least, strict=True))
 
 
-def _at_unit_smoothness(terms: Sequence[Monomial]) -> str:
-    return " + ".join((term * factor("L", -term.power("L"))).latex(as_decimal=True) for term in terms)
+def _at_unit_smoothness(terms: Sequence[Monomial], scale: str | None = None) -> str:
+    ones = (factor("L", term.power("L")) * factor(scale or "", term.power(scale or "")) for term in terms)
+    return " + ".join((term / one).latex(as_decimal=True) for term, one in zip(terms, ones, strict=True))
 
 
 def _charges_above(own: ChartProof) -> bool:
@@ -108,8 +110,8 @@ def _not_negative(limits: Sequence[str]) -> list[Block]:
 
 def _descent(wording: Wording, own: ChartProof, letters: _Letters) -> tuple[_page.Descent, list[Block]]:
     """Where the bound is split among several constants, they get names."""
-    bound, said = wording.bound, wording.said
-    start, floor = map(_at_unit_smoothness, (bound.start, bound.floor))
+    bound, said = wording.proved_bound, wording.said
+    start, floor = (_at_unit_smoothness(terms, said.scale) for terms in (bound.start, bound.floor))
     has_slack = _charges_above(own)
     if bound.progress is None:
         descent = _page.Descent(start, floor, first=said.first_rounds)
@@ -118,7 +120,7 @@ def _descent(wording: Wording, own: ChartProof, letters: _Letters) -> tuple[_pag
         return descent._replace(start="A", slack="B_0"), _not_negative([rf"A + B_0 \le {start}"])
     descent = _page.Descent(
         start,
-        cost=_at_unit_smoothness([term * bound.progress for term in bound.floor]),
+        cost=_at_unit_smoothness([term * bound.progress for term in bound.floor], said.scale),
         factor=f"1 - {bound.progress.latex()}",
         lag=said.lag if isinstance(said.lag, int) else bound.first_in_latex,
         first=said.first_rounds,
@@ -136,6 +138,21 @@ def _descent(wording: Wording, own: ChartProof, letters: _Letters) -> tuple[_pag
     return descent, _not_negative(limits)
 
 
+def _scaling(wording: Wording) -> str:
+    """A free weight is chosen first."""
+    if not wording.said.scale:
+        return "By scaling the functions, assume $L = 1$."
+    scale = in_latex(wording.said.scale)
+    text = f"By scaling the functions and the lengths, assume $L = {scale} = 1$."
+    if not wording.free_weight:
+        return text
+    bound = wording.proved_bound
+    choices = ", ".join(one.latex(as_decimal=True) for one in candidates(bound, wording.free_weight))
+    proved = f"We prove the bound ${' + '.join(bound.terms(latex=True))}$ for every ${scale}$"
+    chosen = rf"The theorem follows with ${scale} = \max\bigl\{{{choices}\bigr\}}$."
+    return rf"{proved} with $\gamma \le {bound.limit(latex=True)}$. {chosen} {text}"
+
+
 def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Environment:
     """On the first of the charts that cover the region."""
     setting = Setting(wording.statement, parameters=wording.open_hypers)
@@ -144,7 +161,7 @@ def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Envir
     program = own.proof.program
     weights = [list(map(letters.weight, function)) for function in own.proof.weights]
     lyapunov = Lyapunov(setting, program.round, program.pairs, weights, letters.exactly, letters.of_place)
-    opening = "By scaling the functions, assume $L = 1$."
+    opening = _scaling(wording)
     smaller = sorted({k for cut in own.cuts for k in cut})
     definition = lyapunov.whole(letters.rows(smaller)) if letters.named.fit else []
     if definition:

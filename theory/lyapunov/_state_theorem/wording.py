@@ -5,6 +5,7 @@ Everything follows from what the checker accepted.  The table of assumptions has
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
@@ -12,16 +13,22 @@ from functools import cached_property
 
 import sympy as sp
 
+from verify_rates.errors import Unsupported
+from verify_rates.proofs_check._checker.algebra.formulas import names_in
+from verify_rates.solvers._operators.built_in import RobustMean
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, Data
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
-from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor
+from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory.lyapunov._state_theorem.region import Interval, Region, relation
+from verify_rates.theory.lyapunov._state_theorem.weight import without_weight
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.round_question import statement_of
 from verify_rates.theory.symbolic.assumptions._letters import Letters
 from verify_rates.theory.symbolic.assumptions._open_setting import by_arguments, with_letters
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.worst_case.question import Question
 
@@ -49,13 +56,31 @@ class Wording:
     @cached_property
     def bound(self) -> LetterBound:
         """The limits of the step size and the terms, for the method's own step size and noise."""
-        bound = bound_of(self._region)
+        bound = self.proved_bound
+        if self.free_weight:
+            bound = without_weight(bound, self.free_weight)
+        if any(term.power(name) for term in (*bound.limits, *bound.start, *bound.floor) for name in ("c", "C")):
+            raise Unsupported("a theorem is not printed with c or C in its bound; check-certificate states it")
         return bound if self.certificate else bound.without_numbers()
+
+    @cached_property
+    def proved_bound(self) -> LetterBound:
+        """The same before a free weight is chosen."""
+        return bound_of(self._region)
+
+    @property
+    def free_weight(self) -> str | None:
+        """The second scale, if the method does not know it."""
+        formulas = [*self.said.hyper.values(), *(text for text in self.said.problem.values() if isinstance(text, str))]
+        return None if any(self.said.scale in names_in(text) for text in formulas) else self.said.scale
 
     @property
     def parameters(self) -> dict[str, Interval]:
         """The ranges of all letters but L and the step size."""
-        return self._region.intervals
+        scale = None if self.free_weight else self.said.scale
+        threshold = {scale: Interval(scale, 1, ZERO, None, has_low=False)} if scale else {}
+        dimension = {"d": Interval("d", 0, ONE, None)} if "d" in self.said.problem else {}
+        return self._region.intervals | threshold | dimension
 
     @cached_property
     def hyper(self) -> dict[str, sp.Expr]:
@@ -93,7 +118,15 @@ class Wording:
         if self.said.every_H:
             question = replace(question, hyper=question.hyper._replace(H=SHOWN_STEPS))
             letters |= {"H"}
-        return Statement(statement_of(question, self.said.take), letters)
+        return Statement(statement_of(question, self.said.take) | self._of_words(), letters)
+
+    def _of_words(self) -> dict[str, object]:
+        """What operators and stated conditions assume."""
+        kappas = (spec[1] for spec in self.said.operators if spec[0] == RobustMean.name)
+        sentences = ["d is the dimension"] * ("d" in self.said.problem)
+        sentences += [RobustMean.assumed_for(str(self._constant(kappa))) for kappa in kappas]
+        entries = {"operators": sentences, Key.STATED: self.said.states_conditions}
+        return {key: entry for key, entry in entries.items() if entry}
 
     # --- the region --------------------------------------------------------------------------------------------------
 
@@ -106,12 +139,14 @@ class Wording:
         """The ranges, and last the limit of the step size.  The assumptions say that the workers are any number."""
         ranges = [one.written(latex) for one in self.parameters.values() if one != Interval("n", 0, ONE, None)]
         step_size = factor(STEP_SIZE).latex() if latex else STEP_SIZE
+        if not self.bound.limits:
+            return [*ranges, f"0 < {step_size}"]
         return [*ranges, f"0 < {step_size} {relation(self._has_longest_step, latex)} {self.bound.limit(latex)}"]
 
     def covers(self, values: Mapping[str, float]) -> bool:
         """Whether these values of L, the step size and all parameters lie in the region of a proved theorem."""
         counts = {"W": sum(self.fade_at(values) ** j for j in range(int(values["H"])))} if self.is_weighted else {}
-        longest = min(limit.at({**values, **counts}) for limit in self.bound.limits)
+        longest = min((limit.at({**values, **counts}) for limit in self.bound.limits), default=math.inf)
         is_short = 0 < values[STEP_SIZE] < longest or (self._has_longest_step and values[STEP_SIZE] == longest)
         return is_short and all(interval.covers(values) for interval in self.parameters.values())
 
@@ -178,7 +213,9 @@ class Wording:
 
     def _quantity(self, index: str) -> str:
         measure = self.statement.data["measure"]
-        return "E" * bool(self.statement.draws) + QUANTITIES.get(measure, f"[{measure} at @]").replace("@", index)
+        size = size_of(measure)
+        quantity = size.text.replace("@", "x_@") if size else QUANTITIES.get(measure, f"[{measure} at @]")
+        return "E" * bool(self.statement.draws) + quantity.replace("@", index)
 
     @property
     def inequality(self) -> str:
