@@ -21,7 +21,7 @@ from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.support._progress import shown
 from verify_rates.theory._seconds.answer import InSeconds
-from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._seconds.law import Law, renamed
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
@@ -104,8 +104,14 @@ def _written(formula: sp.Basic, latex: bool) -> str:
     return sp.latex(formula, symbol_names=names) if latex else str(formula)
 
 
+def _at_server_step(law: Law, formula: sp.Expr) -> sp.Basic:
+    """A formula of the law's theorem.  The letter may be printed, since the region gives its value."""
+    name = law.theorem.server_step if law.theorem else ""
+    return renamed(formula, {name: law.hyper[name]} if name in law.hyper else {})
+
+
 def _bound(law: Law, latex: bool) -> str:
-    if law.theorem and law.bound == law.theorem.expression:
+    if law.theorem and law.bound == _at_server_step(law, law.theorem.expression):
         return " + ".join(law.theorem.bound.terms(latex))
     terms = sorted(sp.Add.make_args(law.bound), key=lambda term: (not term.has(symbol("k")), str(term)))
     bound = " + ".join(_written(term, latex) for term in terms)
@@ -116,7 +122,7 @@ def _bound(law: Law, latex: bool) -> str:
 
 def _region(law: Law, latex: bool) -> list[str]:
     """The limit of the step size, and the conditions that do not go without saying."""
-    is_as_stated = law.theorem and law.limit == law.theorem.limit
+    is_as_stated = law.theorem and law.limit == _at_server_step(law, law.theorem.limit)
     limit = law.theorem.bound.limit(latex) if law.theorem and is_as_stated else _written(law.limit, latex)
     conditions = [condition for condition in law.conditions if str(condition) not in UNDERSTOOD]
     if law.first != 1:

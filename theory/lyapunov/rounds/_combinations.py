@@ -146,7 +146,7 @@ FEATURES = (
     ),
     Feature(
         "any delays or any coins",
-        {SCHEDULE: ALL_ROUNDS_ALIKE, LONG: EQUAL_STEPS, EVERY_H: EQUAL_STEPS},
+        {SCHEDULE: ALL_ROUNDS_ALIKE, LONG: EQUAL_STEPS},
         lambda question, _: question.setting.adversary,
     ),
     Feature(
