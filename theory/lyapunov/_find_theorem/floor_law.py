@@ -21,7 +21,7 @@ import sympy as sp
 from flint import fmpq
 from scipy.optimize import nnls
 
-from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, Sketch
+from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, HETEROGENEITY, Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import (
     BELOW_TRIVIAL,
     GENEROUS,
@@ -90,10 +90,11 @@ class FloorTerm(NamedTuple):
     for_short_steps: float
 
 
-def _parts(sketch: Sketch) -> list[Part]:
+def _parts(sketch: Sketch, law: StepLaw) -> list[Part]:
     """Those that a theorem would most like to be without come first."""
     kinds = (False, True) if sketch.question.setting.n != 1 else (False,)
-    floors = [Part(letter, True, over_n) for letter in sketch.letters for over_n in kinds]
+    letters = [letter for letter in sketch.letters if not (law.is_exact and letter in HETEROGENEITY)]
+    floors = [Part(letter, True, over_n) for letter in letters for over_n in kinds]
     return floors + [Part(letter, False) for letter in sketch.letters_of_start]
 
 
@@ -107,7 +108,7 @@ def _family(sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None) -> t
     """The parts of the bound are unknown numbers.  Those that can be 0 are left out."""
     start = {Letter.D: START * first_term(sketch)}
     floor: dict[Letter, sp.Expr] = {}
-    parts = _parts(sketch)
+    parts = _parts(sketch, law)
     shares = sp.Mul(*(one.share for one in sketch.own))
     over_n = sketch.workers.share
     for part in parts:

@@ -48,7 +48,7 @@ from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown as Wanted
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, unshared
 from verify_rates.theory.symbolic.vectors.elimination import added, scaled
 from verify_rates.theory.worst_case.question import Question
 
@@ -147,6 +147,10 @@ class RoundInLetters(ScriptedRound):
     def _counts_from_offsets(self) -> bool:
         """A certificate in letters names the checker's unknowns, so the search finds that basis by itself."""
         return False
+
+    def _to_mix(self, writer: Writer, vectors: list[Vec]) -> list[Vec]:
+        """A field that does not vanish at the fixed point would leave multipliers that doubles cannot tell from 0."""
+        return self.mixed_by_step([unshared(v) for v in writer.places]) or vectors
 
     @property
     def steady(self) -> None:

@@ -135,7 +135,7 @@ class Family:
         self.pieces: list[MatrixPiece] = []
         for source, matrix in enumerate(system.matrices):
             entries = {place: self._expanded(entry) for place, entry in matrix.entries.items()}
-            self.pieces += pieces_of(source, entries, matrix.functionals, count, complements)
+            self.pieces += pieces_of(source, matrix._replace(entries=entries), count, complements)
         self._tidy()
         self._reduce()
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import itertools
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -25,7 +25,7 @@ from verify_rates.theory.lyapunov._prove_theorem.linear import (
     divides,
     over_complement,
 )
-from verify_rates.theory.lyapunov._prove_theorem.reading import Functional
+from verify_rates.theory.lyapunov._prove_theorem.reading import Functional, Matrix
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents, Laurent, bernstein_share, indices
 
 
@@ -100,24 +100,34 @@ class MatrixPiece:
                 if new := add_product(as_linear(functional.pop(j, {})), old, polynomial):
                     functional[j] = as_laurent(new)
 
+    def leave_out(self, flat: Functional) -> None:
+        """Make this vector of the kernel a column, in place of the first one of which it has the share 1."""
+        moved = [j for j in self.alive if j in flat]
+        pivot = next((j for j in moved if flat[j] == {(0,) * len(next(iter(flat[j]))): 1}), None)
+        if pivot is None:
+            return
+        for j in moved:
+            if j != pivot:
+                self.exchange(j, {j: flat[pivot], pivot: flat[j]})
+        self.drop(pivot)
+
     def drop(self, column: int) -> list[Linear]:
         """Its diagonal entry is 0.  Returns the entries of its row, which must all vanish."""
         self.alive.remove(column)
         return [self.entries.pop(place) for place in list(self.entries) if column in place]
 
 
-def _in_first_variables(functional: Functional, count: int) -> Functional:
+def _in_first_variables(functional: Mapping[int, Laurent], count: int) -> Functional:
     shortened = {}
     for column, terms in functional.items():
         shortened[column] = {exponents[:count]: c for exponents, c in terms.items()}
     return shortened
 
 
-def pieces_of(
-    source: int, entries: Entries, functionals: Sequence[Functional], scaled: int, complements: Sequence[Exponents]
-) -> Iterator[MatrixPiece]:
+def pieces_of(source: int, matrix: Matrix, scaled: int, complements: Sequence[Exponents]) -> Iterator[MatrixPiece]:
     """The first variables are the ``scaled`` ones.  Rows lose their factors 1 - m, for m in ``complements``."""
     zero = (0,) * scaled
+    entries = matrix.entries
     powers = [exponents[scaled:] for entry in entries.values() for _, exponents in entry]
     degrees = tuple(map(max, zip(*powers, strict=True)))
     for index in indices(degrees) if powers else ():
@@ -129,8 +139,10 @@ def pieces_of(
                     add_product(own[place], {(unknown, exponents[:scaled]): c}, {zero: share})
         own = {place: entry for place, entry in own.items() if entry}
         alive = sorted({k for place in own for k in place})
-        cut_short = [_in_first_variables(one, scaled) for one in functionals]
+        cut_short = [_in_first_variables(one, scaled) for one in matrix.functionals]
         piece = MatrixPiece(source, degrees, index, alive, own, cut_short)
+        if not any(any(exponents[scaled:]) for terms in matrix.flat.values() for exponents in terms):
+            piece.leave_out(_in_first_variables(matrix.flat, scaled))
         for column, direction in itertools.product(alive, complements):
             while piece.strip(column, direction):
                 pass

@@ -64,6 +64,7 @@ class Matrix(NamedTuple):
     name : the numbers of its inequality and of its Gram block.  Matrices of multipliers count from -1 down.
     columns : the number and the side of the unknown vector of each.
     scale : the factor that cleared the denominators.
+    flat : a vector that the matrix maps to 0, by the equations.
     """
 
     entries: Entries
@@ -71,6 +72,7 @@ class Matrix(NamedTuple):
     name: tuple[int, int] | None = None
     columns: Sequence[tuple[int, int]] = ()
     scale: Scalar = ONE
+    flat: Mapping[int, Laurent] = {}
 
 
 class Reading:

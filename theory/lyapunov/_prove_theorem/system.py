@@ -14,6 +14,7 @@ from fractions import Fraction
 from typing import cast
 
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
+from verify_rates.theory.lyapunov._prove_theorem.flat import take_out_slopes
 from verify_rates.theory.lyapunov._prove_theorem.linear import Role, Unknown
 from verify_rates.theory.lyapunov._prove_theorem.reading import (
     ALL_FEATURES,
@@ -34,8 +35,10 @@ from verify_rates.theory.lyapunov._prove_theorem.scalars import (
 from verify_rates.theory.lyapunov._prove_theorem.statement import substituted
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory.lyapunov.proof.rate_program import RateProgram, Shape, Take
-from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.symbolic._scripts.random_round import SETTLED_DEVIATIONS, Letter
 from verify_rates.theory.symbolic.vectors.algebra import ONE
+
+MOST_FOR_DRAWS = Fraction(16)  # a multiplier of one mixing matrix in the block of a draw, over that of the state
 
 
 class System(Reading):
@@ -55,6 +58,8 @@ class System(Reading):
         for number, inequality in enumerate(self.program.inequalities):
             self.multipliers.append(list(self._multipliers(number, inequality)))
             self._read(number, inequality, [*self.weights, *self.multipliers[-1]])
+        take_out_slopes(self)
+        self._bound_mixed_draws()
         rows = [*self.weights, *itertools.chain(*self.multipliers)]
         self.equations += [self._linear(weighted_sum(equation, rows)) for equation in self.program.equal_constants]
         self._compare()
@@ -97,6 +102,15 @@ class System(Reading):
             if condition.letter:
                 self.charged[number, condition.letter][unknown] = scale * condition.size
             yield {unknown: scale}
+
+    def _bound_mixed_draws(self) -> None:
+        """Two calls may mix the same noise.  Their multipliers in its block could then grow without limit."""
+        for inequality, rows in zip(self.program.inequalities, self.multipliers, strict=True):
+            pairs = zip(inequality.conditions, rows, strict=True)
+            own = {one.name: row for one, row in pairs if one.entry and one.entry[0] == one.entry[1]}
+            for (*call, block), row in own.items() if self.chart.statement.one_matrix else ():
+                if block != SETTLED_DEVIATIONS and (settled := own.get((*call, SETTLED_DEVIATIONS))):
+                    self._at_least_zero(weighted_sum({0: MOST_FOR_DRAWS, 1: -ONE}, [settled, row]))
 
     # --- the bound ---------------------------------------------------------------------------------------------------
 
