@@ -133,15 +133,31 @@ def bases_of(
     """The search's bases for the checker's forms.  The last ``plain`` of the ``count`` variables are expanded first."""
     bases: list[list[object]] = []
     for number, remainder in enumerate(remainders):
+        by_block = _as_numbered(matrices, number)
         for block, form in remainder.forms.items():
             unknowns, _ = matrix_of(form)
-            if len(unknowns) > 1 and (number, block) in matrices:
-                evidence = matrices[number, block]
+            if len(unknowns) > 1 and (evidence := by_block.get(block)):
                 own = [remainder.name_of(block, unknown) for unknown in unknowns]
-                named = own if block < 0 else _names(evidence, remainder, block, has_minimiser)
+                named = (
+                    _with_zero_rows(own, evidence) if block < 0 else _names(evidence, remainder, block, has_minimiser)
+                )
                 columns = list(dict.fromkeys([*named, *own]))
                 bases.append([number, block, {"columns": columns, **_way(evidence, count, plain)}])
     return bases
+
+
+def _as_numbered(matrices: Mapping[tuple[int, int], Evidence], inequality: int) -> dict[int, Evidence]:
+    """By the checker's blocks.  It never hears of a matrix of multipliers that are all 0."""
+    own = {block: evidence for (number, block), evidence in matrices.items() if number == inequality}
+    of_multipliers = [evidence for block, evidence in own.items() if block < 0 and any(evidence.entries.values())]
+    return own | {-k: evidence for k, evidence in enumerate(of_multipliers, 1)}
+
+
+def _with_zero_rows(names: Sequence[str], evidence: Evidence) -> list[str]:
+    """The rows of a matrix of multipliers.  The checker names those that are not 0."""
+    left = iter(names)
+    diagonal = [entry for (i, j), entry in evidence.entries.items() if i == j]
+    return [next(left, f"zero {k}") if entry else f"zero {k}" for k, entry in enumerate(diagonal)]
 
 
 def _steps(chart: Chart) -> Iterator[list[str]]:
