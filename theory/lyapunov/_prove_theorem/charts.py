@@ -43,7 +43,7 @@ from verify_rates.theory.lyapunov.rounds._summed import two_paths
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
 from verify_rates.theory.symbolic._scripts.random_round import Condition, Point, Products, RandomRound
-from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Word, Writer
+from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Word, Writer, means
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown as Wanted
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
@@ -155,6 +155,13 @@ class RoundInLetters(ScriptedRound):
     @property
     def steady(self) -> None:
         """The same holds of this basis."""
+
+    def _fields(self, writer: Writer, places: Sequence[Vec]) -> list[Vec]:
+        """Behind an operator, V reads a momentum less the multiple of the gradient at which it would settle."""
+        if any((held := super().steady or {}).values()):
+            slope = means(writer.full_grad(self._centre(places)))
+            places = [v - held[k] * slope for k, v in enumerate(places)]
+        return super()._fields(writer, places)
 
     def _probes(self, writer: Writer) -> list[Vec]:
         """V reads no result of an operator."""
