@@ -27,7 +27,7 @@ from fractions import Fraction
 from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.formats import kind_of
-from verify_rates.proofs_check._checker.steps import operators, queues
+from verify_rates.proofs_check._checker.steps import masks, operators, queues
 from verify_rates.proofs_check._checker.steps.problem import Problem, _present
 from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, SAMPLES, WORDS, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
@@ -67,6 +67,7 @@ class Subject:
         self._read_rounds(data)
         self._read_lag(data)
         self._read_measure(data)
+        self._check_masks(data)
         self.inside: Script | None = None  # the state at a random step of a summed round
         if self.summed and self.take == "mean_of_steps":
             self.inside = self.summed.inside(self.measure, self.lag)
@@ -147,6 +148,12 @@ class Subject:
         self.with_norm = "norm of x_0" in data
         if self.with_norm:
             _need(data["norm of x_0"] is True and not self.initial, "the norm of x_0 is added to the usual D")
+
+    def _check_masks(self, data: dict) -> None:
+        if any(call.word == "masked" for step in (*self.steps, *self.first_steps) for call in step.calls):
+            _need(kind_of(data) in (None, "parameters") and not self.summed, "masks need every step written out")
+            rounds = [steps for law in self.laws for _, steps in law]
+            masks.require_means_unnoticed((steps for _, steps in self.first_outcomes), rounds, self.measure)
 
     @property
     def usual_measure(self) -> str | None:

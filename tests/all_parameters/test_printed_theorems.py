@@ -312,6 +312,7 @@ TWO_VALUES = {  # the method, and two questions
     "zeta2_sup": ("gossip_sgd", *({"mixing": 0.5, "zeta2_sup": c} for c in (1, 0.2))),
     "zeta2_star": ("cgd", *(STRONG | {"omega": 1, "zeta2_star": c} for c in (1, 4))),
     "sampled": ("gd", {"sampled": 1}, {"sampled": 3}),
+    "mask": ("loscar", {"mask": 0.25}, {"mask": 0.75}),
     "mixing": ("gossip_sgd", {"mixing": 0.25}, {"mixing": 0.75}),
     "consensus": ("gossip_sgd", {"consensus": 0.25}, {"consensus": 0.75}),
 }

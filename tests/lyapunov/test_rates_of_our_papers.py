@@ -9,7 +9,6 @@ from shipped import shipped
 import verify_rates as vr
 from verify_rates.browse.listing import paper_modules
 from verify_rates.pages.methods import method_section, why_no_rate
-from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method
 
@@ -73,7 +72,6 @@ def test_runs_with_a_sparse_mask_stay_under_its_rate_and_beat_that_of_a_dense_on
     assert "compressor" not in str(sparse)
     assert "share each mask" in str(sparse.latex())
     assert "Lemma (masks)" in str(sparse.latex())
-    assert "the certificate" not in str(sparse.latex()).lower()
 
 
 class State(NamedTuple):
@@ -108,10 +106,3 @@ def merged(merge):
 def test_a_mask_is_refused_where_its_mean_would_count(method, problem, why):
     with pytest.raises((vr.Unsupported, vr.UsageError), match=why):
         vr.rate(method, {"gamma": 0.01}, **CONVEX, **problem)
-
-
-def test_a_mask_has_no_certificate_and_no_theorem_in_letters():
-    with pytest.raises(Refused, match="knows no masks"):
-        vr.certify_rate("loscar", {"gamma": 0.01}, mask=0.5, **CONVEX)
-    with pytest.raises(vr.Unsupported, match="a shared random mask"):
-        vr.rate("loscar", {"gamma": 0.01}, mask=0.5, **CONVEX).formula()

@@ -44,8 +44,8 @@ two points or x*.  The drawn function is smooth with "L_sample", and convex if t
     smooth sample k i j   |G_i - G_j|^2 <= L_sample^2 |x_i - x_j|^2
     convex sample k i j   f_j + <g_j, x_i - x_j> + |G_i - G_j|^2/(2*L_sample) <= f_i
 
-Further conditions are in ``summed.py`` (local steps), ``queues.py`` (delays), ``operators.py`` (nonlinear words) and
-``stated.py`` (those that a step states itself).
+Further conditions are in ``summed.py`` (local steps), ``queues.py`` (delays), ``operators.py`` (nonlinear words),
+``masks.py`` and ``stated.py`` (those that a step states itself).
 """
 
 from __future__ import annotations
@@ -281,6 +281,11 @@ class Run(Running):
         self.product(w, error, error)
         self.product(-w * min(relative_errors), v, v)
 
+    def _mask(self, w: Fraction, k: int) -> None:
+        v, error = self._called(k, "masked")
+        self.product(w, error, error)
+        self.product(-w * (1 - self.problem.constant("mask")), v, v, (DEVIATION,))
+
     def _of_deviations(self, w: Fraction, u: Vector, v: Vector, block: int) -> None:
         self.product(w, u, v, (DEVIATION,), _index(block, 2 + len(self.draws), "a block"))
 
@@ -464,6 +469,7 @@ class Run(Running):
             ("convex sample", 3): self._convex_sample,
             ("absolute", 1): self._absolute,
             ("compressor", 1): self._compressor,
+            ("mask", 1): self._mask,
             ("gossip", 2): self._gossip,
             ("sector", 3): self._sector,
             ("symmetry", 3): self._symmetry,

@@ -80,6 +80,12 @@ ASSUMPTIONS = {
         lambda c, problem: _is_count(c) and c <= (problem.n or 0),
         "1 to n workers are sampled",
     ),
+    "mask": Assumption(
+        0,
+        "the workers share each mask, which given the past keeps every entry with a probability of at least {value}",
+        lambda c, _: 0 < c <= 1,
+        "mask is a probability above 0",
+    ),
     "L_sample": Assumption(
         1,
         "a draw that is asked at two points is {value}-smooth {problem.kind_of_draws}",

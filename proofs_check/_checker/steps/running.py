@@ -307,6 +307,10 @@ class Running:
         elif word == "delay":
             seen = set(range(len(self.draws) * self.problem.any_delays))
             base, change = ZERO, self.unknown((seen, seen), [side for side in BOTH if v[side]])
+        elif word == "masked":  # masks.py has shown that nothing notices its mean
+            seen = set(range(len(self.draws)))
+            loses = v[DEVIATION] and self.problem.constant("mask") != 1
+            base, change = ({}, v[DEVIATION]), self.unknown((seen, seen), (DEVIATION,)) if loses else ZERO
         elif word in SAMPLES:
             if word == "sample":
                 self._new_sample(step_size)

@@ -36,7 +36,7 @@ GRADIENTS = ("grad", "same_grad", "full_grad")
 COMPRESSIONS = ("compress", "compress_shared")
 MIXINGS = ("gossip", "new_gossip")
 SAMPLES = ("sample", "same_sample")
-WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, *MIXINGS, *SAMPLES)
+WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "masked", *MIXINGS, *SAMPLES)
 ALL_WORDS = (*WORDS, "delay", "operate", *STATING)  # of a step
 MAX_PLACES = 200
 

@@ -35,8 +35,7 @@ ONE_STEP = "So a round is one step along that mean, and the lemma joins the assu
 MASK = (
     r"Lemma (masks). A shared mask $M$ gives $M v_i = M \bar v + M e_i$, where $e_i = v_i - \bar v$. "
     r"The first part cancels before it reaches a model or a gradient, so all fields below are meant without it. "
-    r"The second has $\mathbb E\|M e_i - e_i\|^2 \le (1 - p)\,\mathbb E\|e_i\|^2$, if each entry is kept with a "
-    r"probability of at least $p$."
+    r"The second has $\mathbb E\|M e_i - e_i\|^2 \le (1 - p_M)\,\mathbb E\|e_i\|^2$."
 )
 IN_FLIGHT = (
     r"Lemma (delays). Write the message of round $k$ as $\phi_k + \xi_k + \pi_k - \pi_{k+1}$, where $\xi_k$ are "

@@ -156,8 +156,9 @@ FEATURES = (
     ),
     Feature(
         "a shared random mask",
-        dict.fromkeys((LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU), "it has no certificate"),
+        dict.fromkeys((SCHEDULE, LONG, EVERY_H, EVERY_TAU), "its lemma needs every step and item written out"),
         lambda question, _: question.setting.mask,
+        words=(Word.MASKED,),
     ),
     Feature(
         "shared coins",

@@ -1,8 +1,8 @@
 """A shared random mask M, which keeps every entry with a probability of at least p.
 
 M is linear and the same on all workers, so M v is M mean(v) plus M of the deviations e.  The second part has the mean 0
-and ``E||M e - e||^2 <= (1 - p) ||e||^2``, so a script writes it as a contractive compressor.  Nothing bounds the first
-part, and a script leaves it out.  That is right only if it cancels, as it does in ``mean(M v) - M v``.
+and ``E||M e - e||^2 <= (1 - p) ||e||^2``, like a contractive compressor.  Nothing bounds the first part, and a
+proof leaves it out.  That is right only if it cancels, as it does in ``mean(M v) - M v``.
 """
 
 from __future__ import annotations

@@ -164,7 +164,7 @@ def _mask(given: Given) -> Setting:
         raise UsageError("mask is a probability in (0, 1], such as k/d for rand-k.")
     if "compress" in given.words or (setting.delta, setting.omega, setting.Delta2) != (None, None, None):
         raise Unsupported("a rate with a mask and a compressor; give mask alone, to a step that only masks")
-    return given.stored(mask=share, delta=share)
+    return given.stored(mask=share)
 
 
 def _consensus(given: Given) -> Setting:
@@ -332,7 +332,12 @@ TABLE = (
         ),
         parse=_mask,
         of_scripts=True,
+        symbol="p_M",
         draws=Draw.MASKS,
+        unit=0,
+        range=Range.SHARE,
+        letters=("p", "P"),
+        by_itself=True,
     ),
     Declared("operators", says=say.operators, field="drawing", draws=Draw.OPERATORS),
     Declared("laws", says=say.independence),

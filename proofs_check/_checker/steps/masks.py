@@ -1,0 +1,49 @@
+"""A mask M that all workers share.  Given the past, it keeps every entry with a probability of at least p.
+
+M is linear, so M v_i = M mean(v) + M e_i for the deviations e_i.  A call ["masked", v] gives that.
+
+The second part has the mean 0 over the workers, and E|M e - e|^2 <= (1 - p) E|e|^2.  This is the condition "mask k".
+Nothing bounds the first part, so a run leaves it out.  That is right if no call and no measure would notice it, as in
+x + mean(M x) - M x.  Between its calls a script is linear, so the masked means move the state along a few directions.
+The checker follows these until no round adds a new one.  V then speaks of the state without the masked means.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from fractions import Fraction
+
+from verify_rates.proofs_check._checker.algebra.vectors import MEAN, Coefficients, Vector, echelon
+from verify_rates.proofs_check._checker.steps.scripts import GRADIENTS, MIXINGS, Script
+from verify_rates.proofs_check.checker import _need
+
+BESIDE_MASKS = ("masked", *GRADIENTS, "prox", *MIXINGS)  # each reads its argument alone
+
+
+def _share(v: Vector, direction: Coefficients) -> Fraction:
+    return sum((c * direction[k] for k, c in v[MEAN].items() if k in direction), Fraction(0))
+
+
+def _followed(directions: Iterable[Coefficients], steps: Sequence[Script], measure: Script) -> list[Coefficients]:
+    """The directions after these steps, over the registers of the places."""
+    held = list(directions)
+    for step in steps:
+        _need(all(call.word in BESIDE_MASKS for call in step.calls), "masks go with gradients and gossip only")
+        calls = enumerate(step.calls, 1 + len(step.vectors))
+        held += [{k: Fraction(1)} for k, call in calls if call.word == "masked"]
+        _need(not any(_share(v, one) for v in step.inputs for one in held), "a masked mean reaches a call")
+        moved = ({k: _share(v, one) for k, v in enumerate(step.vectors, 1)} for one in held)
+        held = list(echelon(moved).values())
+        _need(not any(_share(v, one) for v in measure.inputs for one in held), "a masked mean reaches the measure")
+    return held
+
+
+def require_means_unnoticed(first: Iterable[list[Script]], rounds: Sequence[list[Script]], measure: Script) -> None:
+    """For the steps of every way in which the first rounds, and the later ones, can go."""
+    held = echelon(one for steps in first for one in _followed([], steps, measure))
+    while True:
+        ends = [one for steps in rounds for one in _followed(held.values(), steps, measure)]
+        wider = echelon([*held.values(), *ends])
+        if len(wider) == len(held):
+            return
+        held = wider
