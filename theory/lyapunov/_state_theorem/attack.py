@@ -38,7 +38,7 @@ TINY = 1e-200  # stands for a bound of 0
 # Of the rows of the table of assumptions, parabolas are known to meet these.
 KNOWN = frozenset(
     "n functions pl delta Delta2 omega compressor downlink sigma2 L_sample laws zeta2_sup zeta2_star "  # noqa: SIM905
-    "sampled delays coins mixing consensus start".split()
+    "sampled delays coins mixing consensus mask start".split()
 ) | {"exact calls"}
 SIZES = ("D", "F0", "sigma2", "zeta2_sup", "zeta2_star", "Delta2")
 
@@ -160,6 +160,7 @@ class Attack:
             downlink=self._compressor("C_down", point) if printed.says("C_down") else uplink,
             sampled=int(point[self._size]) if self._size else None,
             samples_means=bool(printed.says("its means are over them")),
+            mask=self._constant("every entry with a probability of at least @\n", point) or 1.0,
         )
         coins = (True, False) if printed.says("coins may fall in any way") else (None,)
         others = zip(itertools.cycle(self._mixings(point)), itertools.cycle(coins))

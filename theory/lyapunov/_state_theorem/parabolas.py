@@ -61,6 +61,7 @@ class Instance:
     mixing : the eigenvalue of the mixing matrix on deviations.
     sampled, samples_means : the size of a step's sample, and whether the means run over it.
     heads : how all shared coins fall, if an adversary picks that.
+    mask : the probability with which a shared mask keeps the one entry.
     """
 
     method: Method
@@ -74,6 +75,7 @@ class Instance:
     samples_means: bool = False
     heads: bool | None = None
     first_rounds: int = 1
+    mask: float = 1.0
 
     @property
     def rounds(self) -> np.ndarray:
@@ -158,6 +160,9 @@ class _StepOnParabolas(World[np.ndarray, float, float]):
         message = (scale + spread * (2 * coins - 1)) * v
         message[..., self.size + ERROR] += added
         return message
+
+    def masked(self, v: np.ndarray) -> np.ndarray:
+        return self._coin(self.instance.mask) * v
 
     def delay(self, q: np.ndarray, v: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         items = np.concatenate([q, v[None]])
