@@ -16,11 +16,10 @@ from dataclasses import dataclass
 from fractions import Fraction
 
 import sympy as sp
-from flint import fmpq
 
 from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, HETEROGENEITY, MU, Sketch
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
-from verify_rates.theory.lyapunov._prove_theorem.family import Centre, Family
+from verify_rates.theory.lyapunov._prove_theorem.family import Centre, Family, dyadic
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
 from verify_rates.theory.lyapunov._prove_theorem.scalars import rational
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter, substituted
@@ -213,12 +212,6 @@ class Steps:
         system = self.family.system
         is_exact = system.chart.statement.floor.keys().isdisjoint(HETEROGENEITY)
         return StepLaw(constant, exponents, system.form.reads, tail, is_exact)
-
-
-def dyadic(log: float) -> fmpq:
-    """A short fraction near 2 to this power."""
-    share, power = math.frexp(2**log)
-    return fmpq(round(share * 64), 64) * fmpq(2) ** power
 
 
 def _point(depths: Sequence[int]) -> list[Fraction]:

@@ -59,6 +59,7 @@ RELAXED = 1e-9  # added to every diagonal while rows that must vanish are sought
 MODERATE = (11, 9, 7, 10, 8, 6)  # sixteenths: the coordinates of a point without special relations
 MAX_REDUCTIONS = 20
 WARM_STEPS = 40
+HALVINGS = 1  # of a stride that fails
 PARALLEL = 0.8  # the squared cosine from which two columns count as parallel
 LEAST_GAIN = 0.7  # of an exchange, in bits of the slack's condition
 DEEP, SHALLOW = 10, 4  # a variable is 2^-depth
@@ -104,6 +105,12 @@ class Scales(NamedTuple):
 
     depths: np.ndarray
     slopes: np.ndarray
+
+
+def dyadic(log: float) -> fmpq:
+    """A short fraction near 2 to this power."""
+    share, power = math.frexp(2**log)
+    return fmpq(round(share * 64), 64) * fmpq(2) ** power
 
 
 def _at(depths: Sequence[int]) -> list[fmpq]:
@@ -252,19 +259,30 @@ class Family:
         """At a centre."""
         return float(centre.values[self._numbers[unknown]])
 
+    def moved(self, near: Centre, point: Sequence[fmpq], halvings: int = HALVINGS) -> Centre:
+        """The centre at a point.  Sizes may change too fast for one stride, so a failure is tried again in halves."""
+        try:
+            return self.centre(point, near)
+        except NoProofAtPoint:
+            if not halvings:
+                raise
+        logs = (near.logs + np.log2([float(x) for x in point])) / 2
+        halfway = self.centre([dyadic(log) for log in logs], near)
+        return self.moved(halfway, point, halvings - 1)
+
     def walk(self, depths: Sequence[int]) -> Centre:
         """The centre at these depths.  Each solve on the way there starts from the one before."""
         count = math.ceil(max(depths) / 2)
         centre = self.centre(_at(_share_of(depths, Fraction(1, count))))
         for step in range(2, count + 1):
-            centre = self.centre(_at(_share_of(depths, Fraction(step, count))), centre)
+            centre = self.moved(centre, _at(_share_of(depths, Fraction(step, count))))
         return centre
 
     def try_corners(self, longest: fmpq = BEYOND) -> None:
         """NoProof unless the longest step has a proof at both ends of the other variables."""
         for is_small in itertools.product((True, False), repeat=self.count - 1):
             near = self.walk([2, *(6 if small else 1 for small in is_small)])
-            self.centre([longest, *(fmpq(1, 64) if small else fmpq(15, 16) for small in is_small)], near)
+            self.moved(near, [longest, *(fmpq(1, 64) if small else fmpq(15, 16) for small in is_small)])
 
     def _reduce(self) -> None:
         """Drop the rows that vanish in every proof.  Their diagonals shrink with the relaxation."""

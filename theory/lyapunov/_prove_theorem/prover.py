@@ -119,12 +119,27 @@ def _tried(chart: Chart, form: Form, depth: int) -> Family:
     return family
 
 
+def _has_longest_step(family: Family, depth: int) -> bool:
+    """Where all other variables are at this depth."""
+    others = [depth] * (family.count - 1)
+    try:
+        family.moved(family.walk([2, *others]), [NEARLY_LONGEST, *(fmpq(1, 2**k) for k in others)])
+    except NoProof:
+        return False
+    return True
+
+
 def _leanest(chart: Chart, form: Form, depth: int) -> Family:
-    """Idle features would leave sizes that are no monomials."""
+    """Idle features would leave sizes that are no monomials.  A feature may be idle for very short steps alone."""
     family = _tried(chart, form, depth)
-    for feature in range(len(chart.round.features.vectors) if form.reads == ALL_FEATURES else 0):
+    if form.reads != ALL_FEATURES:
+        return family
+    had_longest_step = _has_longest_step(family, depth)
+    for feature in range(len(chart.round.features.vectors)):
         with suppress(NoProof):
-            family = _tried(chart, form._replace(without=(*family.system.form.without, feature)), depth)
+            leaner = _tried(chart, form._replace(without=(*family.system.form.without, feature)), depth)
+            if not had_longest_step or _has_longest_step(leaner, depth):
+                family = leaner
     return family
 
 
