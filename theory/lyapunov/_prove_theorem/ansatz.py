@@ -82,11 +82,22 @@ def settled(scales: Scales) -> list[Exponents]:
     """One monomial for each size.  A sum of monomials gets their common divisor, and a minimum their multiple."""
     orders = []
     for slopes in np.swapaxes(scales.slopes, 0, 1):
-        own = np.clip(np.ceil(slopes - SLOPE_TOLERANCE), -MAX_EXPONENT, MAX_EXPONENT)
+        own = _whole(slopes)
         smallness = own @ scales.depths.T  # of each point's monomial, at each point
         is_sum = (np.diag(smallness) - smallness.mean(axis=0)).sum() < 0
         orders.append(tuple(map(int, own.min(axis=0) if is_sum else own.max(axis=0))))
     return orders
+
+
+def at_the_faces(scales: Scales) -> list[Exponents]:
+    """Each exponent is taken where its variable is smallest.  Near a diagonal, even a bounded quotient has slopes."""
+    count = scales.depths.shape[1]
+    slopes = np.diagonal(scales.slopes[-count:], axis1=0, axis2=2)
+    return [tuple(map(int, row)) for row in _whole(slopes)]
+
+
+def _whole(slopes: np.ndarray) -> np.ndarray:
+    return np.clip(np.ceil(slopes - SLOPE_TOLERANCE), -MAX_EXPONENT, MAX_EXPONENT)
 
 
 def _root(order: Exponents) -> Exponents:

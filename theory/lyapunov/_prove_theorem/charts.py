@@ -30,6 +30,7 @@ from verify_rates.theory.lyapunov._prove_theorem.scalars import (
     Exponents,
     Scalar,
     Sym,
+    fading_factor,
     monomial,
     order_of,
     scalar_of,
@@ -43,7 +44,7 @@ from verify_rates.theory.lyapunov.rounds._summed import two_paths
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
 from verify_rates.theory.symbolic._scripts.random_round import Condition, Point, Products, RandomRound
-from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Word, Writer, means
+from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Script, Word, Writer, means
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown as Wanted
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
@@ -130,9 +131,14 @@ class WorldInLetters(RandomRound):
 
 @dataclass(frozen=True)
 class RoundInLetters(ScriptedRound):
-    """Its setting has no mu.  That is ``strong``."""
+    """Its setting has no mu.  That is ``strong``.  For ``lasting``, see :class:`Chart`."""
 
     strong: Fraction = ZERO
+    lasting: bool = False
+
+    def _candidate_features(self) -> Script:
+        script = super()._candidate_features()
+        return script._replace(vectors=tuple(v / _fading(v) for v in script.vectors)) if self.lasting else script
 
     @property
     def period(self) -> int:
@@ -182,6 +188,10 @@ class RoundInLetters(ScriptedRound):
         return of_means, self.spans[1]
 
 
+def _fading(v: Vec) -> Scalar:
+    return fading_factor([*v.mean.values(), *v.dev.values()])
+
+
 def has_fixed_length(operator: Operator | None) -> bool:
     """Whether its result stays as it is when its argument grows."""
     return isinstance(operator, (Sign, Normalise, Vote))
@@ -193,11 +203,15 @@ def _names_in(*expressions: sp.Expr | tuple[sp.Expr, ...]) -> set[str]:
 
 @dataclass(frozen=True)
 class Chart:
-    """A part of a statement's region.  With ``rounded``, its limit of the step is a monomial, and may be longer."""
+    """A part of a statement's region.  With ``rounded``, its limit of the step is a monomial, and may be longer.
+
+    With ``lasting``, the vectors of V lose their factors such as beta.  Else a weight may need a pole at beta = 0.
+    """
 
     statement: RateStatement
     cuts: tuple[Cut, ...] = ()
     rounded: bool = False
+    lasting: bool = False
 
     @cached_property
     def plain(self) -> dict[str, Parameter]:
@@ -291,7 +305,13 @@ class Chart:
         """The method on its problems."""
         statement = self.statement
         question = self.question.assuming(mu=ZERO)
-        return RoundInLetters(question, statement.ahead, statement.one_matrix, True, strong=self.question.setting.mu)
+        mu = self.question.setting.mu
+        return RoundInLetters(question, statement.ahead, statement.one_matrix, True, strong=mu, lasting=self.lasting)
+
+    @property
+    def has_fading_features(self) -> bool:
+        """Whether V reads a vector that is 0 at an end of a range, such as beta times a momentum."""
+        return not self.lasting and any(_fading(v) != 1 for v in self.round.features.vectors)
 
     def factors(self, count: int) -> tuple[Scalar, ...]:
         """q, and perhaps a faster one: about the q of the longest step at mu = L."""

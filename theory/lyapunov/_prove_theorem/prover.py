@@ -23,7 +23,7 @@ from flint import fmpq
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, settled
+from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, at_the_faces, settled
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart, Cut
 from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
@@ -185,7 +185,10 @@ def _covered(family: Family, cuts_left: int) -> list[ChartProof]:
     try:
         return [_proof(family, scales)]
     except NoProof:
-        cut = _telling_cut(family, scales)
+        if system.chart.has_fading_features:
+            with suppress(NoProof):
+                return _covered(Family(System(replace(system.chart, lasting=True), system.form)), cuts_left=0)
+        cut = _telling_cut(scales)
         if cut is None or not cuts_left:
             raise
     _log.debug("cut %s after %s", cut, system.chart.cuts)
@@ -193,18 +196,20 @@ def _covered(family: Family, cuts_left: int) -> list[ChartProof]:
     return [proof for half in halves for proof in _covered(half, cuts_left - 1)]
 
 
-def _telling_cut(family: Family, scales: Scales) -> Cut | None:
-    """The two variables whose order matters most to the sizes of the diagonal entries."""
-    diagonals = scales.slopes[-family.count :, len(family.unknowns) :]
-    pairs = itertools.combinations(range(family.count), 2)
-    differences = {(i, j): np.abs(diagonals[i] - diagonals[j]).max() for i, j in pairs}
-    cut = max(differences, key=differences.__getitem__, default=None)
-    return cut if cut and differences[cut] > DIFFERENT_SLOPES else None
+def _telling_cut(scales: Scales) -> Cut | None:
+    """The two variables whose order matters most.  Across their diagonal, sizes trade a power of one for the other."""
+    changes = scales.slopes[:, None] - scales.slopes  # between any two points
+    trades = np.minimum(changes[..., :, None], -changes[..., None, :])
+    totals = np.sum(trades, axis=(0, 1, 2), where=trades > DIFFERENT_SLOPES)
+    i, j = sorted(map(int, np.unravel_index(totals.argmax(), totals.shape)))
+    return (i, j) if totals[i, j] else None
 
 
 def _ansatzes(family: Family, scales: Scales) -> Iterator[Ansatz]:
     """A given bound gets higher degrees too, and the scales of a looser one."""
     yield Ansatz(family, settled(scales), degree=1, elevation=0)
+    if at_the_faces(scales) != settled(scales):
+        yield Ansatz(family, at_the_faces(scales), degree=1, elevation=0)
     if not family.system.chart.statement.constants:
         yield Ansatz(family, settled(scales), degree=2, elevation=1)
         roomy = Family(family.system, ROOM)

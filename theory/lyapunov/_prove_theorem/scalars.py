@@ -208,6 +208,17 @@ def common_denominator(values: Iterable[Scalar]) -> Scalar:
     return common / value_at(common, [Fraction(1, 2)] * multiple.context().nvars())
 
 
+def fading_factor(values: Iterable[Scalar]) -> Scalar:
+    """The common factor of their numerators, without monomials, if it is 0 where all variables are 1.  Otherwise 1."""
+    values = list(values)
+    tops = [value.top for value in values if isinstance(value, Sym)]
+    if not tops or len(tops) < len(values):
+        return Fraction(1)
+    divisor = reduce(lambda a, b: a.gcd(b), tops)
+    common = quotient(divisor, divisor.context().from_dict({_lowest(divisor): fmpq(1)}))
+    return Fraction(1) if sum(divisor.coeffs()) else common
+
+
 def value_at(value: Scalar, point: Sequence[Fraction]) -> Fraction:
     """At a point of the box."""
     if not isinstance(value, Sym):
