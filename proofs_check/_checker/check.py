@@ -24,7 +24,7 @@ from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check._checker.theorems import check_pieces, scaled
 from verify_rates.proofs_check.checker import Expected, Refused, _keys, _need, _reading
 
-LABEL = r"[\w.<>-]{1,100}"
+LABEL = r"[\w.<>-]{1,100}|grad_nuclear\(rows=[0-9]{1,20}\)"
 
 
 def accepted(certificate: object, expected: Expected = None) -> Accepted:

@@ -17,6 +17,7 @@ from verify_rates.proofs_check._checker.algebra.matrices import is_shown_semidef
 from verify_rates.proofs_check._checker.algebra.region import Piece
 from verify_rates.proofs_check._checker.algebra.vectors import Number
 from verify_rates.proofs_check._checker.steps.conditions import Run
+from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
 from verify_rates.proofs_check._checker.steps.problem import ERRORS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS
 from verify_rates.proofs_check.checker import _keys, _list, _need
@@ -102,7 +103,7 @@ class DeferredRun(Run):
         self.remainders.append(Remainder(what, self.forms(), self.names, dict(self.charged)))
         if not self.problem.in_letters:
             return self.charges()
-        for name in self.charged.keys() - {"D", self.problem.operators.letter}:
+        for name in self.charged.keys() - {"D", self.problem.operators.letter, SQUARED_NOISE}:
             _need(name in ERRORS and name in self.problem.constants, f"the certificate has no {name}")
         return 0, 0
 

@@ -36,7 +36,7 @@ class Accepted(NamedTuple):
     is_usual_measure : the script is the distance, the gap or the squared gradient that ``measure`` names.
     parameters : the region, beside L > 0.  Empty at numbers.
     scale : one more parameter, which may be any positive number.
-    operators : the name and the numbers of each that a step calls.
+    operators : the name and the numbers of each that a step or the measure calls.
     problem : the fields that assume something.  An error that may have any value is its own name.
     assumptions : the same in words, with what the steps assume.
     D : in words.
@@ -112,7 +112,8 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
     if subject.with_norm:
         D += " + |x_0|^2" if subject.problem.convex else " + L/2 |x_0|^2"
     problem = {name: copy.deepcopy(value) for name, value in fields["problem"].items() if value is not None}
-    calls = (call for step in (*fields["steps"], *fields.get("first", ())) for call in step["calls"])
+    scripts = (*fields["steps"], *fields.get("first", ()), fields["measure"])
+    calls = (call for script in scripts for call in script["calls"])
     return Accepted(
         method=about["method"],
         hyper=dict(about["hyper"]),

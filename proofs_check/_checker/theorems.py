@@ -46,6 +46,7 @@ from verify_rates.proofs_check._checker.in_formulas import (
 from verify_rates.proofs_check._checker.rates import Rate
 from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.every_h import EveryH, Scaling, scaling_of
+from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
 from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, ERRORS, _present
 from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS, WORDS, Script
 from verify_rates.proofs_check._checker.steps.units import OF_LENGTHS, Units
@@ -93,7 +94,7 @@ def units_of_bound(certificate: dict, units: Units) -> dict[str, int]:
     stretch = units.stretch
     of_letters = {"D": stretch.value if problem["functions"] == "smooth" else 2 * stretch.point}
     if "scale" in certificate:
-        of_letters["d" if "d" in problem else "1"] = 0
+        of_letters |= {"d" if problem.get("d") == "d" else "1": 0, SQUARED_NOISE: 4 * stretch.gradient}
     for name in ERRORS:
         if problem.get(name) == name:
             of_letters[name] = units.of_errors() if name == "Delta2" else ASSUMPTIONS[name].unit * stretch.gradient
@@ -217,7 +218,7 @@ def _check_bound(bound: dict, rate: RateOnPiece) -> None:
     slower = factor - rate.factors[0]
     _need(is_shown(slower) if rate.take == "last" else not slower, "the multipliers prove a larger factor")
     letters = ["D", *(name for name in ERRORS if rate.problem.constants.get(name))]
-    letters.append(rate.problem.operators.letter)
+    letters += [rate.problem.operators.letter, SQUARED_NOISE]
     all_choices = itertools.product(range(len(rate.laws)), repeat=len(rate.factors))
     for name, choices in itertools.product(letters, all_choices):
         start, floor = (value_of(bound[part].get(name, "0"), values) for part in ("start", "floor"))

@@ -22,12 +22,14 @@ from verify_rates.proofs_check._checker.algebra.formulas import value_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of, scale_of
 from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, is_shown
 from verify_rates.proofs_check._checker.formats import migrated
+from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
 from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, ERRORS
 from verify_rates.proofs_check._checker.steps.units import OF_LENGTHS, Units
 from verify_rates.proofs_check._checker.theorems import units_of_bound
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused
+from verify_rates.solvers._operators.built_in import Polar
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
@@ -179,7 +181,7 @@ def _traced(chart: Chart) -> Data:
     problem |= {name: name for name in ERRORS if problem.get(name) not in (None, "0")}
     if "consensus" in problem:  # it is that of a whole round
         problem["consensus"] = [problem["consensus"][0], "1"]
-    if "d" in problem:
+    if "d" in problem and not any(isinstance(operator, Polar) for operator, _ in scripted.operators):
         problem["d"] = "d"
     known = {"functions", "L", "picked", "d", *OF_THE_PROBLEM, *OF_LINKS, *ERRORS}
     if unknown := [name for name in problem if name not in known]:
@@ -284,7 +286,7 @@ def stated(statement: RateStatement) -> Data:
             fields["problem"][name] = with_L(expression(fields["problem"][name], symbols), unit)
     bound: Data = {"factor": with_L(statement.factor, 0)}
     for part, terms in (("start", statement.start), ("floor", statement.floor)):
-        named = {_name_of(letter, fields): term for letter, term in terms.items()}
+        named = {_name_of(letter, statement, fields["problem"]): term for letter, term in terms.items()}
         assumed = (name for name in named if name in of_bound)
         bound[part] = {name: with_L(named[name], of_bound[name], degrees_of_bound.get(name, 0)) for name in assumed}
     if statement.scale:
@@ -293,8 +295,13 @@ def stated(statement: RateStatement) -> Data:
     return fields | {"parameters": parameters, "lag": statement.lag, "take": str(statement.take), "bound": bound}
 
 
-def _name_of(letter: Letter, fields: Data) -> str:
-    return fields["problem"].get("d", "1") if letter is Letter.UNIT else str(letter)
+def _name_of(letter: Letter, statement: RateStatement, problem: Data) -> str:
+    """The search has one letter for all constants of operators."""
+    if letter is not Letter.UNIT:
+        return str(letter)
+    if statement.scale in statement.question.hyper._fields:
+        return SQUARED_NOISE
+    return "d" if problem.get("d") == "d" else "1"
 
 
 def statement_of(certificate: Data, method: str | Method | None, measure: Measure | None) -> RateStatement:
@@ -304,7 +311,7 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
     symbols = {one.name: symbol(one.name) for one in (*others, step_size)}
     scales = list(scale_of(certificate))
     symbols |= dict.fromkeys(("L", *scales), sp.S.One)
-    letters = {_name_of(letter, certificate): letter for letter in Letter}
+    letters = {str(letter): letter for letter in Letter} | dict.fromkeys(("1", "d", SQUARED_NOISE), Letter.UNIT)
 
     def read(text: str) -> sp.Expr:
         return expression(text, symbols)
@@ -329,7 +336,7 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
     assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
     assumed |= dict.fromkeys(problem.get("picked", ()), "any")
     if "d" in problem:
-        assumed["d"] = 1
+        assumed["d"] = 1 if problem["d"] == "d" else int(problem["d"])
     if "n" in about["hyper"]:  # a theorem then has one worker
         assumed["n"] = 1
     question = question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters)

@@ -72,6 +72,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
 )
 from verify_rates.proofs_check._checker.steps.classes import FunctionClass
 from verify_rates.proofs_check._checker.steps.known import Inequality
+from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
 from verify_rates.proofs_check._checker.steps.problem import (
     SMOOTH,
 )
@@ -402,9 +403,9 @@ class Run(Running):
         self.product(-w, g, g, (MEAN,))
         self.values[i] += 2 * w * pl
 
-    def _stated(self, w: Fraction, inequality: Inequality) -> None:
+    def _stated(self, w: Fraction, inequality: Inequality, letter: str = "") -> None:
         constant, terms = inequality
-        self.charged[self.problem.operators.letter] += w * constant
+        self.charged[letter or self.problem.operators.letter] += w * constant
         for c, u, v in terms:
             self.product(-w * c, u, v)
 
@@ -417,6 +418,10 @@ class Run(Running):
     def _noisy_call(self, w: Fraction, k: int, number: int) -> None:
         _need(not self.problem.in_letters, "a noisy call is not linear in sigma2")
         self._stated(w, self.operated.noisy_call(k, number, self.problem.constant("sigma2"), self.problem.n or 1))
+
+    def _bias(self, w: Fraction, k: int) -> None:
+        _need(self.problem.in_letters, "the condition 'bias' is one of theorems")
+        self._stated(w, self.operated.bias(k, self.problem.constant("sigma2"), self.problem.n or 1), SQUARED_NOISE)
 
     def _value_in_norm(self, w: Fraction, i: int, j: int, side: int) -> None:
         p, q, sign = self._at(i), self._at(j), (1, -1)[_index(side, 2, "a side")]
@@ -487,6 +492,7 @@ class Run(Running):
             ("one call", 3): self._one_call,
             ("two calls", 5): self._two_calls,
             ("noisy call", 2): self._noisy_call,
+            ("bias", 1): self._bias,
             ("value in norm", 3): self._value_in_norm,
             ("gradient in norm", 2): self._gradient_in_norm,
             ("stated", 1): self._required,

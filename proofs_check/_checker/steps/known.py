@@ -35,6 +35,7 @@ QUINTIC_MOST = Fraction("1.203")
 QUINTIC_LEAST = Fraction("0.68")
 QUINTIC_LOSS = Fraction("0.00025")
 QUINTIC_TINY = Fraction("1e-7")
+KEPT, BIAS = Fraction(1, 2), 2  # of a projection with any noise
 ROOT_SCALE = 10**20  # a root is rounded up to a multiple of its inverse
 
 Number = int | Fraction
@@ -121,6 +122,11 @@ def with_noise(u: Vector, centre: Vector, image: Vector, variance: Fraction) -> 
         bias = variance / (4 * (1 - cut))
         if (share := cut - bias) > 0:
             yield bias**2 / (4 * (1 - share)), [(1, centre, u), (-share, centre, image)]
+
+
+def with_any_noise(u: Vector, centre: Vector, image: Vector, variance: Fraction) -> Inequality:
+    """The same for every variance.  Its products do not depend on that."""
+    return BIAS * variance * variance, [(1, centre, u), (-KEPT, centre, image)]
 
 
 def _rescale(_: Callable[[], int], low: Fraction, high: Fraction) -> Known:
@@ -250,12 +256,13 @@ class Grows(enum.Enum):
     UP_TO_1 = enum.auto()  # no rule holds, so the argument must have no unit
 
 
-# Those of theorems for all parameters.  Their products do not depend on d, and each constant is at most d times that
-# of d = 1.
+# Those of theorems for all parameters.  But for polar, their products do not depend on d, and each constant is at most
+# d times that of d = 1.
 IN_LETTERS = {
     "sign": Grows.NEVER,
     "normalise": Grows.NEVER,
     "vote": Grows.NEVER,
+    "polar": Grows.NEVER,
     "on_ball": Grows.UP_TO_1,
     "on_box": Grows.UP_TO_1,
     "robust_mean": Grows.ALIKE,

@@ -9,6 +9,7 @@ which it is compared, and 2 for the operator at the argument without its noise. 
 
     one call k r m          inequality m of that use            two calls k r l s m     of two uses of one operator
     noisy call k m          the bias of a projection, if its argument is the latest noise plus something earlier
+    bias k                  the same for a noise of any size; it is charged to sigma2^2
     value in norm i j m     |f_i - f_j - <g_j, x_i - x_j>| <= L rho^2/2, on side m
     gradient in norm i j    |g_i - g_j|^2 <= L^2 rho^2
 
@@ -35,12 +36,14 @@ from verify_rates.proofs_check._checker.steps.known import (
     growth_of,
     less,
     linear,
+    with_any_noise,
     with_noise,
 )
 from verify_rates.proofs_check.checker import Refused, _index, _keys, _list, _need, fraction, vector
 
 FIELDS = ("d", "norm", "operators")  # of the problem, and optional
 FLAGS = ("repeats", "pools", "draws")
+SQUARED_NOISE = "sigma2^2"  # a letter of a bound
 MAX_ARGUMENTS = 16
 MEAN, DEVIATION = 0, 1
 CALLED, COMPARED, WITHOUT_NOISE = range(3)
@@ -106,10 +109,10 @@ class Operators:
     def __init__(self, problem: dict, in_letters: bool = False) -> None:
         self.in_letters = in_letters
         if in_letters:
-            is_plain = problem.get("d", "d") == "d" and problem.keys().isdisjoint(("norm", "operators"))
-            _need(is_plain, "a theorem has any dimension, the Euclidean norm and no declared operator")
-        self.letter = "d" if in_letters and "d" in problem else "1"
-        self.d = fraction("1" if in_letters else problem["d"], "d") if "d" in problem else None
+            is_plain = problem.keys().isdisjoint(("norm", "operators"))
+            _need(is_plain, "a theorem has the Euclidean norm, and no declared operator")
+        self.letter = "d" if in_letters and problem.get("d") == "d" else "1"
+        self.d = fraction("1" if self.letter == "d" else problem["d"], "d") if "d" in problem else None
         _need(self.d is None or (self.d >= 1 and self.d.denominator == 1), "d must be a whole number")
         self.norm = None
         if "norm" in problem:
@@ -133,6 +136,7 @@ class Operators:
         name, *numbers = spec
         if self.in_letters:
             growth_of(name)
+            _need(name != "polar" or self.letter != "d", "the shape of a matrix needs a number for d")
         elif spec in self.declared:
             return self.declared[spec]
         _need(name in BUILT_IN, f"there is no operator {name!r}")
@@ -141,7 +145,7 @@ class Operators:
     @property
     def clauses(self) -> list[str]:
         """For the proved sentence."""
-        clauses = [f"the dimension is {'d' if self.in_letters else self.d}"] if self.d else []
+        clauses = [f"the dimension is {'d' if self.letter == 'd' else self.d}"] if self.d else []
         if self.norm:
             name, rows = self.norm
             clauses.append(f"L is measured in the {name} norm" + f" of matrices with {rows} rows" * (name != "max"))
@@ -243,13 +247,19 @@ class Calls:
 
     def noisy_call(self, call: int, number: int, sigma2: Fraction, n: Number) -> Inequality:
         """An inequality that holds on average over the latest noise."""
+        return _numbered(list(with_noise(*self._projected(call, sigma2, n))), number)
+
+    def bias(self, call: int, sigma2: Fraction, n: Number) -> Inequality:
+        """One whose constant grows like the square of sigma2."""
+        return with_any_noise(*self._projected(call, sigma2, n))
+
+    def _projected(self, call: int, sigma2: Fraction, n: Number) -> tuple[Vector, Vector, Vector, Fraction]:
+        """The result, the argument without its noise, the result there, and the variance."""
         use = self._use(call, CALLED)
         _need(use.known.clips, f"{use.spec[0]} is no projection")
         centre, factor, is_averaged = self._without_noise(call)
-        variance = factor**2 * sigma2 / (n if is_averaged else 1)
-        return _numbered(
-            list(with_noise(use.slots.u, centre, self._use(call, WITHOUT_NOISE).slots.u, variance)), number
-        )
+        variance = factor * factor * sigma2 / (n if is_averaged else 1)
+        return use.slots.u, centre, self._use(call, WITHOUT_NOISE).slots.u, variance
 
     def length(self, x: Vector, y: Vector) -> Number:
         """A bound on every worker's ``x - y`` in the problem's norm."""

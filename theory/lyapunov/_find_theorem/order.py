@@ -69,7 +69,7 @@ def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:
     sketch = Sketch(unit, take, one_matrix=one_matrix, scales_mu=bool(question.setting.pl))
     for shared in shared_names(sketch):
         raise Unsupported(f"a formula uses {shared} for the problem; give the method's {shared} another name")
-    sketch = with_scale(sketch)
+    sketch = with_scale(sketch, question.setting.sigma2)
     sketch.require_readable()
     return sketch
 

@@ -14,6 +14,7 @@ import itertools
 import math
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -199,5 +200,7 @@ def with_parameters(sketch: Sketch, freed: Freed = Freed.HYPERS, most: int = MAX
         if name not in sketch.values:
             parameters = [Parameter(name, kind) for kind in (Range.SHARE, Range.COMPLEMENT)]
             ranges = [sketch.with_parameter(one, {name: one.symbol}) for one in parameters]
+            if sketch.round.states_conditions:  # an error that may be as long as the step takes away the progress
+                ranges.append(replace(ranges[-1], slowed=sketch.slowed * parameters[-1].share))
             sketch = _first_viable(sketch, name, ranges) if len(sketch.own) < most else sketch.keeping(name, TOO_MANY)
     return sketch

@@ -9,46 +9,66 @@ operator make the term in r.  ``_state_theorem/weight.py`` then chooses r, which
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+import sympy as sp
+
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._operators.built_in import OnBall
-from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.solvers._operators.built_in import OnBall, Polar
+from verify_rates.solvers._operators.declared import BuiltIn, Operator
 from verify_rates.solvers._operators.measures import at_threshold
 from verify_rates.theory.lyapunov._find_theorem.parameters import RESERVED
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
-from verify_rates.theory.lyapunov._prove_theorem.charts import has_fixed_length
+from verify_rates.theory.lyapunov._prove_theorem.charts import BIAS, RoundInLetters, has_fixed_length
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 
 WEIGHTS = ("r", "q", "weight")  # the first name that the method does not use
+OF_WEIGHT = 4  # times r is the floor; a proof with any other number is one with this, for another r
+OF_BIAS = 3  # times the bias of a step is the floor
 ONE_THRESHOLD = (
     "it must be one hyper-parameter with a name of its own, such as c, in units of the gradient and as in the measure"
 )
 
 
-def with_scale(sketch: Sketch) -> Sketch:
-    """Its threshold and its dimension are 1.  Unsupported for operators that have no theorem."""
-    operators = [operator for operator, _ in ScriptedRound(sketch.question).operators]
-    is_bounded, clips = any(map(has_fixed_length, operators)), any(isinstance(one, OnBall) for one in operators)
-    needs_d = any(isinstance(one, BuiltIn) and one.norm for one in operators)
-    if needs_d and "d" in sketch.question.hyper._fields:
-        raise Unsupported("a formula uses d for the problem; give the method's d another name")
+def with_scale(sketch: Sketch, sigma2: float) -> Sketch:
+    """Its threshold is 1, and so is a dimension that becomes a letter.  ``sigma2`` is that of the user's numbers."""
+    scripted = ScriptedRound(sketch.question)
+    steps = (*scripted.first_steps, *scripted.all_steps)
+    if any(call.stated and call.stated.bound for step in steps for call in step.calls):
+        raise RateKind.LETTERS.refusal("a stated condition with a constant", "only squares and values scale with L")
+    operators = [operator for operator, _ in scripted.operators]
     if operators:
-        sketch = replace(sketch, question=sketch.question.assuming(d=1 if needs_d else None))
-    if is_bounded and (clips or sketch.take is Take.LAST):
+        sketch = replace(sketch, question=sketch.question.assuming(d=_dimension(sketch, operators)))
+    clips = any(isinstance(operator, OnBall) for operator in operators)
+    if not any(map(has_fixed_length, operators)):
+        return _with_threshold(sketch, sigma2) if clips else sketch
+    if clips or sketch.take is Take.LAST:
         raise RateKind.LETTERS.refusal("a step of a fixed length together with clipping, or for the last state")
-    if is_bounded:
-        return replace(sketch, scale=sketch.unused(WEIGHTS))
-    if not clips:
-        return sketch
+    rank = max((operator.rank for operator in operators if isinstance(operator, Polar)), default=1)
+    return replace(sketch, scale=sketch.unused(WEIGHTS), of_operators=sp.Integer(OF_WEIGHT * rank))
+
+
+def _dimension(sketch: Sketch, operators: Sequence[Operator]) -> int | None:
+    """A matrix keeps its shape."""
+    if not any(isinstance(operator, BuiltIn) and operator.norm for operator in operators):
+        return None
+    if "d" in sketch.question.hyper._fields:
+        raise Unsupported("a formula uses d for the problem; give the method's d another name")
+    return sketch.question.setting.d if any(isinstance(operator, Polar) for operator in operators) else 1
+
+
+def _with_threshold(sketch: Sketch, sigma2: float) -> Sketch:
+    """Where the noise is below the threshold, a bias of the size ``sigma2^2/c^2`` is less than one of sigma2."""
     for candidate in _with_thresholds(sketch):
         with suppress(Unsupported):
             candidate.require_readable()
-            return candidate
+            if not 0 < RoundInLetters(sketch.question).bias * sigma2**2 < BIAS:
+                return candidate
+            return replace(candidate, of_operators=OF_BIAS * candidate.in_parameters(candidate.round.bias))
     raise RateKind.LETTERS.refusal("this threshold", ONE_THRESHOLD)
 
 

@@ -41,7 +41,6 @@ SHARE = "share"  # of the workers that a sample of a fixed size has
 # The names that every theorem may use, as they stand in a product: before the method's own, and after them.
 FIRST = ("c", "C", STEP_SIZE, "L")
 LAST = ("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2", "D", "F0", "mu", "n", "k", "eps")
-FLOOR_OF_WEIGHT = sp.Integer(4)  # a proof with any other is one with this, for another weight
 Values = Mapping[str, sp.Expr | tuple[sp.Expr, sp.Expr]]
 Bound = Mapping[Letter, sp.Expr]
 
@@ -58,6 +57,8 @@ class Sketch:
     scales_mu: bool = False
     roots: frozenset[str] = frozenset()
     scale: str | None = None
+    of_operators: sp.Expr = sp.S.Zero  # their term of the floor
+    slowed: sp.Expr = sp.S.One  # the share of the pace that a stated condition leaves
     kept: Mapping[str, str] = field(default_factory=dict, compare=False)  # why these numbers are no parameters
 
     def with_parameter(self, parameter: Parameter, values: Values) -> Sketch:
@@ -131,8 +132,9 @@ class Sketch:
         self, limits: tuple[sp.Expr, ...], start: Bound, floor: Bound, constants: Mapping[str, float] | None = None
     ) -> RateStatement:
         """Its factor makes half the progress that the flattest quadratic would allow a distance."""
-        if self.scale and self.scale not in self.question.hyper._fields:
-            floor = {**floor, Letter.UNIT: FLOOR_OF_WEIGHT}
+        if self.of_operators:
+            floor = {**floor, Letter.UNIT: self.of_operators}
+            start = {**start, Letter.UNIT: 2 * self.of_operators} if self.round.first_steps else start
         statement = replace(self._bare(limits), start=start, floor=floor, constants=constants or {})
         if self.take is not Take.LAST:
             return statement
@@ -176,7 +178,11 @@ class Sketch:
             size = ZERO
         if size <= 0 or order_of(leading, count)[0] != 1:
             raise NoProof("the progress of a round is no monomial in the parameters")
-        return expression_of(size * leading, [GAMMA, *(parameter.variable for parameter in self._chart.parameters)])
+        return self.slowed * self.in_parameters(size * leading)
+
+    def in_parameters(self, value: Scalar) -> sp.Expr:
+        """A function of the round."""
+        return expression_of(value, [GAMMA, *(parameter.variable for parameter in self._chart.parameters)])
 
     @cached_property
     def units(self) -> dict[Letter, int]:

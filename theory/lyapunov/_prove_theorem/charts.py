@@ -19,7 +19,7 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._operators.built_in import Normalise, Sign, Vote
+from verify_rates.solvers._operators.built_in import Normalise, OnBall, Polar, Sign, Vote
 from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.traced.graph import Graph, Path
@@ -43,7 +43,7 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds._summed import two_paths
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
-from verify_rates.theory.symbolic._scripts.random_round import Condition, Point, Products, RandomRound
+from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Point, Products, RandomRound, product
 from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Script, Word, Writer, means
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown as Wanted
@@ -56,6 +56,7 @@ from verify_rates.theory.worst_case.question import Question
 PLAIN_FIELDS = ("mu", "n")  # a proof is often a polynomial in mu and 1/n, which then need no scales
 LEAST_SETTLING = Fraction(1, 4)  # 1 - r where all variables are 1
 ROUNDINGS = (1, Fraction(5, 4), Fraction(3, 2), 2)  # of a limit's largest value at the corners
+KEPT, BIAS = Fraction(1, 2), 2  # E<c, P(c + noise)> >= KEPT <c, P(c)> - BIAS variance^2 for a projection P
 COMPARISONS = ("eq", "ne", "lt", "le", "gt", "ge")
 Cut = tuple[int, int]
 
@@ -88,7 +89,19 @@ class WorldInLetters(RandomRound):
         return super()._stated(number, call._replace(word=Word.FREE) if call.word in FREEING else call, v)
 
     def _latest_noise(self, v: Vec, more: Sequence[Vec]) -> None:
-        """The bias of clipping is not linear in sigma2."""
+        """The inequalities at numbers are not linear in any power of sigma2."""
+
+    def _operated(self, number: int, call: Call, v: Vec) -> Vec:
+        """The bias of clipping has the size sigma2^2.  It is stated where the image without noise is known."""
+        noise = super()._latest_noise(v, call.more)
+        u = super()._operated(number, call, v)
+        if noise and isinstance(call.operator, OnBall):
+            centre, variance = noise
+            if image := self.operator_calls.earlier(call.operator, centre):
+                loss = KEPT * product(centre, image) - product(centre, u)
+                size = BIAS * (variance / self.setting.sigma2) ** 2
+                self.conditions.append(Condition(("bias", number), loss, Letter.UNIT, size=size))
+        return u
 
     def _new_sample(self, p: Fraction) -> SampleMap:
         """The checker gives a sample a number among the unknowns, and a certificate names columns by these."""
@@ -115,7 +128,9 @@ class WorldInLetters(RandomRound):
         return rise
 
     def interpolation(self, band: int) -> Iterator[Condition]:
-        yield from super().interpolation(band)
+        """Where a step clips, the bias alone is charged to the letter of the operators."""
+        clips = any(isinstance(operator, OnBall) for operator, _ in self.operator_calls.operators)
+        yield from (one for one in super().interpolation(band) if not (clips and one.letter is Letter.UNIT))
         if not self.strong:
             return
         smooth = self.relations
@@ -169,6 +184,18 @@ class RoundInLetters(ScriptedRound):
             places = [v - held[k] * slope for k, v in enumerate(places)]
         return super()._fields(writer, places)
 
+    @cached_property
+    def bias(self) -> Fraction:
+        """The multiple of sigma2^2 that clipping costs in a step.  It is 0 unless every call that clips has one."""
+        world = self.world()
+        places, _ = self.any_state(world)
+        world.read(self.measure, places)
+        for step in self.all_steps:
+            world.run(step, places)
+        sizes = [condition.size for condition in world.conditions if condition.name[0] == "bias"]
+        calls = sum(isinstance(call.operator, OnBall) for step in self.all_steps for call in step.calls)
+        return sizes[0] if len(sizes) == calls == self.period == 1 else ZERO
+
     def _probes(self, writer: Writer) -> list[Vec]:
         """V reads no result of an operator."""
         return []
@@ -194,7 +221,7 @@ def _fading(v: Vec) -> Scalar:
 
 def has_fixed_length(operator: Operator | None) -> bool:
     """Whether its result stays as it is when its argument grows."""
-    return isinstance(operator, (Sign, Normalise, Vote))
+    return isinstance(operator, (Sign, Normalise, Polar, Vote))
 
 
 def _names_in(*expressions: sp.Expr | tuple[sp.Expr, ...]) -> set[str]:

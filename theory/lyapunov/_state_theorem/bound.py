@@ -30,6 +30,7 @@ class LetterBound:
     first: int | str
     start: Sequence[Monomial]
     floor: Sequence[Monomial]
+    unknown: tuple[str, ...] = ()  # the constants of a conjecture
 
     def without_numbers(self) -> LetterBound:
         """A conjecture says that some small c and some large C will do."""
@@ -37,7 +38,11 @@ class LetterBound:
         def times(name: str, terms: Iterable[Monomial]) -> list[Monomial]:
             return [factor(name) * term**1 for term in terms]
 
-        return replace(self, limits=times("c", self.limits), start=times("C", self.start), floor=times("C", self.floor))
+        start, floor = times("C", self.start), times("C", self.floor)
+        return replace(self, limits=times("c", self.limits), start=start, floor=floor, unknown=("c", "C"))
+
+    def _bare(self, term: Monomial) -> Monomial:
+        return Monomial({name: power for name, power in term.powers.items() if name not in self.unknown})
 
     def for_every(self, count: str, share: str | None) -> LetterBound:
         """From the bound of a summed round."""
@@ -93,13 +98,13 @@ class LetterBound:
         """
         if any(term.power(STEP_SIZE) < 0 for term in self.floor):
             return []
-        steps = list(map(_bare, self.limits))
+        steps = list(map(self._bare, self.limits))
         for term, power in ((term, term.power(STEP_SIZE)) for term in self.floor if term not in self.lasting):
-            rest = _bare(term) / factor(STEP_SIZE, power)
+            rest = self._bare(term) / factor(STEP_SIZE, power)
             steps.append((factor("eps") / rest) ** (1 / Fraction(power)))
         needs = [self.progress**-1] if self.progress else [term / factor("eps") for term in self.start]
         terms = []
-        for need in map(_bare, needs):
+        for need in map(self._bare, needs):
             terms += [_at(need, step) for step in (steps if need.power(STEP_SIZE) < 0 else steps[:1])]
         return [term for k, term in enumerate(terms) if term not in terms[:k]]
 
@@ -111,7 +116,7 @@ class LetterBound:
         if not total:
             return ""
         if self.progress:
-            first = [_at(_bare(term), _bare(self.limits[0])) / factor("eps") for term in self.start]
+            first = [_at(self._bare(term), self._bare(self.limits[0])) / factor("eps") for term in self.start]
             argument = " + ".join(written(term, False) for term in first)
             left, right, log = (r"\bigl(", r"\bigr)", r"\log") if latex else ("(", ")", "log")
             total = f"{left}{total}{right}" if len(rounds) > 1 else total
@@ -158,10 +163,6 @@ def _extreme(word: str, texts: Sequence[str], latex: bool) -> str:
     return rf"\{word}\bigl\{{{', '.join(texts)}\bigr\}}" if latex else f"{word}({', '.join(texts)})"
 
 
-def _bare(term: Monomial) -> Monomial:
-    return Monomial({name: power for name, power in term.powers.items() if name not in ("c", "C")})
-
-
 def _at(term: Monomial, step: Monomial) -> Monomial:
     power = term.power(STEP_SIZE)
     return term * factor(STEP_SIZE, -power) * step**power
@@ -175,7 +176,7 @@ def bound_of(region: Region) -> LetterBound:
         own = []
         for letter, multiple in multiples.items():
             name = "F0" if letter == "D" and said.problem["functions"] == "smooth" else letter
-            size = ONE if name == "1" else factor(name)
+            size = {"1": ONE, "sigma2^2": factor("sigma2", 2)}.get(name, factor(name))
             own += [(term * size).rounded_up() for term in region.terms(region.formula(multiple))]
         return sorted(own, key=_order)
 

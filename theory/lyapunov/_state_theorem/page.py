@@ -38,4 +38,8 @@ def _complexity(wording: Wording) -> Iterator[Block]:
         text = rf"With the best step size, {rounds} reach any accuracy $\epsilon {accuracy}$."
         if condition := bound.large_enough(wording.server_step, latex=True):
             text += f" For ${condition}$, that is ${bound.complexity(latex=True, large=wording.server_step)}$."
+        if best := wording.tuned:
+            accuracy = rf"\ge {best.bound.least_accuracy(latex=True)}" if best.bound.lasting else "> 0"
+            rounds = f"${best.complexity(latex=True)}$ {wording.unit}"
+            text += rf" With the best ${in_latex(best.name)}$ too, {rounds} reach any $\epsilon {accuracy}$."
         yield Paragraph(text)

@@ -13,15 +13,15 @@ from functools import cached_property
 
 import sympy as sp
 
-from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._checker.algebra.formulas import names_in
-from verify_rates.solvers._operators.built_in import RobustMean
+from verify_rates.solvers._operators.built_in import Polar, RobustMean
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, Data
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory.lyapunov._state_theorem.region import Interval, Region, relation
+from verify_rates.theory.lyapunov._state_theorem.tuning import Tuned, tuned
 from verify_rates.theory.lyapunov._state_theorem.weight import without_weight
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.proof.rate_program import Take
@@ -59,8 +59,6 @@ class Wording:
         bound = self.proved_bound
         if self.free_weight:
             bound = without_weight(bound, self.free_weight)
-        if any(term.power(name) for term in (*bound.limits, *bound.start, *bound.floor) for name in ("c", "C")):
-            raise Unsupported("a theorem is not printed with c or C in its bound; check-certificate states it")
         return bound if self.certificate else bound.without_numbers()
 
     @cached_property
@@ -79,7 +77,7 @@ class Wording:
         """The ranges of all letters but L and the step size."""
         scale = None if self.free_weight else self.said.scale
         threshold = {scale: Interval(scale, 1, ZERO, None, has_low=False)} if scale else {}
-        dimension = {"d": Interval("d", 0, ONE, None)} if "d" in self.said.problem else {}
+        dimension = {"d": Interval("d", 0, ONE, None)} if self.said.problem.get("d") == "d" else {}
         return self._region.intervals | threshold | dimension
 
     @cached_property
@@ -122,9 +120,13 @@ class Wording:
 
     def _of_words(self) -> dict[str, object]:
         """What operators and stated conditions assume."""
-        kappas = (spec[1] for spec in self.said.operators if spec[0] == RobustMean.name)
-        sentences = ["d is the dimension"] * ("d" in self.said.problem)
-        sentences += [RobustMean.assumed_for(str(self._constant(kappa))) for kappa in kappas]
+        d = self.said.problem.get("d")
+        sentences = [f"the dimension is {d}"] * bool(d)
+        for name, *numbers in self.said.operators:
+            if name == RobustMean.name:
+                sentences.append(RobustMean.assumed_for(str(self._constant(*numbers))))
+            if name == Polar.name:
+                sentences.append(Polar(int(*numbers), d=int(str(d))).assumed)
         entries = {"operators": sentences, Key.STATED: self.said.states_conditions}
         return {key: entry for key, entry in entries.items() if entry}
 
@@ -239,6 +241,21 @@ class Wording:
         """The complexity that is left then, if that has fewer terms."""
         condition = self.bound.large_enough(self.server_step)
         return condition and f"for {condition}, that is {self.bound.complexity(large=self.server_step)}"
+
+    @property
+    def tuned(self) -> Tuned | None:
+        """The complexity where a hyper-parameter follows the accuracy too, if that lowers the floor."""
+        ranges = (one for one in self.parameters.values() if one.name in self.hyper)
+        shares = (one.name for one in ranges if (one.low, one.high) == (ZERO, ONE))
+        return next(filter(None, (tuned(self.bound, name) for name in shares)), None)
+
+    @property
+    def with_tuned_share(self) -> str:
+        """That in words."""
+        if not (best := self.tuned):
+            return ""
+        accuracy = f"eps >= {best.bound.least_accuracy()}" if best.bound.lasting else "eps"
+        return f"with the best gamma and {best.name}, {best.complexity()} {self.unit} reach {accuracy}"
 
     @property
     def given_hypers(self) -> str:

@@ -170,6 +170,11 @@ class OperatorCalls:
         slots += [Vec(shared=False)] * (use_of(operator, arguments).slots - len(slots))
         self._of_single_calls += _stated(("one call", *applied.label), of_one_call(operator, arguments), slots)
 
+    def earlier(self, operator: Operator, v: Vec) -> Vec | None:
+        """The result of a function that has met this argument."""
+        applied = self._applied.get((operator, v.key))
+        return applied.result if applied else None
+
     def add_noisy(
         self, unknown: Callable[[Unknown], Vec], call: int, operator: Operator, u: Vec, centre: Vec, variance: Fraction
     ) -> None:
