@@ -73,15 +73,15 @@ def bias_of_any_noise(p: Proof) -> None:
     p.assume("up to the variance 1/4, this is operators.clipping with the cut 3/4, where the bias is the variance")
     kept, most = sp.Rational(known.KEPT), known.BIAS
     quarter = sp.Rational(1, 4)
-    p.on_interval("the share is large enough", 1 - quarter - t - kept, 0, quarter)
-    p.on_interval("the constant is small enough", most * 4 * (quarter + t) - 1, 0, quarter)
+    variance, more = sp.symbols("variance more", nonnegative=True)
+    p.implied("the share is large enough", 1 - quarter - variance - kept, [(1, quarter - variance)])
+    p.nonnegative("the constant is small enough", most * 4 * (quarter + variance) - 1)
     p.assume("beyond, u = P(c + noise) and w = P(c) are maximisers; each product below stands for an inner product")
     c, u, w, noise = sp.symbols("c u w noise", real=True)
     maximal = [(1, (c + noise - u) * (u - w)), (kept, (c - w) * w)]
     p.implied(
         "a loss of half the variance", c * u - kept * c * w + noise**2 / 2, maximal, [(kept, u), (kept, u - w - noise)]
     )
-    more = sp.Symbol("more", nonnegative=True)
     p.nonnegative("which is small enough", sp.expand(most * (quarter + more) ** 2 - (quarter + more) / 2))
 
 

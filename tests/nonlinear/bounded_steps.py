@@ -147,3 +147,14 @@ def _acco(s, w, h, t):
 
 diloco = in_rounds(_diloco, LocalMoments)
 acco = Method("acco", _acco, Ahead, Hyper)
+
+
+def _inexact(w, g, h):
+    g = vr.mean(w, g)
+    u = vr.free(w, g)
+    vr.require(w, vr.sqnorm(w, u - g), "<=", h.beta * vr.sqnorm(w, g))
+    return u
+
+
+inexact = of_gradients(_inexact, "inexact")
+robust_sgd = of_gradients(lambda w, g, h: vr.robust_mean(w, g, h.beta), "robust_sgd")

@@ -67,9 +67,8 @@ class Theorem(Wording):
     def text(self, notes: Iterable[str] = ()) -> str:
         """The notes stand before the assumptions."""
         lines = [f"{self.standing} for all {', '.join(self.region)}:", self.inequality, self.complexity_of(self.bound)]
-        return "\n  ".join(
-            filter(None, [*lines, self.with_long_server_step, self.with_tuned_share, *notes, *self.assumptions])
-        )
+        lines += [self.with_long_server_step, self.with_tuned_share]
+        return "\n  ".join(filter(None, [*lines, *notes, *self.assumptions]))
 
     def counterexample(self, notes: Iterable[str] = ()) -> Trial | None:
         """Parabolas on which the text is false as it is printed.  With notes, only the laws among them are tried."""
