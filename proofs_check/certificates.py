@@ -38,7 +38,7 @@ from verify_rates.proofs_check.multipliers import (
 )
 from verify_rates.proofs_check.random_checker import FORMAT as RANDOM_FORMAT
 from verify_rates.proofs_check.random_checker import Expectation, check_random
-from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, also_with_binary_literals
+from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, _named_as_in, also_with_binary_literals
 from verify_rates.proofs_check.trace import arguments, conditions, read_number, trace
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.support.later import later
@@ -248,6 +248,7 @@ def confirm(made: Mapping[str, Any], method: str | Method | None = None, **probl
             again, _ = trace(
                 method or about["method"], {k: read_number(v) for k, v in about["hyper"].items()}, plain=plain, **stated
             )
+            again = _named_as_in(made, again)
             if "coins" in again["about"] and "coins" not in about:  # the release d4890b8 did not record them
                 made = {**made, "about": {**about, "coins": True}}
                 sentence = check({**made, "sha256": seal(made)})

@@ -24,7 +24,7 @@ from verify_rates.proofs_check.coordinates import Tracing, form, vector
 from verify_rates.proofs_check.exactly import Rows, places, rounded
 from verify_rates.proofs_check.lyapunov import read_features, told
 from verify_rates.proofs_check.multipliers import INFLATION, Name, _fraction, _inequalities
-from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, also_with_binary_literals
+from verify_rates.proofs_check.retracing import UNREADABLE, OtherMethod, _named_as_in, also_with_binary_literals
 from verify_rates.proofs_check.trace import _name, _text, arguments, in_fractions, problems, read_number
 from verify_rates.solvers.compressors._two_way import ONLY_ONE
 from verify_rates.solvers.measures import get_measure
@@ -249,7 +249,7 @@ def confirm_chain(made: Mapping[str, Any], method: str | Method | None = None, *
     try:
         question = _stated_question(made, method, problem)
         traced = _Traced(question, read_features(made["features"], question.method))
-        common = traced.common()
+        common = _named_as_in(made, traced.common())
         distinct, numbers = distinct_steps(traced.in_fractions)
         statements = [statement for statement, _ in map(traced.step, distinct)]
     except UNREADABLE as error:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import wraps
-from typing import ParamSpec
+from typing import ParamSpec, cast
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check.checker import Refused
@@ -14,10 +14,19 @@ from verify_rates.theory.symbolic.vectors.algebra import binary_literals
 # What reading a file's description of a method can raise.
 UNREADABLE = (UsageError, Unsupported, ValueError, TypeError, AttributeError, ArithmeticError, LookupError)
 Arguments = ParamSpec("Arguments")
+_LATER_HYPERS = {"marina": ("warm",)}  # a release had the method without them, and took the steps of their defaults
 
 
 class OtherMethod(Refused):
     """A certificate is valid, but it does not describe the method that it names."""
+
+
+def _named_as_in(made: Mapping[str, object], traced: Mapping[str, object]) -> dict:
+    """The fields that were traced again, without the hyper-parameters that came after the certificate was made."""
+    about, earlier = (cast(dict, fields["about"]) for fields in (traced, made))
+    later = set(_LATER_HYPERS.get(about["method"], ())).difference(earlier["hyper"])
+    hyper = {name: value for name, value in about["hyper"].items() if name not in later}
+    return {**traced, "about": about | {"hyper": hyper}}
 
 
 def also_with_binary_literals(confirm: Callable[Arguments, str]) -> Callable[Arguments, str]:

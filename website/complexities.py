@@ -51,6 +51,7 @@ ROWS = {
     "cgd": Row("Compressed SGD", {}, UNBIASED),
     "diana": Row("DIANA", {}, UNBIASED),
     "marina": Row("MARINA", {}, UNBIASED),
+    "marina.warm": Row("The same from the whole gradient, without noise", {"warm": 1}, UNBIASED | {"sigma2": 0}),
     "ef_sgd": Row("Error feedback", {}, CONTRACTIVE),
     "saef": Row("Error feedback on both links", {}, CONTRACTIVE),
     "dd_ef_sgd": Row("Delayed error feedback", {"tau": 2}, CONTRACTIVE),
@@ -89,7 +90,8 @@ def search(name: str) -> bool:
     """Store the theorem of an entry, if one is proved."""
     row, _, kind = name.rpartition(".")
     _, hyper, problem = ROWS[row]
-    rate = vr.rate(row.partition(".")[0], {"gamma": 0.005} | hyper, n=4, sigma2=1, **CLASSES[kind], **problem)
+    problem = {"n": 4, "sigma2": 1} | CLASSES[kind] | problem
+    rate = vr.rate(row.partition(".")[0], {"gamma": 0.005} | hyper, **problem)
     certificate = rate.formula().certificate
     if certificate:
         (FOLDER / f"{name}.json").write_text(json.dumps(certificate, separators=(",", ":")) + "\n")

@@ -18,7 +18,7 @@ from verify_rates.proofs_check._writers.fields import Data
 from verify_rates.proofs_check._writers.stating import expression, formula
 from verify_rates.proofs_check._writers.theorems import bases_of
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.retracing import UNREADABLE
+from verify_rates.proofs_check.retracing import UNREADABLE, _named_as_in
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
@@ -103,6 +103,7 @@ def confirm_schedule(certificate: Data, method: str | Method | None = None) -> s
         first = about["hyper"] | {name: str(Fraction(value)) for name, value in at_step(schedules, 0).items()}
         question = _rate_fields._question(certificate | {"about": about | {"hyper": first}}, method, None)
         traced = _stated(scheduled_round(question, schedules, Fraction(certificate["shift"])))
+        traced = _named_as_in(certificate, traced)
     except UNREADABLE as error:
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name in (*traced, "coins"):

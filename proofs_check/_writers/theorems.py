@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
+import sympy as sp
+
 from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of, scale_of
 from verify_rates.proofs_check._checker.check import check_rate, unproved
@@ -24,7 +26,7 @@ from verify_rates.proofs_check._writers.stating import (
     without_roots,
 )
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.retracing import UNREADABLE
+from verify_rates.proofs_check.retracing import UNREADABLE, _named_as_in
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
 from verify_rates.theory.lyapunov._prove_theorem.pieces import Division, Exchange
@@ -67,7 +69,7 @@ def confirm_theorem(certificate: Data, method: str | Method | None = None, measu
 def require_subject(certificate: Data, statement: Callable[[], RateStatement]) -> None:
     """Refuse unless an accepted certificate has the method, the problems, the region and the take of a statement."""
     try:
-        traced = stated(statement())
+        traced = _named_as_in(certificate, stated(statement()))
         own, again = (_read(fields, certificate) for fields in (migrated(certificate), traced))
     except UNREADABLE as error:
         raise Refused(f"the method it names cannot be traced again: {error}") from None
@@ -161,14 +163,22 @@ def _with_zero_rows(names: Sequence[str], evidence: Evidence) -> list[str]:
 
 
 def _steps(chart: Chart) -> Iterator[list[str]]:
-    """The step size gets its variable as late as possible, so that each piece may take its own limit."""
+    """The step size gets its variable as late as possible, so that each piece may take its own limit.
+
+    Only a plain parameter that a limit has comes later still.
+    """
     written = dict(zip(chart.statement.parameters, without_roots(chart.statement).parameters, strict=True))
+    bindings = {}
     for k, parameter in enumerate(chart.parameters, 1):
         name, kind, _ = written[parameter]
-        if kind in (Range.SHARE, Range.COMPLEMENT):
-            yield ["from below" if kind is Range.SHARE else "from above", name, variable(k), "1"]
+        if parameter in chart.binding:
+            bindings[parameter] = ["from limit", name, variable(k), STEP_SIZE, str(chart.binding[parameter])]
+        elif kind in (Range.SHARE, Range.COMPLEMENT):
+            bindings[parameter] = ["from below" if kind is Range.SHARE else "from above", name, variable(k), "1"]
         else:
-            yield ["reciprocal", name, variable(k)]
+            bindings[parameter] = ["reciprocal", name, variable(k)]
+    late = [one for one in chart.plain.values() if sp.Tuple(*chart.statement.limits).has(one.symbol)]
+    yield from (step for parameter, step in bindings.items() if parameter not in late)
     first = next((k for k, cut in enumerate(chart.cuts) if 0 in cut), len(chart.cuts))
     cuts = [["smaller", variable(i), variable(j)] for i, j in chart.cuts]
     values = {name: symbol(name) for name in map(variable, range(chart.count))}
@@ -177,6 +187,7 @@ def _steps(chart: Chart) -> Iterator[list[str]]:
     yield from cuts[:first]
     yield ["from below", STEP_SIZE, variable(0), formula(expression(str(chart.limit), values).cancel())]
     yield from cuts[first:]
+    yield from map(bindings.__getitem__, late)
 
 
 def _names(evidence: Evidence, remainder: Remainder, block: int, has_minimiser: bool) -> list[str]:

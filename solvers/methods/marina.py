@@ -12,6 +12,7 @@ class State(NamedTuple):
 class Hyper(NamedTuple):
     gamma: float  # step size
     p: float = 0.5  # probability that whole gradients are sent
+    warm: int = 0  # 1: the estimate starts at the whole gradient at x0, as in the paper; 0: at zero
 
 
 @method(state=State, hyper=Hyper, paper="gorbunov_2021")
@@ -19,9 +20,10 @@ def marina(s, w, h, t):
     """MARINA (Gorbunov et al. 2021): send the compressed change of the gradient,
     or with probability p the whole gradient.
 
-    The estimate starts at 0. With exact gradients the paper's run begins when whole gradients are first sent.
+    From the estimate 0, the paper's run begins when whole gradients are first sent, if they are exact.
     """
-    x = s.x - h.gamma * s.g
+    g = mean(w, grad(w, s.x)) if h.warm and t == 0 else s.g
+    x = s.x - h.gamma * g
     new = grad(w, x)
-    g = s.g + mean(w, compress(w, new - grad(w, s.x))) if chance(w, 1 - h.p) else mean(w, new)
+    g = g + mean(w, compress(w, new - grad(w, s.x))) if chance(w, 1 - h.p) else mean(w, new)
     return State(x=x, g=g)

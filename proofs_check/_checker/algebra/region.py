@@ -1,10 +1,11 @@
 """The region of a theorem, and the boxes that cover it.
 
-A piece of the proof is reached by steps.  The first three give a parameter p a variable v between 0 and 1:
+A piece of the proof is reached by steps.  The first four give a parameter p a variable v between 0 and 1:
 
     from below p v top    p = low + v (top - low); the formula top must be at least one of p's upper limits
     from above p v top    p = top - v (top - low)
     reciprocal p v        p = low - 1 + 1/v
+    from limit p v q k    v = q/limit, for the upper limit number k of an earlier q; that limit is c p or c/p
 
 The others replace a variable.  Of those in one line each covers a part, so the other one must occur too:
 
@@ -14,7 +15,7 @@ The others replace a variable.  Of those in one line each covers a part, so the 
     smaller v w, smaller w v    v becomes v w, and w becomes w v
 
 So 0 < gamma <= min(delta, 1/tau) has two pieces, one for each smaller limit.  With delta = v and tau = 1/w, they are
-reached by "smaller v w" and "smaller w v".
+reached by "smaller v w" and "smaller w v".  And gamma <= p^2/mu allows "from limit", with mu = v p^2/gamma.
 """
 
 from __future__ import annotations
@@ -31,8 +32,8 @@ from verify_rates.proofs_check.checker import Refused, _keys, _list, _need, frac
 
 RELATIONS = ("<", "<=")
 LENGTHS = {"from below": 4, "from above": 4, "reciprocal": 3, "square": 2, "flip": 2}
-LENGTHS |= {"below": 3, "above": 3, "smaller": 3}
-BINDINGS = ("from below", "from above", "reciprocal")
+LENGTHS |= {"below": 3, "above": 3, "smaller": 3, "from limit": 5}
+BINDINGS = ("from below", "from above", "reciprocal", "from limit")
 RESERVED = ("L", "k", "D")  # the statement uses these names
 MAX_STEPS = 40  # of a piece
 MAX_UNIT = 4
@@ -49,6 +50,9 @@ class Limit(NamedTuple):
     @property
     def relation(self) -> str:
         return RELATIONS[self.is_included]
+
+
+POSITIVE = (Limit("0", False), Limit("1", True), Limit("1", False))  # as lower limits
 
 
 class Parameter(NamedTuple):
@@ -153,7 +157,9 @@ def piece_of(parameters: dict[str, Parameter], steps: Sequence[Step], scales: Se
             history.insert(0, later | {step[1]: _replaced(step, later)})
     values: dict[str, Scalar] = dict.fromkeys(("L", *scales), Fraction(1))
     for step, current in zip(steps, history, strict=False):
-        if step[0] in BINDINGS:
+        if step[0] == "from limit":
+            values[step[1]] = _from_limit(parameters, step, current, values)
+        elif step[0] in BINDINGS:
             values[step[1]] = _bound(parameters[step[1]], step, current, values)
     return Piece(box, variables, values)
 
@@ -171,10 +177,29 @@ def _bound(parameter: Parameter, step: Step, variables: dict[str, Scalar], value
     return low + v * (top - low) if kind == "from below" else top - v * (top - low)
 
 
+def _from_limit(
+    parameters: dict[str, Parameter], step: Step, variables: dict[str, Scalar], values: dict[str, Scalar]
+) -> Scalar:
+    """In the region 0 < q <= limit, so v lies in (0, 1].  With p > 0, the equation v = q/limit has one solution p."""
+    _, name, variable, other, number = step
+    _need(other in parameters and other in values, "a limit is that of a parameter that has its variable")
+    limits = {str(k): high.formula for k, high in enumerate(parameters[other].highs)}
+    _need(number in limits and names_in(limits[number]) <= {name, *values}, f"{other} has no such limit")
+    lows = parameters[name].low, parameters[other].low
+    _need(all(low in POSITIVE for low in lows), "only a positive parameter is read from the limit of a positive one")
+    v = variables[variable]  # no earlier parameter depends on it, so it stands for any p
+    c, limit = (value_of(limits[number], values | {name: p}) for p in (Fraction(1), v))
+    _need(c and limit in (c * v, c / v), f"that limit of {other} is no multiple of {name} or of 1/{name}")
+    return values[other] / (c * v) if limit == c * v else c * v / values[other]
+
+
 def _ends(parameters: dict[str, Parameter], steps: Sequence[Step]) -> dict[str, Ends]:
     """The ends that each variable must reach, so that no point is lost."""
     ends: dict[str, Ends] = {}
     for kind, name, *details in steps:
+        if kind == "from limit":
+            ends[_name(details[0], [*parameters, *ends])] = Ends(False, True)
+            continue
         if kind in BINDINGS:
             low = parameters[name].low.is_included
             high = kind != "reciprocal" and any(limit.is_included for limit in parameters[name].highs)

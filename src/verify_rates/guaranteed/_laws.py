@@ -42,7 +42,8 @@ def law_for(
     if claim is not None:
         return _of_claim(method, kind, fixed, claim)
     for theorem in stored_theorems(method, kind):
-        if OF_VARIANTS.isdisjoint(theorem.problem) and (law := law_of_theorem(theorem).with_hyper(fixed)):
+        is_plain = OF_VARIANTS.isdisjoint(theorem.problem) and theorem.problem.get("sigma2") == "sigma2"
+        if is_plain and (law := law_of_theorem(theorem).with_hyper(fixed)):
             return law
     if seconds == 0:
         raise Unsupported(f"no theorem in letters is stored for {method.name} here")

@@ -24,11 +24,11 @@ from verify_rates.theory.lyapunov._find_theorem.sketch import HETEROGENEITY, MU
 from verify_rates.theory.lyapunov._find_theorem.step_law import Steps, in_halves, rays
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.symbolic._scripts.script import SAMPLES
+from verify_rates.theory.symbolic._scripts.script import SAMPLES, Word
 
 SHARE_OF_TIME = 0.5  # of what is left
-MOST_VARIABLES = 3  # besides the step size
-MOST_LIMITS = 2  # besides that in L alone
+SHARE_OF_PROOF = 0.7  # of what is left, for each choice of terms; one that is wrong mostly fails soon
+MOST_LIMITS = 3  # besides that in L alone
 HELP = (0, -1, -2)  # halves: the powers of mu and 1/n in a term of 1/gamma
 Halves = tuple[int, ...]
 
@@ -37,7 +37,8 @@ def _helpers(finding: Finding) -> list[Parameter]:
     """Many workers average a variance away.  With a small mu, a memory has more rounds in which to settle."""
     sketch = finding.sketch
     setting = sketch.question.setting
-    averages = setting.n != 1 and (setting.omega is not None or not sketch.round.words.isdisjoint(SAMPLES))
+    draws = setting.omega is not None or not sketch.round.words.isdisjoint((*SAMPLES, Word.SAME_GRAD))
+    averages = setting.n != 1 and draws
     is_exact = not any(letter in finding.statement.floor for letter in HETEROGENEITY)
     settles = sketch.take is Take.LAST and is_exact and not sketch.scales_mu
     return [Parameter("mu")] * settles + [sketch.workers] * averages
@@ -53,7 +54,8 @@ def covering(slopes: Mapping[Halves, int], choices: Sequence[Sequence[int]]) -> 
     for tolerance, count in itertools.product((0, 1), range(1, MOST_LIMITS + 1)):
         highest = wanted + tolerance * (directions.sum(axis=1) > 1)  # the limit in L alone may flatten a slope
         fitting = [one for one in itertools.product(*choices) if (directions @ one <= highest).all()]
-        for chosen in sorted(itertools.combinations(fitting, count), key=lambda chosen: -np.sum(chosen)):
+        largest = [one for one in fitting if (np.array(fitting) >= one).all(axis=1).sum() == 1]
+        for chosen in sorted(itertools.combinations(largest, count), key=lambda chosen: -np.sum(chosen)):
             if ((directions @ np.transpose(chosen)).max(axis=1, initial=0) >= wanted).all():
                 return chosen
     raise NoProof("no few monomials fit the longest step")
@@ -104,7 +106,7 @@ def sharper(finding: Finding, clock: Clock) -> Finding:
     """A theorem on a larger region, if one is proved in time.  Otherwise the given one."""
     helpers = _helpers(finding)
     hard = sum(map(bool, finding.law.exponents.values()))
-    if not hard or hard + len(helpers) < 2 or len(finding.sketch.scaled) + len(helpers) > MOST_VARIABLES:
+    if not hard or hard + len(helpers) < 2:
         return finding
     clock.report("searching for a longer step")
     try:
@@ -113,11 +115,10 @@ def sharper(finding: Finding, clock: Clock) -> Finding:
     except (NoProof, OutOfTime, Unsupported):
         return finding
     sketch = with_roots(finding.sketch, limits)
-    choices = list(_choices_of_terms(finding, limits))
-    for number, terms in enumerate(choices):
+    for terms in _choices_of_terms(finding, limits):
         with suppress(NoProof, Unsupported):
             wider = Finding(sketch, finding.law, terms, conjecture(sketch, limits, terms), "")
-            wider = decided(wider, clock, SHARE_OF_TIME / (len(choices) - number))
+            wider = decided(wider, clock, SHARE_OF_PROOF)
             if wider.certificate:
                 return wider
     return finding

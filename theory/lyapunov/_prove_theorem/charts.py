@@ -5,12 +5,15 @@ box where variable i is at most variable j, and stretches it to a whole box agai
 monomials is one monomial times a function that stays away from 0.
 
 For example, the limit ``min(u, v)`` needs two charts.  In the first, ``u = u' v``, and the limit is ``u' v``.
+
+A limit such as ``p^2/mu`` may be read as one of mu instead.  Then the cuts compare gamma with p^2.  Where gamma is the
+larger, ``mu = w p^2/gamma``, and elsewhere ``mu = w``.  On both sides a proof is often affine in w, which needs no cut.
 """
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
@@ -57,6 +60,7 @@ PLAIN_FIELDS = ("mu", "n")  # a proof is often a polynomial in mu and 1/n, which
 LEAST_SETTLING = Fraction(1, 4)  # 1 - r where all variables are 1
 ROUNDINGS = (1, Fraction(5, 4), Fraction(3, 2), 2)  # of a limit's largest value at the corners
 KEPT, BIAS = Fraction(1, 2), 2  # E<c, P(c + noise)> >= KEPT <c, P(c)> - BIAS variance^2 for a projection P
+NEAR_ZERO = Fraction(1, 2**10)  # where two limits are compared
 COMPARISONS = ("eq", "ne", "lt", "le", "gt", "ge")
 Cut = tuple[int, int]
 
@@ -233,12 +237,24 @@ class Chart:
     """A part of a statement's region.  With ``rounded``, its limit of the step is a monomial, and may be longer.
 
     With ``lasting``, the vectors of V lose their factors such as beta.  Else a weight may need a pole at beta = 0.
+    A limit of the step is read as one of mu or of 1/n, where it can be, if that field is ``limited``.
     """
 
     statement: RateStatement
     cuts: tuple[Cut, ...] = ()
     rounded: bool = False
     lasting: bool = False
+    limited: tuple[str, ...] = ()
+
+    def _leaves_plain(self, field: str, parameter: Parameter, others: Iterable[Parameter]) -> bool:
+        """Whether no limit has it, or else some are inverse to its variable, and free of the other plain ones."""
+        own = [limit for limit in self.statement.limits if parameter.name in _names_in(limit)]
+        if not own:
+            return True
+        taken = {parameter.name, *(other.name for other in others)}
+        free = [limit for limit in self.statement.limits if taken.isdisjoint(_names_in(limit))]
+        are_inverse = taken.isdisjoint(_names_in(*(limit * parameter.variable for limit in own)))
+        return field in self.limited and bool(free) and are_inverse
 
     @cached_property
     def plain(self) -> dict[str, Parameter]:
@@ -247,10 +263,10 @@ class Chart:
         With a sample of a fixed size, that of n is the size: n is then the size over a share.
         """
         statement = self.statement
-        plain = {}
+        plain: dict[str, Parameter] = {}
         for field, parameter in itertools.product(PLAIN_FIELDS, statement.parameters):
             others = [value for name, value in statement.values.items() if name not in (field, "sampled")]
-            is_alone = parameter.name not in _names_in(*others, *statement.limits)
+            is_alone = parameter.name not in _names_in(*others) and self._leaves_plain(field, parameter, plain.values())
             value = statement.values.get("sampled" if field == "n" and "sampled" in statement.values else field)
             if is_alone and getattr(value, "name", None) == parameter.name:
                 plain[field] = parameter
@@ -277,12 +293,43 @@ class Chart:
 
     @cached_property
     def _of_parameters(self) -> dict[str, Scalar]:
+        """Before any limit bounds a plain one."""
         pairs = zip(self.parameters, self.images[1:], strict=True)
         return {parameter.name: parameter.value(monomial(image)) for parameter, image in pairs}
 
     @cached_property
     def _limits(self) -> list[Scalar]:
-        return [scalar_of(limit, self._of_parameters) for limit in self.statement.limits]
+        """Those that are free of the plain parameters."""
+        plain = {parameter.name for parameter in self.plain.values()}
+        free = (limit for limit in self.statement.limits if plain.isdisjoint(_names_in(limit)))
+        return [scalar_of(limit, self._of_parameters) for limit in free]
+
+    def _limits_with(self, parameter: Parameter) -> dict[int, Scalar]:
+        """The limits that have a plain parameter, by their numbers, where its variable is 1."""
+        values = self._of_parameters | {parameter.name: parameter.value(ONE)}
+        numbered = enumerate(self.statement.limits)
+        return {k: scalar_of(limit, values) for k, limit in numbered if parameter.name in _names_in(limit)}
+
+    def _least(self, limits: Iterable[Scalar]) -> Scalar:
+        return min(limits, key=lambda limit: value_at(limit, [NEAR_ZERO] * self.count))
+
+    @cached_property
+    def binding(self) -> dict[Parameter, int]:
+        """The plain parameters whose variable is the step size over a limit, and the number of that limit."""
+        binding = {}
+        for parameter in self.plain.values():
+            limits = self._limits_with(parameter)
+            least = self._least([self._step_size, *limits.values()])
+            if sign(self._step_size - least) == 1:
+                binding[parameter] = next(k for k, limit in limits.items() if limit == least)
+        return binding
+
+    @property
+    def keeps_limits(self) -> bool:
+        """Whether the step stays within the limits that have a plain parameter."""
+        own = (self._limits_with(one).keys() for one in self.plain.values())
+        limits = (self.scalar(self.statement.limits[number]) for number in itertools.chain(*own))
+        return all(sign(limit - self._step_size) in (0, 1) for limit in limits)
 
     @cached_property
     def limit(self) -> Scalar:
@@ -290,8 +337,7 @@ class Chart:
         if not self._limits:
             own = self.statement.values.get(STEP_SIZE, getattr(self.statement.question.hyper, STEP_SIZE, ONE))
             return scalar_of(own, self._of_parameters)
-        near_zero = [Fraction(1, 2**10)] * self.count
-        least = min(self._limits, key=lambda limit: value_at(limit, near_zero))
+        least = self._least(self._limits)
         if not self.rounded:
             return least
         leading = monomial(order_of(least, self.count))
@@ -304,10 +350,17 @@ class Chart:
         return next((limit for limit in candidates if sign(limit - least) in (0, 1)), least)
 
     @cached_property
+    def _step_size(self) -> Scalar:
+        return monomial(self.images[0]) * self.limit if self._limits else self.limit
+
+    @cached_property
     def values(self) -> dict[str, Scalar]:
         """Of the parameters and the step size."""
-        share = monomial(self.images[0]) if self._limits else ONE
-        return {"L": ONE, **self._of_parameters, STEP_SIZE: share * self.limit}
+        values = {"L": ONE, **self._of_parameters, STEP_SIZE: self._step_size}
+        for parameter, number in self.binding.items():
+            variable = monomial(self.images[1 + self.parameters.index(parameter)])
+            values[parameter.name] = parameter.value(variable * self._limits_with(parameter)[number] / self._step_size)
+        return values
 
     def scalar(self, expression: sp.Expr) -> Scalar:
         """An expression of the statement."""
@@ -349,10 +402,10 @@ class Chart:
         if count == 1:
             return (q,)
         strongest = dict.fromkeys(_names_in(*(statement.values.get(name, sp.S.One) for name in ("mu", "pl"))), ONE)
-        limit = self.limit
+        limit = self._least([self.limit, *(self._limits_with(self.plain["mu"]).values() if "mu" in self.plain else ())])
         if "tau" in statement.values:  # a delay shortens the step, but the fields settle as fast as without it
-            limits = (scalar_of(one, self._of_parameters | {"tau": ONE}) for one in statement.limits)
-            limit = min(limits, key=lambda one: value_at(one, [Fraction(1, 2**10)] * self.count))
+            values = self._of_parameters | {one.name: one.value(ONE) for one in self.plain.values()} | {"tau": ONE}
+            limit = self._least(scalar_of(one, values) for one in statement.limits)
         progress = 1 - scalar_of(statement.factor, self.values | strongest | {STEP_SIZE: limit})
         order = order_of(progress, self.count)
         leading = monomial(order)
@@ -374,6 +427,9 @@ class Chart:
         polynomials = [*(value.bottom for value in (*fields, *limits)), *(limit.top for limit in limits)]
         sums = [list(terms_of(polynomial)) for polynomial in polynomials]
         sums.append([order_of(1 / limit, self.count) for limit in self._limits])
+        for parameter in self.plain.values():
+            rivals = [self._step_size, *self._limits_with(parameter).values()]
+            sums.append([order_of(1 / rival, self.count) for rival in rivals])
         for first, *others in (sorted(terms, key=sum) for terms in sums if terms):
             for other in (other for other in others if not divides(first, other)):
                 differences = [a - b for a, b in zip(first, other, strict=True)]

@@ -56,6 +56,7 @@ from verify_rates.theory.lyapunov._prove_theorem.system import System
 
 ROOM = 16  # while scales are learnt, unknown constants are so many times their guesses
 RELAXED = 1e-9  # added to every diagonal while rows that must vanish are sought
+WIDELY_RELAXED = 1e-6  # if that drowns in the rounding of large multipliers
 MODERATE = (11, 9, 7, 10, 8, 6)  # sixteenths: the coordinates of a point without special relations
 MAX_REDUCTIONS = 20
 WARM_STEPS = 40
@@ -288,11 +289,12 @@ class Family:
         """Drop the rows that vanish in every proof.  Their diagonals shrink with the relaxation."""
         point = [fmpq(k, 16) for k in itertools.islice(itertools.cycle(MODERATE), self.count)]
         for _ in range(MAX_REDUCTIONS):
-            first = self.centre(point, relaxed=RELAXED)
+            first = None
             try:
+                first = self.centre(point, relaxed=RELAXED)
                 second = self.centre(point, first, RELAXED / 16)
-            except NoProofAtPoint:
-                if self._straighten([first]):  # what vanishes may be no row yet, and doubles cannot tell it from 0
+            except NoProofAtPoint:  # what vanishes may be no row yet, and doubles cannot tell it from 0
+                if self._straighten([first or self.centre(point, relaxed=WIDELY_RELAXED)]):
                     continue
                 raise
             vanishing = [
@@ -411,6 +413,11 @@ class Family:
             neighbour = [depth + (k == variable) for k, depth in enumerate(depths)]
             sizes.append(self.centre(_at(neighbour), centre).all_sizes())
         return np.log2(centre.all_sizes() / np.array(sizes)).T
+
+    def straighten_on_axes(self) -> bool:
+        """Where one variable alone is small.  After cuts, other terms may lead there than where all are."""
+        axes = np.where(np.eye(self.count), DEEP, 1).tolist()
+        return self._straighten([self._reachable(depths)[1] for depths in axes])
 
     def scales(self) -> Scales:
         """Where all variables are small, and where one is much smaller than the others."""

@@ -25,7 +25,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, at_the_faces, settled
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
-from verify_rates.theory.lyapunov._prove_theorem.charts import Chart, Cut
+from verify_rates.theory.lyapunov._prove_theorem.charts import PLAIN_FIELDS, Chart, Cut
 from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
 from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
@@ -37,7 +37,7 @@ from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.worst_case.solution import one_thread
 
 MAX_SECONDS = 60.0  # of CPU time
-MAX_NEEDED_CUTS = 4  # in a row, for the limits of the step size
+MAX_NEEDED_CUTS = 6  # in a row, for the limits of the step size
 MAX_FURTHER_CUTS = 2  # in a row, for sizes that are no monomials
 MAX_FAILURES = 2  # of the polynomials of one form, at ever shorter steps
 TRIAL_DEPTHS = (8, 5)  # a form must have a proof where all variables are 2^-depth; at the first, doubles may fail
@@ -95,7 +95,7 @@ def _largest(constant: str, charts: Sequence[ChartProof]) -> Fraction:
 
 def _forms(statement: RateStatement) -> Iterator[Form]:
     """The simplest first."""
-    plain = Chart(statement).plain
+    plain = Chart(statement, limited=PLAIN_FIELDS).plain
     reads = [FIELDS, ALL_FEATURES]
     if Letter.ZETA2_STAR in {*statement.start, *statement.floor}:
         reads.insert(1, GRADIENTS_AT_MINIMISER)
@@ -145,8 +145,12 @@ def _leanest(chart: Chart, form: Form, depth: int) -> Family:
 
 def _on_trial(statement: RateStatement, form: Form, depth: int) -> list[Family]:
     """Of the charts that cover a statement.  NoProof unless each has a proof of this form at this depth."""
-    whole = Chart(statement, rounded=bool(statement.constants))
-    return [_leanest(chart, form, depth) for chart in _resolved(whole)]
+    limited = tuple(field for field in PLAIN_FIELDS if not (field == "mu" and form.scales_mu))
+    whole = Chart(statement, rounded=bool(statement.constants), limited=limited)
+    charts = _resolved(whole)
+    if not all(chart.keeps_limits for chart in charts):  # their constants differ
+        charts = _resolved(replace(whole, limited=()))
+    return [_leanest(chart, form, depth) for chart in charts]
 
 
 def _at_divisor(statement: RateStatement, shortest: Sequence[Family], divisors: Sequence[int], k: int) -> list[Family]:
@@ -156,7 +160,8 @@ def _at_divisor(statement: RateStatement, shortest: Sequence[Family], divisors: 
         own = statement.shortened(divisors[k])
         families = [Family(System(replace(one.system.chart, statement=own), one.system.form)) for one in shortest]
     for family in families:
-        family.try_corners(BEYOND if len(divisors) > 1 else NEARLY_LONGEST)
+        may_leave = len(divisors) > 1 and not any(image[0] for image in family.system.chart.images[1:])
+        family.try_corners(BEYOND if may_leave else NEARLY_LONGEST)  # no parameter may leave its range
     return families
 
 
@@ -180,8 +185,10 @@ def _attempt(statement: RateStatement, shortest: Sequence[Family], divisors: Seq
 
 def _covered(family: Family, cuts_left: int) -> list[ChartProof]:
     """Proofs on charts that cover the family's."""
-    scales = family.scales()
     system = family.system
+    if system.chart.binding:
+        family.straighten_on_axes()
+    scales = family.scales()
     try:
         return [_proof(family, scales)]
     except NoProof:

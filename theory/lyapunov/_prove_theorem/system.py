@@ -71,7 +71,7 @@ class System(Reading):
         reads_values = self.form.reads == ALL_FEATURES or bool(self.program.round.measure.forms[0].f)
         of_noise = any(unknown in own for (_, letter), own in self.charged.items() if letter is Letter.SIGMA2)
         degrees = {"mu": reads_values and "pair" in unknown.key, "n": self.form.depends_on_n or of_noise}
-        return tuple(int(degrees[field]) for field in self.plain)
+        return tuple(degrees[field] * (1 + self.chart.plain[field].root) for field in self.plain)
 
     def _at_least_zero(self, combination: Combination) -> None:
         count = self.chart.count

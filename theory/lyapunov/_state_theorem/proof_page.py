@@ -43,6 +43,9 @@ class _Letters:
         self._cut(chart.cuts[:first])
         self.variables[0] /= expression_of(replace(chart, cuts=chart.cuts[:first]).limit, self.variables)
         self._cut(chart.cuts[first:])
+        for parameter, number in chart.binding.items():
+            limit = sketch.in_sizes(chart.statement.limits[number])
+            self.variables[1 + chart.parameters.index(parameter)] = symbol(STEP_SIZE) / limit
         self.ratios = [rf"\lambda_{k}" for k in range(chart.count)]
         self.named = NamedWeights(self.ratios)
 
