@@ -1,4 +1,4 @@
-"""A step limit that is a minimum: the stored theorems, the search, and the checker's step that reads mu or n from it."""
+"""A step limit that is a minimum: stored theorems, the search, and how the checker reads mu or n from a limit."""
 
 import json
 from fractions import Fraction
