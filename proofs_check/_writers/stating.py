@@ -162,13 +162,13 @@ def _faces_left_out(chart: Chart) -> set[str]:
     names = list(map(variable, range(chart.count)))
     owners = [STEP_SIZE, *(parameter.name for parameter in chart.parameters)]
     tested = list(map(str, chart.tested()))
-    for count in range(chart.count + 1):
-        for faces in itertools.combinations(range(chart.count), count):
+    with_faces = [k for k, owner in enumerate(owners) if owner not in (*SCALE, chart.statement.scale)]
+    for count in range(len(with_faces) + 1):
+        for faces in itertools.combinations(with_faces, count):
             box = Box([Ends(False, k not in faces) for k in range(chart.count)])
             with suppress(Refused):
                 values = [value_of(text, dict(zip(names, box.variables, strict=True))) for text in tested]
-                keep_signs = all(is_shown(value, strictly=True) or is_shown(-value, strictly=True) for value in values)
-                if keep_signs and all(owners[k] not in SCALE for k in faces):
+                if all(is_shown(value, strictly=True) or is_shown(-value, strictly=True) for value in values):
                     return {owners[k] for k in faces}
     raise Unsupported("a theorem for all parameters, if the step compares one with a number inside its range")
 
