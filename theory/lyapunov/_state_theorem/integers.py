@@ -38,9 +38,10 @@ def _for_short_steps(finding: Finding) -> LetterBound:
 def laws_of(name: str, findings: Mapping[int, Finding]) -> Iterator[LetterBound]:
     """From the slopes between the two largest values: the law that fits best, and then a more cautious one.
 
-    There is none unless the theorems have the same terms.  The delay, or the steps of a round, always limit the step.
+    There is none unless the theorems have the same terms, and no second scale.  The delay, or the steps of a round,
+    always limit the step.
     """
-    if len(findings) < 2:
+    if len(findings) < 2 or any(finding.sketch.scale for finding in findings.values()):
         return
     values = sorted(findings)[-2:]
     small, large = (_for_short_steps(findings[value]) for value in values)
