@@ -63,6 +63,10 @@ SOME_WORKERS = 4
 SOME_VARIABLE = sp.Rational(1, 4)  # at which a question is asked, before functions take the place of its numbers
 
 
+class Unscaled(Unsupported):
+    """No units of the parameters make the step and the measure scale with L."""
+
+
 def variable(number: int) -> str:
     """The name of a variable, as the search prints it.  Number 0 is that of the step size."""
     return f"u{number}"
@@ -246,7 +250,7 @@ def _scaling(chart: Chart, fields: Data) -> _Scaling:
         with suppress(Refused):
             of_lengths = units_of_bound(named, Units(degrees, OF_LENGTHS)) if scale else {}
             return _Scaling(units, units_of_bound(named, Units(units)), degrees, of_lengths)
-    raise Unsupported("a theorem for all L, if the step or the measure does not scale with L")
+    raise Unscaled("a theorem for all L, if the step or the measure does not scale with L")
 
 
 def units_of(statement: RateStatement) -> dict[str, int]:
@@ -385,6 +389,8 @@ def question_for(
     if "tau" in values and values["tau"].free_symbols:
         hyper["tau"] = math.ceil(cast(Fraction, hyper["tau"]))
     of_problem = hyper.keys() - get_method(method).hyper._fields
+    if STEP_SIZE in of_problem:  # the method's own step size follows it
+        del hyper[STEP_SIZE]
     names = (*OF_THE_PROBLEM, *OF_THE_DOWNLINK, "mixing", "consensus")
     problem = {"zeta2_star": None, **assumed, **{name: hyper.pop(name) for name in names if name in of_problem}}
     if values["n"].free_symbols and "sampled" in problem:

@@ -19,6 +19,8 @@ def law_of_theorem(theorem: Theorem) -> Law:
     if theorem.said.scale:
         raise Unsupported("a theorem in seconds whose step clips, normalises or takes signs")
     hyper = {name: value for name, value in theorem.hyper.items() if value != symbol(name) and name != STEP_SIZE}
+    if any(value.has(symbol(STEP_SIZE)) for value in hyper.values()):
+        raise Unsupported("a theorem in seconds for a method with another step size than gamma")
     return Law(
         theorem.method,
         theorem.expression,

@@ -27,12 +27,11 @@ from verify_rates.theory.lyapunov._find_theorem.step_law import (
     GENEROUS,
     START,
     StepLaw,
-    dyadic,
     first_term,
     floor_unit,
 )
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
-from verify_rates.theory.lyapunov._prove_theorem.family import ROOM, Centre, Family
+from verify_rates.theory.lyapunov._prove_theorem.family import ROOM, Centre, Family, dyadic
 from verify_rates.theory.lyapunov._prove_theorem.linear import Role, Unknown
 from verify_rates.theory.lyapunov._prove_theorem.reading import Form
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents

@@ -23,6 +23,7 @@ from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
 from verify_rates.theory.lyapunov._find_theorem.server_step import with_server_step
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._find_theorem.step_sizes import with_step_sizes
 from verify_rates.theory.lyapunov._find_theorem.widest import Attempts
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
@@ -55,8 +56,8 @@ def _unit_question(question: Question) -> Question:
     """With L = 1.  Of a compressor that is unbiased and contractive, the first property is kept."""
     setting = question.setting
     delta = None if setting.omega is not None else setting.delta
-    gamma = question.hyper._asdict()["gamma"] * setting.L
-    question = replace(question, hyper=question.hyper._replace(gamma=gamma))
+    if gamma := question.hyper._asdict().get("gamma"):
+        question = replace(question, hyper=question.hyper._replace(gamma=gamma * setting.L))
     if setting.downlink and setting.downlink.omega is not None:
         question = question.assuming(downlink=setting.downlink._replace(delta=None))
     scaled = {name: c / setting.L**row.unit for name, row in CONSTANTS.items() if row.unit and (c := row.of(setting))}
@@ -69,9 +70,7 @@ def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:
     sketch = Sketch(unit, take, one_matrix=one_matrix, scales_mu=bool(question.setting.pl))
     for shared in shared_names(sketch):
         raise Unsupported(f"a formula uses {shared} for the problem; give the method's {shared} another name")
-    sketch = with_scale(sketch, question.setting.sigma2)
-    sketch.require_readable()
-    return sketch
+    return with_step_sizes(with_scale(sketch, question.setting.sigma2), question.hyper._asdict())
 
 
 def search(question: Question, take: Take, one_matrix: bool, seconds: float) -> Found:

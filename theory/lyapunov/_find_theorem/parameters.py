@@ -11,10 +11,11 @@ from __future__ import annotations
 
 import enum
 import itertools
+import logging
 import math
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -45,6 +46,7 @@ SHARE_OF_STEPS = "share_of_steps"  # at least 1 - 1/H
 RESERVED = (*FIRST, *LAST, "t", "j", "s", "W", "summed", SHARE_OF_STEPS, *OF_THE_SETTING)
 TOO_MANY = "the search had no time for so many parameters at once"
 TIES = (1, 2)  # a hyper-parameter may follow a constant of the problem by these powers
+_log = logging.getLogger(__name__)
 
 
 class Freed(enum.IntEnum):
@@ -69,9 +71,9 @@ def _parameter(name: str, letter: str) -> Parameter:
     return Parameter(letter, CONSTANTS[name].range or Range.SHARE)
 
 
-def _as_it_is(parameter: Parameter, field: str, number: Fraction) -> Constant:
+def _as_it_is(parameter: Parameter, name: str, number: Fraction) -> Constant:
     share = Fraction(str(substituted(parameter.share, {parameter.name: number})))
-    return Constant(parameter, {field: parameter.symbol}, share)
+    return Constant(parameter, {name: parameter.symbol}, share)
 
 
 def _of_compressor(setting: Setting, link: str = "") -> Iterator[Constant]:
@@ -149,32 +151,64 @@ def free_hypers(sketch: Sketch) -> dict[str, Fraction]:
         for graph, _ in question.method.program.exact_paths(at_exact(question.hyper, 0), t):
             stated = [i for i, node in enumerate(graph.nodes) if node.op == Word.REQUIRE]
             read = read.union(*(graph.reads[i] for i in (*graph.results, *graph.decisions, *stated)))
-    read -= {STEP_SIZE, *RESERVED}
+    read -= {STEP_SIZE, *RESERVED, *sketch.values}
     return {name: value for name, value in question.hyper._asdict().items() if name in read and 0 < value < 1}
 
 
-def _first_viable(sketch: Sketch, name: str, candidates: Iterable[Sketch]) -> Sketch:
-    """The first whose newest parameter has proofs at both ends of its range.  Otherwise it keeps its number."""
-    reasons = []
-    for candidate in candidates:
+@dataclass
+class Viability:
+    """Which sketches have proofs at both ends of their newest parameter's range.  Each is tested once."""
+
+    _verdicts: list[tuple[Sketch, str]] = field(default_factory=list)
+
+    def _obstacle(self, sketch: Sketch) -> str:
+        """Empty if there is none."""
+        for known, why in self._verdicts:
+            if known == sketch:
+                return why
+        why = ""
         try:
-            Steps(candidate).require_ends(name)
-        except (NoProof, Unsupported) as why:
-            reasons.append(str(why).removesuffix(RateKind.EVERY_TAU.instead).strip())
-        else:
-            return candidate
-    return sketch.keeping(name, reasons[0])
+            Steps(sketch).require_ends(sketch.own[-1].name)
+        except (NoProof, Unsupported) as failure:
+            why = str(failure).removesuffix(RateKind.EVERY_TAU.instead).strip()
+        _log.debug("%s: %s", dict(sketch.values), why or "viable")
+        self._verdicts.append((sketch, why))
+        return why
+
+    def first(self, sketch: Sketch, name: str, candidates: Iterable[Sketch]) -> Sketch:
+        """The first viable one.  Otherwise the sketch keeps this number."""
+        reasons = []
+        for candidate in candidates:
+            if not (why := self._obstacle(candidate)):
+                return candidate
+            reasons.append(why)
+        return sketch.keeping(name, reasons[0])
 
 
 def _with_ties(sketch: Sketch, constant: Constant, hypers: dict[str, Fraction]) -> Iterator[Sketch]:
-    """The hyper-parameters stay, or else one of them shrinks with the constant, as DIANA's does."""
+    """The hyper-parameters stay, or else one or all of them shrink with the constant, as DIANA's does.
+
+    A tie goes through the numbers of the question.  Only the last one has them at the easy end of the range.
+    """
     parameter, values, share = constant
+
+    def with_tie(names: Iterable[str], power: int, through: Fraction) -> Sketch:
+        ties = {}
+        for name in names:
+            size, rest = sp.S(sketch.values.get(name, hypers[name])).as_coeff_Mul()
+            ties[name] = min(sp.S.One, size / through**power) * rest * parameter.share**power
+        return sketch.with_parameter(parameter, {**values, **ties})
+
     yield sketch.with_parameter(parameter, values)
-    for power, (name, value) in itertools.product(TIES, hypers.items()):
-        earlier = sketch.values.get(name, sp.Rational(value.numerator, value.denominator))
-        size, rest = sp.S(earlier).as_coeff_Mul()
-        tied = min(sp.S.One, size / share**power) * rest * parameter.share**power
-        yield sketch.with_parameter(parameter, {**values, name: tied})
+    groups = [*([name] for name in hypers), list(hypers)]
+    yield from (with_tie(names, power, share) for power, names in itertools.product(TIES, groups))
+    yield with_tie(hypers, 1, Fraction(1))
+
+
+def numbers_of(sketch: Sketch) -> list[str]:
+    """The names of all that might become parameters."""
+    constants = (*_constants(sketch), *_further_constants(sketch))
+    return [*(constant.parameter.name for constant in constants), *free_hypers(sketch)]
 
 
 def freedoms(sketch: Sketch) -> list[Freed]:
@@ -183,24 +217,25 @@ def freedoms(sketch: Sketch) -> list[Freed]:
     return [Freed.HYPERS, *[Freed.FURTHER_CONSTANTS] * has_further, Freed.CONSTANTS]
 
 
-def with_parameters(sketch: Sketch, freed: Freed = Freed.HYPERS, most: int = MAX_OWN) -> Sketch:
+def with_parameters(sketch: Sketch, freed: Freed, most: int, viability: Viability) -> Sketch:
     """The constants of the compressor and of the network come first, and the hyper-parameters last."""
     hypers = free_hypers(sketch)
-    most = min(most, MAX_OWN)
+
+    def widened(sketch: Sketch, name: str, candidates: Iterator[Sketch], is_tested: bool = True) -> Sketch:
+        if len(sketch.own) >= most:
+            return sketch.keeping(name, TOO_MANY)
+        return viability.first(sketch, name, candidates) if is_tested else next(candidates)
+
     for constant in _constants(sketch) if freed >= Freed.CONSTANTS else ():
-        candidates = _with_ties(sketch, constant, hypers)
-        sketch = _first_viable(sketch, constant.parameter.name, candidates) if hypers else next(candidates)
+        sketch = widened(sketch, constant.parameter.name, _with_ties(sketch, constant, hypers), bool(hypers))
     for constant in _further_constants(sketch) if freed >= Freed.FURTHER_CONSTANTS else ():
-        name = constant.parameter.name
         others = {other: value for other, value in hypers.items() if other not in constant.values}
-        has_room = len(sketch.own) < most
-        candidates = _with_ties(sketch, constant, others)
-        sketch = _first_viable(sketch, name, candidates) if has_room else sketch.keeping(name, TOO_MANY)
+        sketch = widened(sketch, constant.parameter.name, _with_ties(sketch, constant, others))
     for name in hypers if freed is Freed.HYPERS else ():
         if name not in sketch.values:
             parameters = [Parameter(name, kind) for kind in (Range.SHARE, Range.COMPLEMENT)]
             ranges = [sketch.with_parameter(one, {name: one.symbol}) for one in parameters]
             if sketch.round.states_conditions:  # an error that may be as long as the step takes away the progress
                 ranges.append(replace(ranges[-1], slowed=sketch.slowed * parameters[-1].share))
-            sketch = _first_viable(sketch, name, ranges) if len(sketch.own) < most else sketch.keeping(name, TOO_MANY)
+            sketch = widened(sketch, name, iter(ranges))
     return sketch

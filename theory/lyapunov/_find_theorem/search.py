@@ -29,6 +29,7 @@ from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 DIVISORS = (1, 2, 4, 8)  # of the conjectured limit
 SHARE_OF_PROOF = 0.5  # of the time that is left; another sketch may need the rest
 CHECKED = "the independent checker accepted its certificate, in exact arithmetic"
+GAVE_UP = "gave up after"
 _log = logging.getLogger(__name__)
 
 
@@ -58,7 +59,7 @@ class Clock:
     @property
     def gave_up(self) -> str:
         """The reason, once the time is over."""
-        return f"the search gave up after {self._whole.seconds:g} s"
+        return f"the search {GAVE_UP} {self._whole.seconds:g} s"
 
     def report(self, what: str) -> None:
         """For the progress bar."""
@@ -96,7 +97,7 @@ def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Fi
     except NoProofAtPoint:
         raise
     except OutOfTime:
-        why = f"the search for a proof gave up after {seconds:.0f} s"
+        why = f"the search for a proof {GAVE_UP} {seconds:.0f} s"
     except NoProof as reason:
         why = str(reason)
     except (Refused, Unsupported) as reason:

@@ -1,8 +1,8 @@
 """The theorem with the most parameters that is proved in time.
 
-First come sketches with ever fewer parameters, until one has a theorem.  The last keeps all numbers but gamma, L, mu,
-the noise and n.  The time that is then left widens that theorem again: by a conjecture that had failed, now for
-shorter steps, or by a third parameter.
+First comes the plain theorem, which keeps all numbers but gamma, L, mu, the noise and n.  It is cheap, and no later
+failure takes it away.  Then come sketches with ever fewer parameters, until one has a theorem.  The time that is left
+widens that again: by a conjecture that had failed, now for shorter steps, or by one more parameter.
 
 For example, the conjecture ``gamma <= delta/tau`` may have no proof.  A theorem in delta at tau = 2 follows, and then
 perhaps one in both letters for ``gamma <= delta^2/tau``.
@@ -20,8 +20,16 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._find_theorem.parameters import MAX_OWN, TOO_MANY, Freed, freedoms, with_parameters
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, finding_for, with_floor
+from verify_rates.theory.lyapunov._find_theorem.parameters import (
+    MAX_OWN,
+    TOO_MANY,
+    Freed,
+    Viability,
+    freedoms,
+    numbers_of,
+    with_parameters,
+)
+from verify_rates.theory.lyapunov._find_theorem.search import GAVE_UP, Clock, Finding, decided, finding_for, with_floor
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
@@ -31,7 +39,8 @@ from verify_rates.theory.symbolic._scripts.script import Word
 
 MOST_AT_FIRST = 2  # parameters besides the step size, mu and n; each further one costs about ten times the time
 SHARE_OF_SKETCH = 0.8  # of the time that is left
-SHARE_IN_RESERVE = 0.6  # once less of the time is left, the plainest theorem is sought before all others
+SHARE_OF_PLAIN = 0.25  # of the time, for the first try at the plain theorem
+SHARE_IN_RESERVE = 0.6  # once less of the time is left, a theorem with one parameter is sought before all others
 _log = logging.getLogger(__name__)
 
 
@@ -65,10 +74,12 @@ class Attempts:
 
     first: Sketch
     tried: list[Sketch] = field(default_factory=list)
+    theorems: list[tuple[Sketch, Finding]] = field(default_factory=list)
     conjectures: list[Finding] = field(default_factory=list)
     failures: list[str] = field(default_factory=list)
     reasons: dict[str, str] = field(default_factory=dict)  # the latest failure with each parameter
     last_failure: str = "no time was left"
+    _viability: Viability = field(default_factory=Viability)
     _proved: tuple[Sketch, Freed] | None = None
 
     def _failed(self, sketch: Sketch, why: str) -> None:
@@ -77,6 +88,11 @@ class Attempts:
         self.reasons |= dict.fromkeys((one.name for one in sketch.own), why)
         self.reasons = {**sketch.kept, **self.reasons}
 
+    def _known(self, sketch: Sketch) -> Finding | None:
+        """The theorem of an earlier try."""
+        self.reasons = {**sketch.kept, **self.reasons}
+        return next((theorem for known, theorem in self.theorems if known == sketch), None)
+
     def _theorem(self, variant: Sketch, freed: Freed, most: int, clock: Clock) -> Finding | None:
         sketch = variant
         if self.failures and not clock.left:
@@ -84,9 +100,9 @@ class Attempts:
         try:
             clock.report("choosing the parameters")
             with time_limit(clock.left):
-                sketch = with_parameters(variant, freed, most)
+                sketch = with_parameters(variant, freed, most, self._viability)
             if sketch in self.tried:
-                return None
+                return self._known(sketch)
             self.tried.append(sketch)
             finding = finding_for(sketch, clock)
         except OutOfTime:
@@ -99,28 +115,42 @@ class Attempts:
             return None
         if finding.certificate:
             self._proved = variant, freed
+            self.theorems.append((sketch, finding))
             return finding
         self.conjectures.append(finding)
         self._failed(sketch, finding.why.partition("; ")[2])
         return None
 
-    def _plainest(self, clock: Clock) -> Finding | None:
-        """A theorem in which all further numbers stay."""
+    def _first_of_variants(self, freed: Freed, most: int, clock: Clock) -> Finding | None:
         for variant in _variants(self.first):
-            if theorem := self._theorem(variant, Freed.NOTHING, 0, clock.share_of_rest(SHARE_OF_SKETCH)):
+            if theorem := self._theorem(variant, freed, most, clock.share_of_rest(SHARE_OF_SKETCH)):
                 return theorem
         return None
 
+    def _early_plain(self, clock: Clock) -> Finding | None:
+        """Nothing if it is the only theorem to seek.  If its time is too short, it may be tried again."""
+        if not numbers_of(self.first):
+            return None
+        plain = self._first_of_variants(Freed.NOTHING, 0, clock.part(SHARE_OF_PLAIN))
+        if not plain and any(GAVE_UP in why for why in (*self.failures, *(one.why for one in self.conjectures))):
+            self.tried, self.conjectures, self.failures = [], [], []
+        return plain
+
     def best(self, clock: Clock) -> Finding:
-        """The first theorem, or else the first conjecture.  NoProof if there is neither."""
-        plainest = None
+        """The theorem with the most parameters, or else the widest conjecture.  NoProof if there is neither."""
+        plain = self._early_plain(clock)
+        narrow = None
         for variant, freed in itertools.product(_variants(self.first), freedoms(self.first)):
             if theorem := self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(SHARE_OF_SKETCH)):
                 return theorem
-            if not plainest and clock.left < SHARE_IN_RESERVE * clock.seconds:
-                plainest = self._plainest(clock)
-        if best := plainest or self._plainest(clock) or next(iter(self.conjectures), None):
-            return best
+            if not narrow and clock.left < SHARE_IN_RESERVE * clock.seconds:
+                plain = plain or self._first_of_variants(Freed.NOTHING, 0, clock)
+                narrow = self._first_of_variants(Freed.HYPERS, 1, clock)
+        narrow = narrow or self._first_of_variants(Freed.HYPERS, 1, clock)
+        if theorem := narrow or plain or self._first_of_variants(Freed.NOTHING, 0, clock):
+            return theorem
+        if self.conjectures:
+            return max(self.conjectures, key=lambda one: len(one.sketch.own))
         raise NoProof(self.failures[0])
 
     def conjecture_beyond(self, theorem: Finding) -> Finding | None:
@@ -137,11 +167,12 @@ class Attempts:
                     if shorter.certificate:
                         return shorter
         elif self._proved and TOO_MANY in finding.sketch.kept.values():
-            return self._theorem(*self._proved, MAX_OWN, clock)
+            return self._theorem(*self._proved, min(len(finding.sketch.own) + 1, MAX_OWN), clock)
         return None
 
     def kept(self, finding: Finding) -> dict[str, str]:
-        """Why each of the numbers that were tried as parameters has stayed."""
+        """Why each of the numbers that could be parameters has stayed."""
         sketch = finding.sketch
         letters = {*sketch.values, *(one.name for one in sketch.own)}
-        return {name: why for name, why in {**sketch.kept, **self.reasons}.items() if name not in letters}
+        reasons = dict.fromkeys(numbers_of(self.first), TOO_MANY) | {**sketch.kept, **self.reasons}
+        return {name: why for name, why in reasons.items() if name not in letters}

@@ -116,7 +116,7 @@ class RateStatement:
 def with_values(question: Question, values: Mapping[str, object]) -> Question:
     """The question with these values of hyper-parameters and of the problem's constants."""
     hyper = {name: value for name, value in values.items() if name in question.hyper._fields}
-    assumed = {name: value for name, value in values.items() if name not in hyper}
+    assumed = {name: value for name, value in values.items() if name not in (*hyper, STEP_SIZE)}
     if downlink := question.setting.downlink:
         of_server = {field: assumed.pop(name) for name, field in OF_THE_DOWNLINK.items() if name in assumed}
         assumed["downlink"] = downlink._replace(**cast("dict[str, Fraction]", of_server))

@@ -46,7 +46,7 @@ def _limit(statement: RateStatement, shares: Shares) -> Fraction:
 
 
 def _round_at(statement: RateStatement, shares: Shares, gamma: Fraction) -> ScriptedRound:
-    values = _values(statement, shares)
+    values = _values(statement, shares) | {STEP_SIZE: gamma}
     fields: dict[str, object] = {
         name: tuple(scalar_of(end, values) for end in value) if isinstance(value, tuple) else scalar_of(value, values)
         for name, value in statement.values.items()

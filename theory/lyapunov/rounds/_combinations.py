@@ -130,11 +130,6 @@ FEATURES = (
     ),
     Feature("a measure of your own", {SCHEDULE: "it bounds the distance, the gap or the gradient"}, _has_own_measure),
     Feature(
-        "a method without a step size gamma",
-        {LETTERS: "its region is a limit of gamma"},
-        lambda question, _: "gamma" not in question.hyper._fields,
-    ),
-    Feature(
         "graphs that change",
         dict.fromkeys((SCHEDULE, LONG, EVERY_TAU), ALL_ROUNDS_ALIKE),
         lambda question, _: question.setting.consensus,
