@@ -2,7 +2,7 @@
 
     python benchmarks/formulas.py [NAME ...] [--seconds 60] [--debug]
 
-Without a name, it asks about all methods of tests/support/published.py, which takes a quarter of an hour.
+Without a name, it asks about the first twenty methods of tests/support/published.py.  That takes ten CPU minutes.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pathlib import Path
 import verify_rates as vr
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "tests" / "support"))
-from published import ASKED, Asked
+from published import ASKED, TWENTY, Asked
 
 
 def answer(asked: Asked, seconds: float) -> tuple[str, str]:
@@ -42,7 +42,7 @@ def main() -> None:
     if given.debug:
         logging.basicConfig(format="%(relativeCreated)7d ms  %(message)s")
         logging.getLogger("verify_rates.theory.lyapunov").setLevel(logging.DEBUG)
-    names = given.names or list(ASKED)
+    names = given.names or list(TWENTY)
     proved = []
     for name in names:
         asked, began = ASKED[name], time.process_time()

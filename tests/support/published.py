@@ -263,6 +263,120 @@ def robust_momentum(s, w, h, t):
     return Estimates(x=s.x - h.gamma * vr.robust_mean(w, v, h.kappa), v=v)
 
 
+class BothLinks(NamedTuple):
+    x: vr.Shared
+    g: vr.Shared
+    v: vr.PerWorker
+
+
+@published(BothLinks)
+def ef21_bc(s, w, h, t):
+    """Fatkhullin et al. 2021."""
+    new = vr.grad(w, s.x)
+    v = new if t == 0 else s.v + vr.compress(w, new - s.v, "uplink")
+    g = vr.mean(w, v) if t == 0 else s.g + vr.compress(w, vr.mean(w, v) - s.g, "downlink")
+    return BothLinks(x=s.x - h.gamma * g, g=g, v=v)
+
+
+class TwoMemories(NamedTuple):
+    x: vr.Shared
+    m: vr.PerWorker
+    v: vr.PerWorker
+
+
+@published(TwoMemories, eta=0.1)
+def econtrol(s, w, h, t):
+    """Gao, Islamov and Stich 2024; m is the error."""
+    g = vr.grad(w, s.x)
+    known = g if t == 0 else s.v
+    v = known + vr.compress(w, h.eta * s.m + g - known)
+    return TwoMemories(x=s.x - h.gamma * vr.mean(w, v), m=s.m + g - v, v=v)
+
+
+class Partial(NamedTuple):
+    x: vr.Shared
+    z: vr.Shared
+    m: vr.PerWorker
+    v: vr.PerWorker
+
+
+@published(Partial, ("x", "z"), p=0.5, a=1 / 6, b=1 / 3)
+def dasha_pp(s, w, h, t):
+    """Tyurin and Richtarik 2023; m is their h."""
+    m = v = vr.grad(w, s.x)
+    if t > 0:
+        old = vr.grad(w, s.z)
+        change = m - old - h.b * (s.m - old)
+        v = s.v + vr.sample(w, vr.compress(w, change - h.a * (s.v - s.m)), h.p) / h.p
+        m = s.m + vr.sample(w, change, h.p) / h.p
+    return Partial(x=s.x - h.gamma * vr.mean(w, v), z=s.x, m=m, v=v)
+
+
+@published(Local, ("x", "y"), H=4, lam=1.0)
+def local_fedprox(s, w, h, t):
+    """Li et al. 2020, with steps of SGD on the local problem."""
+    x, y = s.x - h.gamma * (vr.grad(w, s.x) + h.lam * (s.x - vr.spread(w, s.y))), s.y
+    if (t + 1) % h.H == 0:
+        y = vr.mean(w, x)  # over the sampled workers
+        x = vr.spread(w, y)
+    return Local(x=x, y=y)
+
+
+@published(Averaged, ("x", "z"), p=0.1)
+def l_svrg(s, w, h, t):
+    """Kovalev, Horvath and Richtarik 2020."""
+    new, old = vr.grad_pair(w, s.x, s.z)
+    x = s.x - h.gamma * vr.mean(w, new - old + vr.full_grad(w, s.z))
+    return Averaged(x=x, z=s.x if vr.chance(w, h.p) else s.z)
+
+
+class ServerMomentum(NamedTuple):
+    x: vr.PerWorker
+    y: vr.Shared
+    m: vr.Shared
+
+
+class Mime(NamedTuple):
+    eta: float
+    H: int = 4
+    beta: float = 0.9
+
+
+@vr.method(state=ServerMomentum, hyper=Mime, start=("x", "y"))
+def mime_lite(s, w, h, t):
+    """Karimireddy et al. 2021, with momentum."""
+    x, y, m = s.x - h.eta * ((1 - h.beta) * vr.grad(w, s.x) + h.beta * vr.spread(w, s.m)), s.y, s.m
+    if (t + 1) % h.H == 0:
+        m = h.beta * m + (1 - h.beta) * vr.mean(w, vr.full_grad(w, vr.spread(w, y)))
+        y = vr.mean(w, x)
+        x = vr.spread(w, y)
+    return ServerMomentum(x=x, y=y, m=m)
+
+
+def _ahead(s, w, h, eta, theta, is_first=False):
+    """No published method: EF21 with momentum, whose server steps along v + theta c."""
+    g = vr.grad(w, s.x)
+    m = g if is_first else (1 - eta) * s.m + eta * g
+    c = 0 * g if is_first else vr.compress(w, m - s.v)
+    v = g if is_first else s.v + c
+    return TwoMemories(x=s.x - h.gamma * vr.mean(w, v + theta * c), m=m, v=v)
+
+
+@published(TwoMemories, eta=0.25, theta=0.5)
+def ef21_ahead(s, w, h, t):
+    return _ahead(s, w, h, h.eta, h.theta)
+
+
+@published(TwoMemories)
+def ef21_ahead_fixed(s, w, h, t):
+    return _ahead(s, w, h, 0.25, 0.5)
+
+
+@published(TwoMemories, eta=0.25, theta=0.5)
+def ef21_ahead_warm(s, w, h, t):
+    return _ahead(s, w, h, h.eta, h.theta, t == 0)
+
+
 STRONG = {"mu": 0.1, "zeta2_star": 1}
 SMOOTH = {"functions": "smooth"}
 NOISY = SMOOTH | {"sigma2": 1}
@@ -292,4 +406,18 @@ TWENTY = {
     "schedule_free_sgd": Asked(schedule_free_sgd, {"gamma": 0.25}, {"functions": "smooth_convex", "sigma2": 1}),
     "robust_momentum": Asked(robust_momentum, {"gamma": 0.01}, UNLIKE),
 }
-ASKED = TWENTY
+COMPRESSED = UNLIKE | {"delta": 0.5, "workers": 4}
+FURTHER = {
+    "ef21_bc": Asked(ef21_bc, {"gamma": 0.01}, SMOOTH | {"compressor": "uplink: delta=0.25 + downlink: delta=0.5"}),
+    "econtrol": Asked(econtrol, {"gamma": 0.005}, STRONG | {"sigma2": 1, "delta": 0.25}),
+    "dasha_pp": Asked(dasha_pp, {"gamma": 0.05}, SMOOTH | {"omega": 1}),
+    "choco_sgd": Asked("choco_sgd", {"gamma": 0.005, "eta": 0.1}, UNLIKE | {"delta": 0.5, "mixing": 0.5}),
+    "nids": Asked("nids", {"gamma": 0.1}, STRONG | {"sigma2": 1, "mixing": 0.5}),
+    "local_fedprox": Asked(local_fedprox, {"gamma": 0.02}, UNLIKE | {"sampled": 4}),
+    "l_svrg": Asked(l_svrg, {"gamma": "1/6"}, {"mu": 0.1, "sigma2": 1, "workers": 1}),
+    "mime_lite": Asked(mime_lite, {"eta": 0.005}, UNLIKE),
+    "ef21_ahead": Asked(ef21_ahead, {"gamma": 0.02}, COMPRESSED),
+    "ef21_ahead_fixed": Asked(ef21_ahead_fixed, {"gamma": 0.02}, COMPRESSED),
+    "ef21_ahead_warm": Asked(ef21_ahead_warm, {"gamma": 0.02}, COMPRESSED),
+}
+ASKED = TWENTY | FURTHER
