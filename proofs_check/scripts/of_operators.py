@@ -194,3 +194,23 @@ def adam(p: Proof) -> None:
     corrected = at_the_mean.subs({t: a**2 / v, R: v / a})
     slack = sp.Rational(known.CORRECTED_BEND) * z - corrected
     p.implied("corrected, take t = a^2/(a^2 + z^2)", slack, squares=[(z / (2 * v), a - z)])
+
+
+@proof("operators.adam_in_the_long_run", "the correction costs at most |k| (|z|/2 + |a - m|), and the u^2 telescope")
+def adam_in_the_long_run(p: Proof) -> None:
+    p.assume("the correction multiplies the quotient by at least s, where 1 - s^2 = c^2 <= k^2 and c a <= s z")
+    a, z, c, s = sp.symbols("a z c s", positive=True)
+    bend = sp.Rational(known.CORRECTED_BEND)
+    parts = c / (1 + s) * (s * z - c * a) + c * z * (1 - s) / (2 * (1 + s))
+    p.zero("(1 - s) a <= c z/2", sp.cancel((1 + s) * (bend * c * z - (1 - s) * a - parts)), (c, 1 - s**2))
+    p.zero("1 - s <= c^2 <= c", c**2 - (1 - s) - s * (1 - s), (c, 1 - s**2))
+    m, g, beta, theta, x, rest = sp.symbols("m g beta theta x rest", positive=True)
+    excess = beta * m**2 + (1 - beta) * g**2 - (beta * m + (1 - beta) * g) ** 2
+    p.zero("the square of a mean is at most the mean of the squares", excess - beta * (1 - beta) * (m - g) ** 2)
+    p.assume(
+        "log(x) <= x - 1, so the (1 - theta) g^2/y of T steps add up to at most log(y_T/y_0) + T (1 - theta)/theta"
+    )
+    C, M = (1 - beta) / (theta - beta), (1 - beta) / (1 - theta)
+    p.zero("the mean square is C", (1 - beta) / (1 - beta / theta) / theta - C)
+    p.zero("a large root costs M", C / (C - 1) - M)
+    p.implied("(1 + x)^2 <= C + M x^2", 1 + rest + (1 + 1 / rest) * x**2 - (1 + x) ** 2, squares=[(1 / rest, x - rest)])

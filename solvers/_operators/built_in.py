@@ -16,7 +16,7 @@ from verify_rates.solvers._operators.declared import OPERATORS as OPERATORS
 from verify_rates.solvers._operators.declared import BuiltIn, Inequalities, Scaled
 from verify_rates.solvers._operators.declared import ThroughOperate as ThroughOperate
 from verify_rates.solvers._operators.declared import on_arrays as on_arrays
-from verify_rates.solvers._operators.inequalities import Number, Symbol, Use
+from verify_rates.solvers._operators.inequalities import Inequality, Number, Symbol, Use
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
 
@@ -498,8 +498,8 @@ class AdamQuotient(BuiltIn):
         return Sign(d=self.d), a.v
 
     def each(self, a: Use) -> Inequalities:
-        m, u, (mean, z), d = a.v, a.u, a.more, self.dimension
-        of_lag, of_z, *of_both = a.hidden
+        m, u, (mean, z, *_), d = a.v, a.u, a.more, self.dimension
+        of_lag, of_z, *of_both = a.hidden[:4]
         yield d * self.most**2 - u @ u
         yield u @ m
         yield d - of_lag @ of_lag
@@ -509,7 +509,11 @@ class AdamQuotient(BuiltIn):
             p, q = of_both
             yield d - p @ p - q @ q
             for t in TANGENTS:
-                yield m @ (u - (2 * t - t * t) * a.best) + t * t * (p @ (mean - m) + q @ z + d * self.eps)
+                yield self._gain(a) - (2 * t - t * t) * (m @ a.best) + t * t * (p @ (mean - m) + q @ z + d * self.eps)
+
+    def _gain(self, a: Use) -> Inequality:
+        """What lies above the tangents."""
+        return a.v @ a.u
 
 
 @dataclass(frozen=True)
@@ -525,3 +529,44 @@ class CorrectedQuotient(AdamQuotient):
 
     def root(self, a: ndarray, z: ndarray) -> ndarray:
         return np.where(a == 0, np.inf, _over(np, a * a + z * z, abs(a)))
+
+
+@dataclass(frozen=True)
+class FadingQuotient(CorrectedQuotient):
+    """The same in a step with ``theta^t <= k^2``, where k is one more argument.
+
+    In each entry, the correction takes at most ``|k| (|z|/2 + |a - m|)`` from ``u m``.
+    """
+
+    name = "fading_quotient"
+    hidden = 6
+
+    def root(self, a: ndarray, z: ndarray, *clock: ndarray) -> ndarray:
+        share = np.sqrt(np.maximum(0, 1 - clock[0] ** 2))
+        return np.minimum(super().root(a, z), np.where(share > 0, _over(np, np.hypot(a, z), share), np.inf))
+
+    def witnesses(self, v: ndarray, *more: ndarray) -> tuple[ndarray, ...]:
+        a, z, k = more
+        return *super().witnesses(v, a, z), abs(k) * np.sign(a - v), abs(k) * np.sign(z)
+
+    def each(self, a: Use) -> Inequalities:
+        yield from super().each(a)
+        for early in a.hidden[4:]:
+            yield a.more[2] @ a.more[2] - early @ early
+
+    def _gain(self, a: Use) -> Inequality:
+        (mean, z, _), (of_lag, of_z) = a.more, a.hidden[4:]
+        return a.v @ a.u + of_lag @ (mean - a.v) + self.bend * (of_z @ z)
+
+
+@dataclass(frozen=True)
+class Ones(BuiltIn):
+    """1 in every entry, whatever the argument."""
+
+    name = "ones"
+
+    def apply(self, v: ndarray, *more: ndarray) -> ndarray:
+        return np.ones_like(v)
+
+    def each(self, a: Use) -> Inequalities:
+        yield self.dimension - a.u @ a.u

@@ -6,8 +6,8 @@ from verify_rates.solvers.words import PerWorker, clip, divide, grad, mean, spre
 
 NO_RATE = {
     "mt_dao": (
-        "it needs an inequality for squares that are averaged over the workers, and one for clipping before "
-        "Adam; mt_dao_sgdm has a rate"
+        "no inequality says that clipping keeps the signs that Adam sees, so even one worker gets only a trivial "
+        "bound; squares that are averaged over the workers have no inequality either; mt_dao_sgdm has a rate"
     ),
 }
 

@@ -109,6 +109,7 @@ def test_every_proof_of_an_operator_holds():
         ("orthogonalise", "BEND", "0.999"),
         ("adam", "BEND", "0.999"),
         ("adam", "CORRECTED_BEND", "0.999"),
+        ("adam_in_the_long_run", "CORRECTED_BEND", "0.999"),
     ],
 )
 def test_a_constant_that_is_slightly_too_good_breaks_its_proof(monkeypatch, name, constant, factor):

@@ -11,6 +11,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.proofs_check.rates import certificate_of, confirm_rate
+from verify_rates.solvers._operators.built_in import AdamQuotient
 from verify_rates.solvers.method import Method
 
 ONE = {"n": 1, "sigma2": 1}
@@ -70,9 +71,9 @@ def case(name, *values, marks=()):
         case("local clip", steps.local_clip, {"gamma": 1e-3, "H": 4}, APART, 354, 0.604, 0.173),
         case("dp fedavg", steps.dp_fedavg, PRIVATE, APART | {"G2": 100, "d": 1}, 72.5, 0.497, 0.114),
         case("adam", "adam", SMALL | {"theta": 0.95, "corrected": 0}, ONE | {"d": 1}, 1061, 0.874, 0.105),
-        case("adam 0.999", "adam", SMALL | {"corrected": 0}, ONE | {"d": 1}, 2633, 5.74, 0.019),
-        case("corrected adam", "adam", SMALL | {"theta": 0.95}, ONE | {"d": 1}, 1063, 1.071, 0.105),
-        case("diloco", "diloco", {"gamma": 1e-3, "H": 4}, ALIKE | {"d": 1}, 53.0, 1.146, 0.115, marks=SLOW),
+        case("adam 0.999", "adam", SMALL | {"corrected": 0}, ONE | {"d": 1}, 2504, 0.984, 0.019),
+        case("corrected adam", "adam", SMALL | {"theta": 0.95}, ONE | {"d": 1}, 1383, 0.903, 0.105),
+        case("diloco", "diloco", {"gamma": 1e-3, "H": 4}, ALIKE | {"d": 1}, 61.8, 1.012, 0.115, marks=SLOW),
         case(
             "diloco, uncorrected",
             steps.diloco,
@@ -83,7 +84,7 @@ def case(name, *values, marks=()):
             0.115,
             marks=SLOW,
         ),
-        case("acco", "acco_adam", SMALL, ALIKE | {"d": 1}, 1267, 0.275, 0.010),
+        case("acco", "acco_adam", SMALL, ALIKE | {"d": 1}, 1533, 0.232, 0.010),
         case("acco, uncorrected", steps.acco, {"gamma": 1e-3}, ALIKE | {"d": 1}, 1274, 0.225, 0.010),
         case("fedadam", "fedadam", FEDADAM, APART | {"d": 1, "G2": 100}, 1253, 0.230, 0.008),
         case("preconditioned", scaled, {"gamma": 1e-3, "c": 0.1}, ONE, 10989, 2.027, 2.025),
@@ -195,7 +196,7 @@ def test_a_norm_that_no_word_has_is_refused(method, norm):
 def test_a_trivial_bound_gets_a_warning():
     of_demo = rate("demo_sign", SMALL, d=4, G2=9, delta=0.5, **ALIKE)
     assert "the bound 6 that G2 gives" in of_demo.warning == of_demo.to_dict()["warning"]
-    assert "never moves" in dict(rate("adam", SMALL, d=1, **ONE).facts())["warning"]
+    assert "never moves" in dict(rate("adam", SMALL, d=1, rounds=1000, **ONE).facts())["warning"]
     assert not rate(steps.signum, SMALL, d=1, **ONE).warning
 
 
@@ -407,17 +408,21 @@ def test_adam_without_eps_says_what_it_makes_of_a_zero_gradient():
         case("plain", plain, 0.874),
         case("eps inside", lambda w, m, v, a, b: vr.divide(w, m, vr.sqrt(w, v + 1e-16)), 0.874),
         case("scaled twice", lambda w, m, v, a, b: vr.divide(w, 3 * m, 3 * vr.sqrt(w, v) + 1e-8), 0.874),
-        case("PyTorch", lambda w, m, v, a, b: vr.divide(w, m, vr.sqrt(w, v) / b**0.5 + 1e-8) / a, 1.071),
-        case("Kingma and Ba", lambda w, m, v, a, b: np.sqrt(b) / a * plain(w, m, v, a, b), 1.071),
+        case("PyTorch", lambda w, m, v, a, b: vr.divide(w, m, vr.sqrt(w, v) / b**0.5 + 1e-8) / a, 0.903),
+        case("Kingma and Ba", lambda w, m, v, a, b: np.sqrt(b) / a * plain(w, m, v, a, b), 0.903),
     ],
 )
 def test_adam_is_recognised_in_its_usual_forms(direction, floor):
     assert rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE).floor == pytest.approx(floor, rel=1e-3)
 
 
+def quotient_in(answer):
+    return next(one for one, _ in answer.proof.program.round.operators if isinstance(one, AdamQuotient))
+
+
 def test_an_eps_inside_the_correction_counts_as_in_the_first_step():
     def eps_of(direction):
-        quotient, _ = rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE).proof.program.round.operators[1]
+        quotient = quotient_in(rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE))
         return float(quotient.eps)
 
     assert eps_of(lambda w, m, v, a, b: vr.divide(w, m / a, vr.sqrt(w, v / b) + 1)) == 1
@@ -460,7 +465,7 @@ def test_weight_decay_is_refused_since_it_leaves_any_gradient():
 @pytest.mark.slow
 def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, corrected):
     hyper = {"gamma": 1e-3, "beta": beta, "theta": theta, "corrected": corrected, "eps": 1e-3}
-    quotient, _ = rate("adam", hyper, d=1, **ONE).proof.program.round.operators[1]
+    quotient = quotient_in(rate("adam", hyper, d=1, **ONE))
     rng = np.random.default_rng(0)
     m, v, a, z = np.zeros((4, 2000))
     growth = np.append(rng.uniform(0.7, 1.3, 1999), theta / beta if beta else 9)  # the last reaches the largest step
@@ -480,9 +485,9 @@ def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, correcte
 @SLOW
 @pytest.mark.parametrize(
     ("gamma", "beta", "corrected", "floor"),
-    [(1e-5, 0.999, 0, 0.197), (1e-7, 0.9999, 0, 0.105), (1e-7, 0.9999, 1, 0.514)],
+    [(1e-5, 0.999, 0, 0.197), (1e-7, 0.9999, 0, 0.105), (1e-7, 0.9999, 1, 0.108)],
 )
-def test_the_floor_of_adam_falls_as_its_memories_grow_unless_it_is_corrected(gamma, beta, corrected, floor):
+def test_the_floor_of_adam_falls_as_its_memories_grow(gamma, beta, corrected, floor):
     hyper = {"gamma": gamma, "beta": beta, "theta": beta, "corrected": corrected}
     answer = rate("adam", hyper, d=1, rounds=None, **ONE)
     assert answer.floor == pytest.approx(floor, rel=0.02)

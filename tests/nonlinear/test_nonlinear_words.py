@@ -28,6 +28,8 @@ BUILT_IN = [
     (ours.RunningSpread(0.9), 2),
     (ours.AdamQuotient(0.1, 1.17), 3),
     (ours.CorrectedQuotient(1e-8, 1), 3),
+    (ours.FadingQuotient(1e-8, 1), 4),
+    (ours.Ones(), 1),
 ]
 
 

@@ -120,7 +120,8 @@ class Job:
     one_matrix: bool = False
     item_by_item: bool = False  # also for a long queue, and for many outcomes
     step_by_step: bool = False  # also where the way of long rounds is quicker
-    as_claimed: bool = False  # D must be the usual one
+    as_claimed: bool = False  # D must be the usual one, and a large offset is of no use
+    long_run: bool = False  # with the facts about Adam that cost a large offset
     copies: tuple[str, ...] = ()  # of the model, which start at 0
 
     def question(self, hyper: Hyper) -> tuple[Question, Take]:
@@ -152,7 +153,7 @@ class Job:
     def _round(self, question: Question) -> ScriptedRound:
         form = (question, self.ahead or 0, self.one_matrix, self.item_by_item)
         if self.as_claimed or not question.setting.minimiser:
-            return ScriptedRound(*form, copies=self.copies)
+            return ScriptedRound(*form, copies=self.copies, long_run=self.long_run)
         centred = CentredRound(*form, copies=self.copies, pays_heterogeneity=bool(self.goal.rounds or self.goal.target))
         corrects_gossip = Word.GOSSIP in centred.words and not question.setting.consensus and centred.is_thorough
         return replace(centred, one_matrix=True) if corrects_gossip else centred
@@ -178,6 +179,8 @@ class Job:
             yield replace(self, item_by_item=True)
         if not (scripted.one_matrix or scripted.setting.consensus) and Word.GOSSIP in scripted.words:
             yield replace(self, one_matrix=True)
+        if scripted.gains_in_the_long_run:
+            yield replace(self, long_run=True)
         if self.ahead is None and scripted.period + scripted.tau <= SHORT_ROUND:
             yield replace(self, ahead=1)
         setting = self.asked.setting
@@ -192,6 +195,9 @@ class Job:
             answer = rate_of(bounds, hyper, proofs)
             if answer.status is not Status.NO_BOUND or bounds.quadratics.drift_apart:
                 break
+        if answer.ok and not self.as_claimed and bounds.round.gains_in_the_long_run:
+            lasting = replace(job, long_run=True).bounds(hyper)
+            return min(answer, rate_of(lasting, hyper, lasting.candidates()), key=self._cost)
         return answer
 
     def _is_numerical(self, hyper: Hyper) -> bool:

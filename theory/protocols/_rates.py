@@ -5,7 +5,9 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 
-from verify_rates.theory.lyapunov.rate import rate
+from verify_rates.solvers.method import get_method
+from verify_rates.theory.lyapunov._job import Job, checked_goal, checked_question
+from verify_rates.theory.lyapunov.rounds.round_question import with_smooth_samples
 from verify_rates.theory.protocols.evidence import Found
 
 ROUNDS = 10**6  # at which the search makes the bound least
@@ -18,8 +20,10 @@ def rate_within(
 
     The value is the share of that bound which a Lyapunov function proves.  A larger one than 1 refutes nothing.
     """
-    problem |= {"functions": "smooth", "sigma2": 1, "measure": measure, "take": "mean", "rounds": ROUNDS}
-    answer = rate(method, dict(hyper), **problem)  # type: ignore[arg-type]
+    problem |= {"functions": "smooth", "sigma2": 1}
+    question, take = checked_question(get_method(method), dict(hyper), problem, measure, "mean")
+    job = Job(with_smooth_samples(question), take, None, checked_goal(ROUNDS, None), as_claimed=True)
+    answer = job.answer(dict(hyper))
     if not answer.ok:
         return Found(0.0, math.inf, 1.0, message=answer.why)
     share = max(answer.constant / start, answer.offset / start, answer.floor / floor)

@@ -14,6 +14,8 @@ An operator gives u for the argument v; r is the smaller side of v as a matrix, 
     running_spread theta        sqrt(theta v^2 + theta (1 - theta) y^2), entry by entry
     adam_quotient eps most      entries with the signs of v, from min(1, |v|/(sqrt(a^2 + z^2) + eps)) up to most
     corrected_quotient eps most     the same with (a^2 + z^2)/|a| in the place of the root
+    fading_quotient eps most        the same with the lesser of that and sqrt((a^2 + z^2)/(1 - k^2))
+    ones                        1 in every entry
 """
 
 from __future__ import annotations
@@ -206,27 +208,29 @@ def _running_spread(_: Callable[[], int], theta: Fraction) -> Known:
     return Known(each, arguments=2)
 
 
-def _quotient(d: int, eps: Fraction, most: Fraction, is_corrected: bool) -> Known:
+def _quotient(d: int, eps: Fraction, most: Fraction, is_corrected: bool, fades: bool = False) -> Known:
     _need(eps >= 0 and most >= 1, "a quotient needs eps >= 0 and most >= 1")
 
     def each(a: Slots) -> list[Inequality]:
-        m, mean, z = a.arguments
-        of_lag, of_z, *of_both = a.hidden
+        m, mean, z = a.arguments[:3]
+        of_lag, of_z, *of_both = a.hidden[:4]
+        early = a.hidden[4:]  # |k| times the signs of the lag and of z
         lag = less(mean, m)
         bend = CORRECTED_BEND if is_corrected else BEND
         aligned: Inequality = (0, [(1, m, a.u)])
         inequalities = [_at_most(d * most**2, a.u), aligned, _at_most(d, of_lag), _at_most(d, of_z)]
         inequalities.append((d * eps, [(1, m, less(a.u, a.best)), (bend, of_z, z), (1, of_lag, lag)]))
-        if is_corrected:
+        if not of_both:
             return inequalities
         inequalities.append(_at_most(d, *of_both))
         for t in TANGENTS:
             errors: list[Term] = [(t * t, of_both[0], lag), (t * t, of_both[1], z)]
+            errors += zip((1, bend), early, (lag, z), strict=False)
             inequalities.append((t * t * d * eps, [(1, m, a.u), (t * t - 2 * t, m, a.best), *errors]))
-        return inequalities
+        return inequalities + [(0, [(1, a.arguments[3], a.arguments[3]), (-1, v, v)]) for v in early]
 
-    hidden = 2 if is_corrected else 4
-    return Known(each, arguments=3, hidden=hidden, compared=lambda a: (("sign",), a.v), ball=(("max", 0), most))
+    hidden = 6 if fades else 2 if is_corrected else 4
+    return Known(each, arguments=3 + fades, hidden=hidden, compared=lambda a: (("sign",), a.v), ball=(("max", 0), most))
 
 
 # Each gets a function that gives the dimension, and then the operator's numbers.
@@ -245,6 +249,8 @@ BUILT_IN: dict[str, Callable[..., Known]] = {
     "running_spread": _running_spread,
     "adam_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=False),
     "corrected_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=True),
+    "fading_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=True, fades=True),
+    "ones": lambda d: Known(lambda a: [_at_most(d(), a.u)]),
 }
 
 

@@ -192,7 +192,7 @@ class Laws:
             if now and now.theta != law.theta:
                 refuse(RUNNING_MEAN)
             self._check_constant(field, t, getattr(after, field).constant)
-            if (now is not None) != self._takes(field)[t % self.period] and self._is_corrected:
+            if (now is not None) != self._takes(field)[t % self.period] and self.is_corrected:
                 refuse("with a bias correction, all rounds must take their squares alike")
             for name in (name for of, name in self.divided if of == field):
                 is_kept = getattr(after, name).key == getattr(before, name).key
@@ -207,7 +207,7 @@ class Laws:
             refuse("a number may be added to the stored squares in the first round only")
 
     @cached_property
-    def _is_corrected(self) -> bool:
+    def is_corrected(self) -> bool:
         """Whether any step has a bias correction."""
         program = self.method.program
         paths = (path for t in clock_of(program, self.hyper).times for path in program.outlines(self.hyper, t))

@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import math
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from fractions import Fraction
+from functools import cached_property
 from typing import Annotated, NamedTuple
 
-from verify_rates.solvers._operators.built_in import AdamQuotient, CorrectedQuotient, RunningSpread, root_above
+from verify_rates.solvers._operators.built_in import (
+    AdamQuotient,
+    CorrectedQuotient,
+    FadingQuotient,
+    Ones,
+    RunningSpread,
+    root_above,
+)
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.traced.graph import Hyper, Path, State
 from verify_rates.solvers.traced.program import Program
-from verify_rates.solvers.words import World
+from verify_rates.solvers.words import Kind, World
 from verify_rates.theory.lyapunov._adam.corrections import (
     HALF,
     USUAL,
@@ -23,6 +32,7 @@ from verify_rates.theory.lyapunov._adam.corrections import (
     uncorrected,
 )
 from verify_rates.theory.lyapunov._adam.laws import SAME_GRADIENT, Laws, Momentum, Numerator, made_of_squares
+from verify_rates.theory.lyapunov._adam.long_run import LEAST_EPS, Reserve, clock_after_a_square
 from verify_rates.theory.lyapunov._adam.squares import Root, Squares
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 
@@ -34,16 +44,26 @@ def _halves_of(field: str) -> tuple[str, str]:
     return f"{field}_running_mean", f"{field}_running_spread"
 
 
+def _clock_of(field: str) -> str:
+    return f"{field}_time_gone"
+
+
+def _reserve_of(field: str) -> str:
+    return f"{field}_reserve_spent"
+
+
 class _StepOfMoments:
     """One step in a world."""
 
-    def __init__(self, laws: Laws, w: World, s: Mapping[str, Vec], t: int) -> None:
+    def __init__(self, laws: Laws, reserves: Mapping[str, Reserve], w: World, s: Mapping[str, Vec], t: int) -> None:
         self.laws = laws
+        self.reserves = reserves
         self.w = w
         self.s = s
         self.t = t
         self.before = laws.method.state(*map(s.get, laws.method.kinds))
         self._spreads: dict[object, Vec] = {}
+        self._to_pay: dict[object, tuple[Vec, Vec]] = {}  # a quotient and its lag, by the same keys
 
     def fields(self) -> dict[str, Vec]:
         """After the step."""
@@ -51,8 +71,30 @@ class _StepOfMoments:
         self.laws.check(self.t, self.before, after)
         fields = after._asdict()
         for field in self.laws.fields:
-            fields.update(zip(_halves_of(field), self._halves(fields.pop(field)), strict=True))
+            squares = fields.pop(field)
+            fields.update(zip(_halves_of(field), self._halves(squares), strict=True))
+            fields.update(self._of_the_long_run(squares))
         return dict(fields)
+
+    @cached_property
+    def _ones(self) -> Vec:
+        return Ones()(self.w, Vec())
+
+    def _clock(self, squares: Squares) -> Vec:
+        """k, once these squares are taken."""
+        return clock_after_a_square(self._ones - self.s[_clock_of(squares.field)], squares.kept)
+
+    def _of_the_long_run(self, squares: Squares) -> dict[str, Vec]:
+        """The clock and the reserve, as far as the state has them."""
+        clock, reserve = _clock_of(squares.field), _reserve_of(squares.field)
+        fields = {name: self.s[name] for name in (clock, reserve) if name in self.s}
+        if squares.g and clock in fields:
+            fields[clock] = self._ones - self._clock(squares)
+        if squares.g and reserve in fields:
+            u, lag = self._to_pay.get((squares.field, squares.g.key), (Vec(), Vec()))
+            left = self.reserves[squares.field].after_paying(self.w, self._ones - fields[reserve], u, lag)
+            fields[reserve] = self._ones - left
+        return fields
 
     def _halves(self, squares: Squares) -> tuple[Vec, Vec]:
         """The running mean and the running standard deviation."""
@@ -77,10 +119,26 @@ class _StepOfMoments:
             refuse(SAME_GRADIENT)
         most = root_above(max(ONE, _largest_square(numerator, momentum, theta, squares) / gain**2), MOST_DIGITS)
         quotient = AdamQuotient(root.eps + self._root_of_constant(squares), most)
+        a, z = self._halves(squares)
+        clock = []
         if correction.of_quotient:
             self._check_correction(correction, numerator, momentum, squares)
-            quotient = CorrectedQuotient(self._corrected_eps(root, correction, theta), most)
-        return quotient(self.w, m / gain, *self._halves(squares)) * (gain / root.scale)
+            if _clock_of(squares.field) in self.s:
+                clock.append(self._clock(squares) if m.shared else self.w.spread(self._clock(squares)))
+            quotient = (FadingQuotient if clock else CorrectedQuotient)(
+                self._corrected_eps(root, correction, theta), most
+            )
+        u = quotient(self.w, m / gain, a, z, *clock)
+        if squares.g and self._reserve_pays(numerator, momentum, root, correction):
+            self._to_pay[squares.field, squares.g.key] = u, a - m / gain
+        return u * (gain / root.scale)
+
+    def _reserve_pays(self, numerator: Numerator, momentum: Momentum, root: Root, correction: Correction) -> bool:
+        """It knows one momentum, and needs an eps in every step."""
+        reserve = self.reserves.get(root.squares.field)
+        least_eps = root.eps * math.prod((1 - factor.base) ** power for factor, power in correction.of_eps.items())
+        is_known = reserve is not None and reserve.momentum == numerator.name
+        return is_known and _is_newest(numerator, momentum) and least_eps >= LEAST_EPS
 
     def _root_of_constant(self, squares: Squares) -> Fraction:
         """Numbers under the root count as a larger eps: those of the first round, and one that is not stored."""
@@ -97,8 +155,8 @@ class _StepOfMoments:
     ) -> None:
         """The usual correction of the newest m and v keeps the bound on the quotient's entries."""
         of_m, of_v = ({self._factor(base, squares.field): ONE} for base in (momentum.beta, squares.kept))
-        is_newest = momentum.beta * numerator.of_newest == momentum.weight * numerator.of_momentum
-        if not (is_newest and squares.g and correction.of_quotient == combined((-1, of_m), (HALF, of_v))):
+        is_usual = correction.of_quotient == combined((-1, of_m), (HALF, of_v))
+        if not (_is_newest(numerator, momentum) and squares.g and is_usual):
             refuse(f"its bias correction is not the usual one; {USUAL}")
 
     def _corrected_eps(self, root: Root, correction: Correction, theta: Fraction) -> Fraction:
@@ -107,6 +165,21 @@ class _StepOfMoments:
         largest = root_above(1 / (1 - theta), MOST_DIGITS)
         is_added_later = correction.of_eps.get(self._factor(theta, root.squares.field), ZERO) >= HALF
         return root.eps + largest * constant if is_added_later else largest * (root.eps + constant)
+
+
+def _is_newest(numerator: Numerator, momentum: Momentum) -> bool:
+    """Whether it is a multiple of the momentum that has taken the newest vector."""
+    return momentum.beta * numerator.of_newest == momentum.weight * numerator.of_momentum
+
+
+def _reserves(laws: Laws, d: int) -> Iterator[tuple[str, Reserve]]:
+    """By the field of squares, where the mean square of the quotient lies below the largest."""
+    for field, (theta, momenta) in laws.of.items():
+        name = min((name for of, name in laws.divided if of == field), default="")
+        beta = momenta[name].beta if name else ZERO
+        largest = (1 - beta) ** 2 / (1 - theta) / (1 - beta**2 / theta)
+        if 0 <= beta < theta and (reserve := Reserve(name, beta, theta, d)).mean_square < largest:
+            yield field, reserve
 
 
 def _largest_square(numerator: Numerator, momentum: Momentum, theta: Fraction, squares: Squares) -> Fraction:
@@ -119,12 +192,13 @@ def _largest_square(numerator: Numerator, momentum: Momentum, theta: Fraction, s
 class _Rewritten(Program):
     """A step for exact worlds.  Its graphs are those of the method without the bias correction, so they repeat."""
 
-    def __init__(self, laws: Laws, state: type) -> None:
+    def __init__(self, laws: Laws, reserves: Mapping[str, Reserve], state: type) -> None:
         super().__init__(laws.method.program, state)
         self.laws = laws
+        self.reserves = reserves
 
     def __call__(self, s: State, w: World, h: Hyper, t: int) -> State:
-        return self.state(**_StepOfMoments(self.laws, w, s._asdict(), t).fields())
+        return self.state(**_StepOfMoments(self.laws, self.reserves, w, s._asdict(), t).fields())
 
     def exact_paths(self, h: Hyper, t: int, *, compare: bool = True) -> list[Path]:
         paths = self.laws.method.program.exact_paths(h, t, compare=compare)
@@ -134,10 +208,13 @@ class _Rewritten(Program):
         return self.exact_paths(h, t, compare=False)
 
 
-def with_moments(method: Method, hyper: Hyper, period: int, scratch: Callable[[], tuple[World, State]]) -> Method:
+def with_moments(
+    method: Method, hyper: Hyper, period: int, scratch: Callable[[], tuple[World, State]], d: int | None = None
+) -> Method:
     """The method for proofs at these exact hyper-parameters; the method itself if it divides by no root of squares.
 
-    ``scratch`` gives a new world, and a state of the method with unknown vectors in it.
+    ``scratch`` gives a new world, and a state of the method with unknown vectors in it.  With a dimension ``d``, the
+    method also gets the fields of the long run.
     """
     graphs = clock_of(method.program, hyper).graphs.values()
     squared: set[str] = set()
@@ -149,6 +226,11 @@ def with_moments(method: Method, hyper: Hyper, period: int, scratch: Callable[[]
     fields = []
     for name, kind in method.kinds.items():
         fields += [(new, Annotated[object, kind]) for new in (_halves_of(name) if name in squared else [name])]
-    state: type = NamedTuple("Moments", fields)  # type: ignore[misc]  # its fields follow from the method
     laws = Laws(method, hyper, period, tuple(name for name in method.kinds if name in squared), scratch)
-    return replace(method, step=_Rewritten(laws, state), state=state, start=method.start)
+    reserves = dict(_reserves(laws, d)) if d else {}
+    clocks = laws.fields if d and laws.is_corrected else ()
+    fields += [
+        (name, Annotated[object, Kind.SHARED]) for name in (*map(_clock_of, clocks), *map(_reserve_of, reserves))
+    ]
+    state: type = NamedTuple("Moments", fields)  # type: ignore[misc]  # its fields follow from the method
+    return replace(method, step=_Rewritten(laws, reserves, state), state=state, start=method.start)
