@@ -134,15 +134,18 @@ def _family(sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None) -> t
     return family or Family(system), [part for part in parts if part not in gone]
 
 
-def _tour(count: int, deepest: int) -> Iterator[np.ndarray]:
+def _tour(count: int, deepest: int, only_short: bool) -> Iterator[np.ndarray]:
     """Depths in short steps: along the corners of a box, and back through its middle."""
     ends = [(1 + (k > 0), deepest - k % 3 // 2) for k in range(count)]
+    middle = deepest // 2 + 1
+    if only_short:
+        ends[0] = middle, deepest
     corners = []
     for number in range(2**count):
         gray = number ^ (number >> 1)  # neighbours differ in one bit
         corners.append(np.array([end[gray >> k & 1] for k, end in enumerate(ends)]))
     yield corners[0]
-    for first, last in itertools.pairwise([*corners, *[np.full(count, deepest // 2 + 1)] * (count > 1)]):
+    for first, last in itertools.pairwise([*corners, *[np.full(count, middle)] * (count > 1)]):
         yield from np.linspace(first, last, 1 + math.ceil(np.abs(last - first).max() / STRIDE))[1:]
 
 
@@ -212,9 +215,16 @@ def fitted(logs: np.ndarray, values: np.ndarray, ranges: Sequence[range]) -> dic
 
 
 def floor_terms(
-    sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None = None, deepest: int = DEEPEST
+    sketch: Sketch,
+    law: StepLaw,
+    like: Sequence[FloorTerm] | None = None,
+    deepest: int = DEEPEST,
+    only_short: bool = False,
 ) -> list[FloorTerm]:
-    """The terms of a conjecture.  The parts that are missing in ``like`` are 0."""
+    """The terms of a conjecture.  The parts that are missing in ``like`` are 0.
+
+    With ``only_short``, all steps lie far below the limit, so the terms may fail near it.
+    """
     family, parts = _family(sketch, law, like)
     if not parts:
         return []
@@ -225,7 +235,7 @@ def floor_terms(
     least = np.ones(len(parts))
     with suppress(NoProof):
         least = _least(family, parts, [fmpq(1, 2)] * family.count, near, least)
-    tour = list(_tour(family.count, deepest))
+    tour = list(_tour(family.count, deepest, only_short))
     for depths in tour:
         point = [dyadic(-depth) for depth in depths / [1, *powers]]
         try:
@@ -239,7 +249,7 @@ def floor_terms(
         values.append(least / 2 ** (np.array([part.hardness for part in parts]) * of_shares[: len(sketch.own)].sum()))
     if len(values) < LEAST_SOLVED * len(tour):
         if deepest > SHALLOWER:
-            return floor_terms(sketch, law, like, SHALLOWER)
+            return floor_terms(sketch, law, like, SHALLOWER, only_short)
         raise NoProof("too few points of the region have a proof")
     ranges = [POWERS_OF_STEP, *[POWERS_OF_OTHERS] * len(powers)]
     terms = []
@@ -248,20 +258,27 @@ def floor_terms(
         model = 2.0 ** (np.array(logs) @ np.transpose(list(fit))) @ list(fit.values())
         share = float((column / model)[are_short].max(initial=0.0)) or 1.0
         terms += [FloorTerm(part, exponents, guess, share * guess) for exponents, guess in fit.items()]
-    return _merged(terms, law, of_limit)
+    return _merged(terms, sketch, law)
 
 
-def _merged(terms: list[FloorTerm], law: StepLaw, of_limit: np.ndarray) -> list[FloorTerm]:
+def _on_the_box(term: FloorTerm, sketch: Sketch, law: StepLaw) -> np.ndarray:
+    """Its powers of 1/n, of the step over its limit, and of the shares."""
+    of_limit = np.array([float(law.exponents[one.name]) for one in sketch.scaled])
+    of_step, *others = term.exponents
+    return np.array([term.part.over_n, of_step, *(others + of_step * of_limit)])
+
+
+def is_below(term: FloorTerm, other: FloorTerm, sketch: Sketch, law: StepLaw) -> bool:
+    """Whether a multiple of the other bounds it in the whole region."""
+    is_alike = term.part[:2] == other.part[:2]
+    return is_alike and bool((_on_the_box(term, sketch, law) >= _on_the_box(other, sketch, law)).all())
+
+
+def _merged(terms: list[FloorTerm], sketch: Sketch, law: StepLaw) -> list[FloorTerm]:
     """A term that another one bounds in the whole region is left to that one."""
-
-    def on_the_box(term: FloorTerm) -> np.ndarray:
-        of_step, *others = term.exponents
-        return np.array([term.part.over_n, of_step, *(others + of_step * of_limit)])
-
     kept: list[FloorTerm] = []
-    for term in sorted(terms, key=lambda term: on_the_box(term).sum()):
-        alike = (k for k, other in enumerate(kept) if other.part[:2] == term.part[:2])
-        larger = next((k for k in alike if (on_the_box(term) >= on_the_box(kept[k])).all()), None)
+    for term in sorted(terms, key=lambda term: _on_the_box(term, sketch, law).sum()):
+        larger = next((k for k, other in enumerate(kept) if is_below(term, other, sketch, law)), None)
         if larger is None:
             kept.append(term)
             continue

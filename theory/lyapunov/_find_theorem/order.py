@@ -2,7 +2,7 @@
 
 1. A theorem for every H, if the method has local steps.  Otherwise, or if none is found, one at the given H.
 2. In either, as many numbers as possible become letters (``widest.py``); tau is one of them.
-3. The limit of the step becomes a minimum of several, if that is proved (``sharper.py``).
+3. The floor gets a lower order (``lower_floor.py``), and the limit becomes a minimum of several (``sharper.py``).
 4. If H or tau has stayed a number, the same theorem at other values of it.
 5. With the time that is left, a server step becomes a letter (``server_step.py``).
 """
@@ -17,6 +17,7 @@ from typing import NamedTuple
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov._find_theorem.every_h import summed_sketch, with_drift
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import at_several, integer_of, within_reach
+from verify_rates.theory.lyapunov._find_theorem.lower_floor import lowered
 from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
 from verify_rates.theory.lyapunov._find_theorem.scale import with_scale
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
@@ -110,9 +111,9 @@ def _improved(attempts: Attempts, clock: Clock, share: float = 1.0) -> Found:
     """The first theorem must come within this share of the time.  The rest makes it sharper and wider."""
     first = clock.part(share)
     finding = attempts.best(first)
-    best = sharper(finding, clock) if finding.certificate else finding
+    best = sharper(lowered(finding, clock), clock) if finding.certificate else finding
     if wider := attempts.wider(finding, clock if finding.certificate else first):
-        finding, best = wider, sharper(wider, clock)
+        finding, best = wider, sharper(lowered(wider, clock), clock)
     if not best.certificate:
         return Found(best, {}, attempts.kept(best))
     name = integer_of(attempts.first.question)

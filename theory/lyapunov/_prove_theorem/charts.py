@@ -46,8 +46,16 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds._summed import two_paths
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
-from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Point, Products, RandomRound, product
-from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Script, Word, Writer, means
+from verify_rates.theory.symbolic._scripts.random_round import (
+    NOTHING,
+    Condition,
+    Letter,
+    Point,
+    Products,
+    RandomRound,
+    product,
+)
+from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Script, Word, Writer, means, substituted
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown as Wanted
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
@@ -175,7 +183,8 @@ class RoundInLetters(ScriptedRound):
 
     def _to_mix(self, writer: Writer, vectors: list[Vec]) -> list[Vec]:
         """A field that does not vanish at the fixed point would leave multipliers that doubles cannot tell from 0."""
-        return self.mixed_by_step([unshared(v) for v in writer.places]) or vectors
+        registers = [NOTHING, *map(unshared, writer.places)]
+        return [substituted(v, registers) for v in self.mixed_by_step] or vectors
 
     @property
     def steady(self) -> None:

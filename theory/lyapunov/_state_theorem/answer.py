@@ -22,12 +22,13 @@ from verify_rates.theory.lyapunov._state_theorem.integers import laws_of
 from verify_rates.theory.lyapunov._state_theorem.page import theorem_of_page
 from verify_rates.theory.lyapunov._state_theorem.proof_page import proof_of_page
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem, conjecture_of, theorem_of
-from verify_rates.theory.lyapunov._state_theorem.tightness import remarks
+from verify_rates.theory.lyapunov._state_theorem.tightness import better_orders, remarks
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered, require_round
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.text import Latex
+from verify_rates.theory.worst_case.solution import one_thread
 
 with later():  # they rest on this folder
     from verify_rates.theory._seconds import answer as seconds_answer
@@ -132,6 +133,9 @@ class RateFormula:
         is_linear = not (stated.said.operators or stated.said.states_conditions or stated.said.scale)
         if stated.certificate and is_linear and not stated.said.every_H:
             notes += remarks(found.finding.statement, stated.bound)
+        if stated.certificate and is_linear and self.statement:  # not again for each value of H or tau
+            with one_thread():
+                notes += better_orders(found.finding)
         notes += _kept_numbers(found, stated)
         if len(found.several) > 1:
             values = listed(list(map(str, found.several)))

@@ -1,23 +1,32 @@
-"""Which exponents of a theorem quadratics reach, so that they cannot be improved.  This is seen at numbers."""
+"""Which exponents of a theorem quadratics reach, and which orders a rate improves.  Both are seen at numbers."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from fractions import Fraction
 from itertools import product
-from typing import cast
 
 import numpy as np
 
+from verify_rates.theory.lyapunov._find_theorem.at_numbers import (
+    WIDE_GAP,
+    Place,
+    Shares,
+    gap_of_floor,
+    gap_of_step,
+    limit_at,
+    round_at,
+    values_at,
+)
+from verify_rates.theory.lyapunov._find_theorem.parameters import SHARE_OF_STEPS
+from verify_rates.theory.lyapunov._find_theorem.search import Finding
 from verify_rates.theory.lyapunov._find_theorem.sketch import SHARE
-from verify_rates.theory.lyapunov._prove_theorem.scalars import scalar_of
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
     STEP_SIZE,
     Parameter,
     Range,
     RateStatement,
-    with_values,
 )
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
 from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, monomials_of
@@ -34,28 +43,6 @@ TOO_LONG = 128  # a step of so many limits must diverge
 TOLERANCE = 0.25  # of an exponent
 DOUBLINGS = 48  # of the rounds, on the way to a fixed point
 SMALLEST = 1e-24  # a floor below this is rounding
-Shares = Mapping[str, Fraction]
-
-
-def _values(statement: RateStatement, shares: Shares) -> dict[str, Fraction]:
-    return {name: Parameter(name, kind).value(shares[name]) for name, kind, _ in statement.parameters}
-
-
-def _limit(statement: RateStatement, shares: Shares) -> Fraction:
-    return cast(Fraction, min(scalar_of(limit, _values(statement, shares)) for limit in statement.limits))
-
-
-def _round_at(statement: RateStatement, shares: Shares, gamma: Fraction) -> ScriptedRound:
-    values = _values(statement, shares) | {STEP_SIZE: gamma}
-    fields: dict[str, object] = {
-        name: tuple(scalar_of(end, values) for end in value) if isinstance(value, tuple) else scalar_of(value, values)
-        for name, value in statement.values.items()
-    }
-    counts = {name: cast(Fraction, fields[name]) for name in ("n", "sampled") if name in fields}
-    multiple = math.lcm(*(count.denominator for count in counts.values()))
-    fields |= {name: int(multiple * count) for name, count in counts.items()}
-    fields |= {"tau": int(cast(Fraction, fields["tau"]))} if "tau" in fields else {}
-    return ScriptedRound(with_values(statement.question, fields | {STEP_SIZE: gamma}))
 
 
 def _squared_bias(round: ScriptedRound, scalings: tuple[Fraction, ...]) -> float:
@@ -94,11 +81,11 @@ def _floor_of_heterogeneity(round: ScriptedRound) -> float:
 def _reached(statement: RateStatement, term: Monomial, floor: Callable[[ScriptedRound], float]) -> list[str]:
     """The factors of a term whose powers the floor of quadratics has too."""
     near = {parameter.name: NEAR for parameter in statement.parameters}
-    gamma = SHORT * min(_limit(statement, near | {name: FAR}) for name in (*near, ""))
-    base = floor(_round_at(statement, near, gamma))
+    gamma = SHORT * min(limit_at(statement, near | {name: FAR}) for name in (*near, ""))
+    base = floor(round_at(statement, near, gamma))
 
     def matches(shares: Shares, step: Fraction, power: Fraction | int) -> bool:
-        moved = floor(_round_at(statement, shares, step))
+        moved = floor(round_at(statement, shares, step))
         are_resolved = all(SMALLEST < one < 1 / SMALLEST for one in (base, moved))
         return are_resolved and abs(math.log(moved / base, FAR / NEAR) - power) < TOLERANCE
 
@@ -120,10 +107,10 @@ def _diverges(statement: RateStatement, parameter: Parameter) -> bool:
     others = {one.name: Fraction(1, 4) for one in statement.parameters}
     for share in (FAR**2, FAR**3):
         shares = others | {parameter.name: share}
-        gamma = TOO_LONG * _limit(statement, shares)
+        gamma = TOO_LONG * limit_at(statement, shares)
         if gamma > NEAR:
             return False
-        quadratics = Quadratics(_round_at(statement, shares, gamma))
+        quadratics = Quadratics(round_at(statement, shares, gamma))
         apart = quadratics.disagreement if statement.floor else None
         if max(quadratics.slowest.factor, apart.factor if apart else 0) < 1 + gamma / TOO_LONG:
             return False
@@ -149,3 +136,19 @@ def remarks(statement: RateStatement, bound: LetterBound) -> Iterator[str]:
         if len(leading) == 1 and (names := _reached(statement, leading[0], floor)):
             subject = f"the power{'s' * (len(names) > 1)} of {listed(names)} in {(leading[0] ** 1).text()}"
             yield f"{subject} cannot be improved: quadratics have such a floor, as seen at numbers"
+
+
+def _at(finding: Finding, place: Place) -> str:
+    names = {SHARE: f"{finding.sketch.workers.name}/n", "mu": "mu/L"}
+    values = values_at(finding.statement, place.shares)
+    numbers = [f"{names.get(name, name)} = {value}" for name, value in values.items() if name != SHARE_OF_STEPS]
+    return f"at {listed([*numbers, f'{place.step} times the longest step'])}"
+
+
+def better_orders(finding: Finding) -> Iterator[str]:
+    """One line for the step size and one for the floor, if a rate at numbers is of a better order."""
+    if gap := gap_of_step(finding):
+        yield f"the limit is not of the best order: a rate at numbers has such a bound {_at(finding, gap.place)}"
+    if gap := gap_of_floor(finding):
+        lower = f"a rate at numbers has at most 1/{WIDE_GAP} of its {gap.letter}"
+        yield f"the floor is not of the best order: {lower} {_at(finding, gap.place)}"
