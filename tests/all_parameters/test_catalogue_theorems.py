@@ -78,8 +78,9 @@ def test_scaffnew_skips_all_but_a_root_of_its_rounds():
     assert_prints_its_certificate(formula)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_gradient_tracking_has_no_heterogeneity_in_its_floor():
     formula = vr.rate("gradient_tracking", {"gamma": 0.005}, mixing=0.5, **NONCONVEX).formula()
     assert formula.standing == "proved", formula.why
     assert not any(term.power("zeta2_sup") for term in formula.stated.bound.floor)
+    assert "gamma^2 L^2 sigma2/(1 - s)^3" in formula.inequality
