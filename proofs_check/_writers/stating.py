@@ -219,9 +219,9 @@ def _guesses(chart: Chart) -> Iterator[dict[str, int]]:
     names = [parameter.name for parameter in chart.parameters]
     scale = chart.statement.scale
     choices = [(1,) if {name} in (of_mu, {scale}) else UNITS if name in hyper else (0,) for name in names]
-    is_length = scale and scale not in names  # a step of a fixed length has a free weight as its scale
+    of_step = {STEP_SIZE: 0, scale: 1} if scale and scale not in names else {STEP_SIZE: -1}  # with a weight, a length
     for units in itertools.product(*choices):
-        yield dict(zip(names, units, strict=True)) | ({STEP_SIZE: 0, scale: 1} if is_length else {STEP_SIZE: -1})
+        yield dict(zip(names, units, strict=True)) | of_step
 
 
 def _with_threshold(statement: RateStatement) -> RateStatement:

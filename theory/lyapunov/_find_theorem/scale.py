@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from fractions import Fraction
 
 import sympy as sp
 
@@ -34,7 +35,7 @@ ONE_THRESHOLD = (
 )
 
 
-def with_scale(sketch: Sketch, sigma2: float) -> Sketch:
+def with_scale(sketch: Sketch, sigma2: Fraction) -> Sketch:
     """Its threshold is 1, and so is a dimension that becomes a letter.  ``sigma2`` is that of the user's numbers."""
     scripted = ScriptedRound(sketch.question)
     steps = (*scripted.first_steps, *scripted.all_steps)
@@ -61,7 +62,7 @@ def _dimension(sketch: Sketch, operators: Sequence[Operator]) -> int | None:
     return sketch.question.setting.d if any(isinstance(operator, Polar) for operator in operators) else 1
 
 
-def _with_threshold(sketch: Sketch, sigma2: float) -> Sketch:
+def _with_threshold(sketch: Sketch, sigma2: Fraction) -> Sketch:
     """Where the noise is below the threshold, a bias of the size ``sigma2^2/c^2`` is less than one of sigma2."""
     for candidate in _with_thresholds(sketch):
         with suppress(Unsupported):

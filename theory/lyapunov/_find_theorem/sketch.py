@@ -17,7 +17,7 @@ from functools import cached_property
 import sympy as sp
 
 from verify_rates.proofs_check._writers.stating import units_of
-from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
+from verify_rates.theory.lyapunov._prove_theorem.charts import Chart, RoundInLetters
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, expression_of, monomial, order_of, value_at
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
     STEP_SIZE,
@@ -29,7 +29,6 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
     symbol,
 )
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO
@@ -151,7 +150,7 @@ class Sketch:
         return Chart(self.unbounded)
 
     @property
-    def round(self) -> ScriptedRound:
+    def round(self) -> RoundInLetters:
         """The step, read on the parameters."""
         return self._chart.round
 
