@@ -15,7 +15,6 @@ from verify_rates.support.later import later
 
 with later():
     from verify_rates.solvers.chunks import largest_divisor
-    from verify_rates.solvers.traced.latex import parameter_symbol
 
 PARAMETERS = {
     "grad_l1": (),
@@ -42,7 +41,7 @@ class Size(NamedTuple):
     Attributes
     ----------
     word, numbers : the size is the product of the gradient with its image under this word.
-    threshold : the hyper-parameter that stands for the last number, in a theorem for all its values.
+    threshold : the hyper-parameter that stands for the last number, in a theorem.  Its LaTeX has # for it.
     """
 
     word: str
@@ -92,7 +91,7 @@ def size_of(spec: object) -> Size | None:
         return None
     if match := IN_LETTERS.fullmatch(spec):
         name, threshold = match.groups()
-        size = _size(name, {"c": math.inf}, threshold, parameter_symbol(threshold))
+        size = _size(name, {"c": math.inf}, threshold, "#")
         return size._replace(threshold=threshold)
     if spec.replace(":", "(").partition("(")[0].strip() not in PARAMETERS:
         return None

@@ -7,6 +7,7 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import Unsupported
+from verify_rates.proofs_check._checker.algebra.formulas import names_in
 from verify_rates.proofs_check._checker.check import accepted, unproved
 from verify_rates.proofs_check._checker.sentence import Accepted
 from verify_rates.proofs_check._writers.stating import expression, stated, statement_of
@@ -15,7 +16,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement, symbol
 from verify_rates.theory.worst_case.question import Question
 
-__all__ = ["Accepted", "Data", "Measure", "Refused", "checked", "conjectured", "read"]
+__all__ = ["Accepted", "Data", "Measure", "Refused", "checked", "conjectured", "names_in", "read"]
 
 
 def checked(certificate: Data, method: str | Method | None, measure: Measure | None) -> tuple[Accepted, Question]:

@@ -13,11 +13,10 @@ from functools import cached_property
 
 import sympy as sp
 
-from verify_rates.proofs_check._checker.algebra.formulas import names_in
 from verify_rates.solvers._operators.built_in import Polar, RobustMean
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
-from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, Data
+from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, Data, names_in
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory.lyapunov._state_theorem.region import Interval, Region, relation
