@@ -6,6 +6,7 @@ import itertools
 import json
 from fractions import Fraction
 from pathlib import Path
+from typing import NamedTuple
 
 import bounded_steps as steps
 import numpy as np
@@ -80,6 +81,21 @@ def test_the_search_finds_the_published_order(name, hyper, problem, floor):
 def test_published_methods_get_all_their_letters(name, letters):
     formula = ASKED[name].rate().formula()
     assert formula.standing == "proved" and set(formula.stated.parameters) == {*letters, "n"}
+
+
+class Named(NamedTuple):
+    lr: float
+    radius: float
+
+
+@pytest.mark.slow
+def test_a_threshold_and_a_step_size_may_have_other_names():
+    def step(s, w, h, t):
+        return steps.Model(x=s.x - h.lr * vr.rescale(w, vr.mean(w, vr.grad(w, s.x)), 0, h.radius))
+
+    method = steps.Method("named", step, steps.Model, Named)
+    formula = vr.rate(method, {"lr": 0.01, "radius": 4}, **NOISY).formula()
+    assert "sigma2^2/(radius^2 n^2)" in formula.inequality and "lr = gamma" in str(formula)
 
 
 def _absolute(w, g, h):

@@ -19,12 +19,11 @@ from verify_rates.theory.lyapunov._find_theorem.every_h import summed_sketch, wi
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import at_several, integer_of, within_reach
 from verify_rates.theory.lyapunov._find_theorem.lower_floor import lowered
 from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
-from verify_rates.theory.lyapunov._find_theorem.scale import with_scale
+from verify_rates.theory.lyapunov._find_theorem.scale import with_scales
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
 from verify_rates.theory.lyapunov._find_theorem.server_step import with_server_step
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
-from verify_rates.theory.lyapunov._find_theorem.step_sizes import with_step_sizes
 from verify_rates.theory.lyapunov._find_theorem.widest import Attempts
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
@@ -71,7 +70,7 @@ def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:
     sketch = Sketch(unit, take, one_matrix=one_matrix, scales_mu=bool(question.setting.pl))
     for shared in shared_names(sketch):
         raise Unsupported(f"a formula uses {shared} for the problem; give the method's {shared} another name")
-    return with_step_sizes(with_scale(sketch, question.setting.sigma2), question.hyper._asdict())
+    return with_scales(sketch, question)
 
 
 def search(question: Question, take: Take, one_matrix: bool, seconds: float) -> Found:

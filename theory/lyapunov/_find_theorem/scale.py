@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from fractions import Fraction
 
 import sympy as sp
 
@@ -22,10 +21,12 @@ from verify_rates.solvers._operators.declared import BuiltIn, Operator
 from verify_rates.solvers._operators.measures import at_threshold
 from verify_rates.theory.lyapunov._find_theorem.parameters import RESERVED
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._find_theorem.step_sizes import with_step_sizes
 from verify_rates.theory.lyapunov._prove_theorem.charts import BIAS, RoundInLetters, has_fixed_length
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory.worst_case.question import Question
 
 WEIGHTS = ("r", "q", "weight")  # the first name that the method does not use
 OF_WEIGHT = 4  # times r is the floor; a proof with any other number is one with this, for another r
@@ -35,8 +36,9 @@ ONE_THRESHOLD = (
 )
 
 
-def with_scale(sketch: Sketch, sigma2: Fraction) -> Sketch:
-    """Its threshold is 1, and so is a dimension that becomes a letter.  ``sigma2`` is that of the user's numbers."""
+def with_scales(sketch: Sketch, asked: Question) -> Sketch:
+    """One that scales with L, and with its second scale.  ``asked`` has the user's numbers."""
+    numbers = asked.hyper._asdict()
     scripted = ScriptedRound(sketch.question)
     steps = (*scripted.first_steps, *scripted.all_steps)
     if any(call.stated and call.stated.bound for step in steps for call in step.calls):
@@ -46,15 +48,16 @@ def with_scale(sketch: Sketch, sigma2: Fraction) -> Sketch:
         sketch = replace(sketch, question=sketch.question.assuming(d=_dimension(sketch, operators)))
     clips = any(isinstance(operator, OnBall) for operator in operators)
     if not any(map(has_fixed_length, operators)):
-        return _with_threshold(sketch, sigma2) if clips else sketch
+        return _with_threshold(sketch, asked) if clips else with_step_sizes(sketch, numbers)
     if clips or sketch.take is Take.LAST:
         raise RateKind.LETTERS.refusal("a step of a fixed length together with clipping, or for the last state")
     rank = max((operator.rank for operator in operators if isinstance(operator, Polar)), default=1)
-    return replace(sketch, scale=sketch.unused(WEIGHTS), of_operators=sp.Integer(OF_WEIGHT * rank))
+    weighted = replace(sketch, scale=sketch.unused(WEIGHTS), of_operators=sp.Integer(OF_WEIGHT * rank))
+    return with_step_sizes(weighted, numbers)
 
 
 def _dimension(sketch: Sketch, operators: Sequence[Operator]) -> int | None:
-    """A matrix keeps its shape."""
+    """It is 1 if it becomes a letter.  A matrix keeps its shape."""
     if not any(isinstance(operator, BuiltIn) and operator.norm for operator in operators):
         return None
     if "d" in sketch.question.hyper._fields:
@@ -62,14 +65,15 @@ def _dimension(sketch: Sketch, operators: Sequence[Operator]) -> int | None:
     return sketch.question.setting.d if any(isinstance(operator, Polar) for operator in operators) else 1
 
 
-def _with_threshold(sketch: Sketch, sigma2: Fraction) -> Sketch:
+def _with_threshold(sketch: Sketch, asked: Question) -> Sketch:
     """Where the noise is below the threshold, a bias of the size ``sigma2^2/c^2`` is less than one of sigma2."""
     for candidate in _with_thresholds(sketch):
+        others = {name: value for name, value in asked.hyper._asdict().items() if name != candidate.scale}
         with suppress(Unsupported):
-            candidate.require_readable()
-            if not 0 < RoundInLetters(sketch.question).bias * sigma2**2 < BIAS:
-                return candidate
-            return replace(candidate, of_operators=OF_BIAS * candidate.in_parameters(candidate.round.bias))
+            own = with_step_sizes(candidate, others)
+            if not 0 < RoundInLetters(sketch.question).bias * asked.setting.sigma2**2 < BIAS:
+                return own
+            return replace(own, of_operators=OF_BIAS * own.in_parameters(own.round.bias))
     raise RateKind.LETTERS.refusal("this threshold", ONE_THRESHOLD)
 
 
