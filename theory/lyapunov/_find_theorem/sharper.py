@@ -10,7 +10,7 @@ have 2 there, so the limit is ``min(delta, 1/tau)``.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
 import numpy as np
@@ -61,6 +61,16 @@ def covering(slopes: Mapping[Halves, int], choices: Sequence[Sequence[int]]) -> 
     raise NoProof("no few monomials fit the longest step")
 
 
+def with_constant(chosen: Sequence[Halves]) -> Sequence[Halves]:
+    """The limit in L alone comes first, if all others may exceed it."""
+    return [(0,) * len(chosen[0]), *chosen] if all(min(halves) < 0 for halves in chosen) else chosen
+
+
+def monomial_of(halves: Halves, shares: Iterable[sp.Expr]) -> sp.Expr:
+    """With half these powers."""
+    return sp.Mul(*(share ** sp.Rational(half, 2) for share, half in zip(shares, halves, strict=True)))
+
+
 def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
     sketch = finding.sketch.with_roots(())  # the slopes are those in the shares
     steps = Steps(sketch, helpers)
@@ -74,11 +84,7 @@ def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
     if chosen == (tuple(most.values()),):
         raise NoProof("one monomial fits the longest step")
     constant = sp.cancel(finding.statement.limits[0] / finding.law.limit(sketch)) * finding.law.constant
-    limits = []
-    for halves in chosen:
-        powers = [shares[name] ** sp.Rational(half, 2) for name, half in zip(most, halves, strict=True)]
-        limits.append(constant * sp.Mul(*powers))
-    return (constant, *limits) if all(min(one) < 0 for one in chosen) else tuple(limits)
+    return tuple(constant * monomial_of(halves, [shares[name] for name in most]) for halves in with_constant(chosen))
 
 
 def _choices_of_terms(finding: Finding, limits: Sequence[sp.Expr]) -> Iterator[Sequence[FloorTerm]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
@@ -17,6 +17,7 @@ from verify_rates.checks._by_theorem.signs import (
     Condition,
     Signs,
     is_rational,
+    is_root,
     keep_below,
     polynomial_conditions,
 )
@@ -39,6 +40,15 @@ SUMMED = "summed"  # among the values, if a round of H steps counts as one step:
 HALF = sp.Rational(1, 2)
 
 
+def _under_roots(*limits: sp.Expr) -> set[str]:
+    return {one.name for power in sp.Tuple(*limits).atoms(sp.Pow) if is_root(power) for one in power.free_symbols}
+
+
+def _by_root(parameter: Parameter) -> tuple[sp.Expr, Parameter]:
+    root = Parameter(f"root_{parameter.name}")
+    return parameter.value(root.symbol**2), root
+
+
 @dataclass(frozen=True)
 class Bound:
     """``factor^k * start + floor`` after k rounds, or ``start/k + floor`` in the mean, for steps up to the limits."""
@@ -47,6 +57,11 @@ class Bound:
     start: Terms
     floor: Terms
     limits: tuple[sp.Expr, ...] = ()
+
+    def written(self, write: Callable[[sp.Expr], sp.Expr]) -> Bound:
+        """With every formula written anew."""
+        start, floor = ({letter: write(term) for letter, term in terms.items()} for terms in (self.start, self.floor))
+        return Bound(write(self.factor), start, floor, tuple(map(write, self.limits)))
 
 
 @dataclass(frozen=True)
@@ -76,10 +91,11 @@ class Part:
         step_size = self.values.get(STEP_SIZE) or bound.limits[0]
         values = {name: value for name, value in self.values.items() if name != SUMMED} | {STEP_SIZE: step_size}
         question = question_for(self.claim.method, self.assumed, values, self.parameters)
+        rooted = _under_roots(*bound.limits)
         return RateStatement(
             question.assuming(summed=Fraction(1)) if SUMMED in self.values else question,
             take=self.take,
-            parameters=self.parameters,
+            parameters=tuple(one._replace(root=one.name in rooted) for one in self.parameters),
             values=varying(self.values),
             limits=() if STEP_SIZE in self.values else bound.limits,
             factor=bound.factor,
@@ -112,13 +128,23 @@ class Part:
 
     def allows_only_steps_up_to(self, limit: sp.Expr) -> bool:
         """Whether the claim's conditions are shown to keep the step size within this limit."""
-        return STEP_SIZE in self.values or keep_below(self.parameters, self.polynomials, limit)
+        part, rational = self._without_roots(Bound(sp.S.One, {}, {}, (limit,)))
+        return STEP_SIZE in self.values or keep_below(part.parameters, part.polynomials, *rational.limits)
+
+    def _without_roots(self, bound: Bound) -> tuple[Part, Bound]:
+        """Both in parameters that make the bound's limits rational."""
+        rooted = _under_roots(*bound.limits)
+        values = {one.name: _by_root(one)[0] for one in self.parameters if one.name in rooted}
+        return self.in_roots(rooted), bound.written(lambda expression: substituted(expression, values))
 
     def follows_from(self, proved: Bound, constants: Mapping[str, sp.Expr]) -> bool:
         """Whether a theorem's bound is shown to imply the claim's, with these values for its unknown constants.
 
         Both bounds are affine in factor^k or in 1/k, which lies between 0 and 1.  So their ends are compared.
         """
+        if _under_roots(*proved.limits):
+            part, rational = self._without_roots(proved)
+            return part.follows_from(rational, constants)
         own = self.bound
         differences = [own.factor - proved.factor]
         floors = {letter: own.floor.get(letter, 0) - proved.floor.get(letter, 0) for letter in Letter}
@@ -162,25 +188,34 @@ class Part:
                 return tuple(map(written, expression))
             return signs.resolved(substituted(expression, {name: value}))
 
-        start, floor = (
-            {k: written(term) for k, term in terms.items()} for terms in (self.bound.start, self.bound.floor)
-        )
         return replace(
             self,
             name=self.name + label,
             parameters=parameters,
             values={field: written(own) for field, own in self.values.items()},
             conditions=tuple(one._replace(value=written(one.value)) for one in self.conditions),
-            bound=Bound(written(self.bound.factor), start, floor),
+            bound=self.bound.written(written),
         )
 
+    def in_roots(self, names: Collection[str]) -> Part:
+        """These parameters give way to the roots of their shares, as they do in a certificate."""
+        part = self
+        for one in (one for one in self.parameters if one.name in names):
+            part = part.where(one.name, *_by_root(one))
+        return part
+
     def scale_of(self, parameter: Parameter) -> sp.Expr:
-        """Where an unbounded parameter begins to matter: two limits cross there, or two terms of a maximum or a sum."""
+        """Where an unbounded parameter begins to matter: two limits cross there, or two terms of a maximum or a sum.
+
+        Or else the roots in a term of a condition are 1 there.
+        """
         p = parameter.symbol
         texts = sp.Tuple(*self.bound.start.values(), *self.bound.floor.values())
         rivals = [*(pick.args for pick in sorted(texts.atoms(*PICKS), key=str)), self.limits]
         differences = [a - b for own in rivals for a, b in itertools.combinations(own, 2)]
         differences += [sp.denom(limit).xreplace({p: -p}) for limit in self.limits]
+        for term in sorted(sp.Tuple(*(one.value for one in self.conditions)).atoms(sp.Mul), key=str):
+            differences.append(sp.Mul(*filter(is_root, term.args)) ** 2 - 1)
         others = Signs([one for one in self.parameters if one != parameter])
         for top in (sp.numer(sp.cancel(difference)) for difference in differences if is_rational(difference)):
             slope = top.diff(p)

@@ -17,18 +17,21 @@ import sympy as sp
 from verify_rates.checks._by_theorem.parts import Bound, Part
 from verify_rates.checks._by_theorem.signs import GAMMA, Signs, is_rational, value_at
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, symbol
+from verify_rates.theory.lyapunov._find_theorem.sharper import HELP, Halves, covering, monomial_of, with_constant
+from verify_rates.theory.lyapunov._find_theorem.step_law import rays
+from verify_rates.theory.lyapunov._prove_theorem.charts import PLAIN_FIELDS
+from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, NoProof, Parameter, symbol
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 TINY = Fraction(1, 2**24)
 SHARES = (TINY, Fraction(1, 16), Fraction(1, 4), Fraction(1, 2), Fraction(3, 4), Fraction(1))  # where limits are read
-MAX_LIMITED = 3  # parameters on which a fitted limit depends
+MAX_LIMITED = 4  # parameters on which a fitted limit depends
 SLOPE_TOLERANCE = 0.01
 MAX_DENOMINATOR = 1000
 DIGITS = 3
 ROUNDING = 1e-6  # relative, of a root in doubles
 WIDENINGS = (1, 1.02, 1.1, 1.3)  # of a fitted limit, until it is shown to be one
-FAR_ABOVE = 1000  # a product of powers that needs so many times the constant of its factors is no fit
+FAR_ABOVE = 1000  # a monomial that is so many times too long at a corner is no fit
 CURVED = 1.2  # a monomial that is so many times too long at a corner gets a divisor
 HEIGHT_STEPS = 8  # its values there are multiples of one over this
 N = symbol("n")
@@ -85,15 +88,30 @@ def _limits(part: Part) -> Iterator[tuple[sp.Expr, ...]]:
     is_curved = any(sp.degree(value, GAMMA) > 1 for value, _ in part.polynomials)
     with suppress(Refused):
         if fit := _fit(part):
-            monomials = [_widened(fit.constant(powers), fit.shape(powers)) for powers in fit.factors]
-            yield from _shown(part, monomials)
-            yield from _shown(part, [_curved(fit)] if is_curved else [])
+            with suppress(NoProof):
+                yield from _minima(part, fit) if fit.used else ()
+            whole = tuple(half - half % 2 for half in fit.halves)
+            yield from _shown(part, [fit.limits(whole)])
+            yield from _shown(part, [_curved(fit, whole)] if is_curved else [])
     if is_curved:
         return
     signs = Signs(part.parameters)
     own = part.limits
     if least := [one for one in own if not any(other != one and signs.is_nonnegative(one - other) for other in own)]:
         yield tuple(least)
+
+
+def _minima(part: Part, fit: _Fit) -> Iterator[tuple[sp.Expr, ...]]:
+    """The monomials that the search would read from these steps.  With one constant for all, a proof is quickest."""
+    choices = []
+    for one, halves in zip(fit.used, fit.halves, strict=True):
+        choices.append(sorted({*range(halves + 1), *(HELP if one.name in PLAIN_FIELDS else ())}))
+    chosen = with_constant(covering(fit.slopes, choices))
+    shapes = list(map(fit.shape, chosen))
+    for own in _shown(part, list(map(fit.limits, chosen))):
+        largest = max(abs(limit.as_coeff_Mul()[0]) for limit in own)
+        yield tuple(largest * shape for shape in shapes)
+        yield own
 
 
 def _shown(part: Part, candidates: Sequence[Sequence[sp.Expr]]) -> Iterator[tuple[sp.Expr, ...]]:
@@ -119,25 +137,24 @@ class _Fit(NamedTuple):
     """The longest steps that the conditions allow at some points, and the powers with which they vanish."""
 
     used: list[Parameter]
-    powers: list[int]
+    slopes: dict[Halves, int]  # in halves, along the rays on which some shares fall together
     steps: dict[Point, float]
 
-    def shape(self, powers: Sequence[int]) -> sp.Expr:
-        return sp.Mul(*(one.share**power for one, power in zip(self.used, powers, strict=True)))
+    @property
+    def halves(self) -> Halves:
+        """The slope in each share alone."""
+        return tuple(self.slopes[axis] for axis in map(tuple, np.eye(len(self.used), dtype=int)))
 
-    def constants(self, powers: Sequence[int]) -> dict[Point, float]:
+    def constants(self, halves: Halves) -> dict[Point, float]:
+        powers = np.divide(halves, 2)
         return {point: step / math.prod(map(pow, point, powers)) for point, step in self.steps.items()}
 
-    def constant(self, powers: Sequence[int]) -> float:
-        return max(self.constants(powers).values())
+    def shape(self, halves: Halves) -> sp.Expr:
+        return monomial_of(halves, [one.share for one in self.used])
 
-    @property
-    def factors(self) -> list[list[int]]:
-        """The powers of one monomial, or of one for each parameter if their minimum fits better."""
-        count = len(self.used)
-        apart = [[power * (j == k) for j in range(count)] for k, power in enumerate(self.powers) if power]
-        is_minimum = len(apart) > 1 and self.constant(self.powers) > FAR_ABOVE * max(map(self.constant, apart))
-        return apart if is_minimum else [self.powers]
+    def limits(self, halves: Halves) -> list[sp.Expr]:
+        """Multiples of a monomial that lie above all the steps."""
+        return _widened(max(self.constants(halves).values()), self.shape(halves))
 
 
 def _fit(part: Part) -> _Fit | None:
@@ -150,23 +167,23 @@ def _fit(part: Part) -> _Fit | None:
     def longest(shares: Sequence[Fraction]) -> float:
         return _longest_step(polynomials, {one.name: one.value(u) for one, u in zip(used, shares, strict=True)})
 
-    powers = []
-    for k in range(len(used)):
-        far, near = (longest([u if j == k else SHARES[-2] for j in range(len(used))]) for u in (TINY, 2 * TINY))
+    slopes = {}
+    for ray in rays(len(used)):
+        far, near = (longest([u if falls else SHARES[-2] for falls in ray]) for u in (TINY, 2 * TINY))
         if math.isinf(far * near):
             return None
-        powers.append(math.floor(math.log2(near / far) + SLOPE_TOLERANCE))
+        slopes[ray] = math.floor(2 * math.log2(near / far) + SLOPE_TOLERANCE)
     steps = {point: longest(point) for point in itertools.product(SHARES, repeat=len(used))}
-    return _Fit(used, powers, steps) if all(map(math.isfinite, steps.values())) else None
+    return _Fit(used, slopes, steps) if all(map(math.isfinite, steps.values())) else None
 
 
 def _widened(constant: float, shape: sp.Expr) -> list[sp.Expr]:
     return [sp.factor(_simple_above(constant * widening) * shape) for widening in WIDENINGS]
 
 
-def _curved(fit: _Fit) -> list[sp.Expr]:
+def _curved(fit: _Fit, halves: Halves) -> list[sp.Expr]:
     """The monomial over a function that is affine in each share, and that fits the corners."""
-    constants = fit.constants(fit.powers)
+    constants = fit.constants(halves)
     largest = max(constants.values())
     corners = itertools.product((TINY, SHARES[-1]), repeat=len(fit.used))
     heights = {corner: largest / constants[corner] for corner in corners if constants[corner]}
@@ -181,7 +198,7 @@ def _curved(fit: _Fit) -> list[sp.Expr]:
         return total
 
     constant = max(own * float(divisor(point)) for point, own in constants.items())
-    return _widened(constant, fit.shape(fit.powers) / divisor([one.share for one in fit.used]))
+    return _widened(constant, fit.shape(halves) / divisor([one.share for one in fit.used]))
 
 
 def _simple_above(number: float) -> sp.Expr:

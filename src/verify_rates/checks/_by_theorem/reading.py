@@ -11,7 +11,7 @@ import sympy as sp
 
 from verify_rates.checks._by_theorem.assumptions import NONCONVEX, Sizes
 from verify_rates.checks._by_theorem.parts import SUMMED, Bound, Part, Terms
-from verify_rates.checks._by_theorem.signs import GAMMA, PICKS, Condition, Signs, is_small
+from verify_rates.checks._by_theorem.signs import GAMMA, PICKS, Condition, Signs, is_root, is_small
 from verify_rates.checks.base.ignored import LIMITS, free_names, letters_of
 from verify_rates.checks.by_worst_case.every_n import JENSEN, STARTS
 from verify_rates.checks.by_worst_case.question import STARTS_AT_ONE, initial_of
@@ -403,7 +403,7 @@ def _simplest(whole: Part, hyper: tuple[str, ...]) -> list[Part]:
     """Parts that cover the whole, in parameters that leave no roots, and that are bounded or have their own scale."""
     formulas = sp.Tuple(whole.bound.factor, *whole.bound.start.values(), *whole.bound.floor.values())
     formulas += tuple(whole.values.values())
-    roots = {power.base for power in formulas.atoms(sp.Pow) if power.exp.is_Rational and power.exp.q == 2}
+    roots = {power.base for power in formulas.atoms(sp.Pow) if is_root(power)}
     parts = [whole]
     for one in whole.parameters:
         if one.name == "rho":
@@ -433,7 +433,9 @@ def _by_length_of_delay(part: Part) -> list[Part]:
 
 
 def _with_own_scale(part: Part, parameter: Parameter) -> Part:
-    scale = part.scale_of(parameter)
+    """Not if a number of the method follows the parameter, which would then depend on the scale too."""
+    is_followed = any(name != parameter.name and parameter.name in _names(own) for name, own in part.values.items())
+    scale = 1 if is_followed else part.scale_of(parameter)
     new = parameter._replace(name=f"{parameter.name}_scaled")
     return part if scale == 1 else part.where(parameter.name, scale * new.symbol, new)
 

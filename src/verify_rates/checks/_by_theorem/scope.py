@@ -47,6 +47,7 @@ from verify_rates.proofs_check.checker import read as read_certificate
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.lyapunov._prove_theorem.prover import prove
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, NoProof, Range, substituted, symbol
+from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 KEPT = Path(__file__).with_name("kept")
@@ -217,7 +218,7 @@ def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> li
         is_tried = True
         with suppress(*FAILURES):
             proved = _accepted(part, reading, certificate)
-            faces = _faces_left_out(part, certificate)
+            faces = _faces_left_out(proved.part, certificate)
             return [proved, *(one for face in faces for one in _covered(face, reading, source, depth))]
     may_gain = source.has_smaller(part) or (source.left >= LEAST_SECONDS and not is_tried and any(proposals(part)))
     halves = list(part.halves(depth)) if may_gain and depth < MAX_HALVINGS else []
@@ -230,9 +231,11 @@ def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
     """Refused unless the certificate proves a theorem that implies the claim on this part, for every L."""
     said = accepted(certificate)
     steps_per_round = symbol(said.every_H.count) if said.every_H else int(said.steps)
-    if said.first_rounds or said.choices > 1 or steps_per_round != reading.steps_per_round:
+    begins_at_once = said.first_rounds <= (said.take != Take.LAST)  # a mean is one over at least one round
+    if not begins_at_once or said.choices > 1 or steps_per_round != reading.steps_per_round:
         raise Refused("it counts its rounds in another way")
     parameters = {one.name: one for one in said.parameters}
+    part = part.in_roots([one.name for one in part.parameters if f"root_{one.name}" in parameters])
     if STEP_SIZE not in parameters or any(one.unit != UNITS.get(one.name, 0) for one in parameters.values()):
         raise Refused("its parameters scale differently with L")
     units = ((letter, unit_of(term)) for letter, terms in reading.scaled.items() for term in terms)

@@ -110,7 +110,7 @@ class Signs:
         if is_rational(expression):
             return self._of_quotient(expression)
         if expression.is_Pow:
-            return 1 if expression.exp.is_Rational and expression.exp.q == 2 else self._of_power(*expression.args)
+            return 1 if is_root(expression) else self._of_power(*expression.args)
         signs = [self.of(part) for part in expression.args]
         if expression.is_Mul:
             return None if None in signs else math.prod(filter(None, signs))
@@ -170,24 +170,29 @@ class Signs:
                 yield condition._replace(value=sign * top)
             return
         outer = min(filter(_is_irrational, sp.preorder_traversal(value)), key=lambda part: bool(part.is_number))
-        is_root = outer.is_Pow and outer.exp.is_Rational and outer.exp.q == 2
-        slot = sp.Dummy()
-        atom = sp.sqrt(outer.base) if is_root else outer
-        top, bottom = sp.fraction(sp.together(value.xreplace({outer: slot**outer.exp.p if is_root else slot})))
+        for one in self._without(outer, value) or self._without(outer, value, power=-1):
+            yield from self.consequences(condition._replace(value=one))
+
+    def _without(self, outer: sp.Expr, value: sp.Expr, power: int = 1) -> list[sp.Expr]:
+        """Values that are not negative if this one is not, where it is affine in this power of a root or of a pick."""
+        slot, atom = sp.Dummy(), outer**power
+        top, bottom = sp.fraction(sp.together(value.xreplace({outer: slot**power})))
         sign = self.of(bottom.xreplace({slot: atom}))
         slope = top.diff(slot)
         if not sign or slope.has(slot):
-            return
+            return []
         rest, slope = sign * top.xreplace({slot: 0}), sign * slope
         side = self.of(slope)
-        if is_root and side == -1:
-            values = [rest, rest**2 - slope**2 * outer.base]
-        elif isinstance(outer, PICKS) and side == (-1 if isinstance(outer, sp.Max) else 1):
-            values = [rest + slope * one for one in outer.args]
-        else:
-            return
-        for one in values:
-            yield from self.consequences(condition._replace(value=one))
+        if is_root(outer) and side == -1:
+            return [rest, rest**2 - slope**2 * atom**2]
+        if isinstance(atom, PICKS) and side == (-1 if isinstance(atom, sp.Max) else 1):
+            return [rest + slope * one for one in atom.args]
+        return []
+
+
+def is_root(part: sp.Expr) -> bool:
+    """Whether it is an odd power of a square root."""
+    return bool(part.is_Pow and part.exp.is_Rational and part.exp.q == 2)
 
 
 def _is_irrational(part: sp.Expr) -> bool:
