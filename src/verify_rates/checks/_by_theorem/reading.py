@@ -416,7 +416,7 @@ def _simplest(whole: Part, hyper: tuple[str, ...]) -> list[Part]:
         elif one.range is Range.ODDS and one.name in hyper:
             parts = [side for part in parts for side in part.around_scale(one)]
         elif one.range is Range.ODDS:
-            parts = [_with_own_scale(part, one) for part in parts]
+            parts = [_without_root(_with_own_scale(part, one)) for part in parts]
     return [_without_exponential(side) for part in parts for side in _by_length_of_delay(part)]
 
 
@@ -438,6 +438,16 @@ def _with_own_scale(part: Part, parameter: Parameter) -> Part:
     scale = 1 if is_followed else part.scale_of(parameter)
     new = parameter._replace(name=f"{parameter.name}_scaled")
     return part if scale == 1 else part.where(parameter.name, scale * new.symbol, new)
+
+
+def _without_root(part: Part) -> Part:
+    """A condition on the root of an unbounded parameter becomes rational, so that its limit can be met exactly."""
+    powers = sp.Tuple(*(one.value for one in part.conditions)).atoms(sp.Pow)
+    radicands = {power.base for power in powers if is_root(power)}
+    for one in (one for one in part.parameters if one.range is Range.ODDS and one.symbol in radicands):
+        root = one._replace(name=f"{one.name}_root")
+        part = part.where(one.name, root.symbol**2, root)
+    return part
 
 
 def _without_exponential(part: Part) -> Part:
