@@ -33,6 +33,7 @@ def test_no_stored_theorem_has_a_number_for_local_steps_or_a_delay():
 
 def test_another_step_under_the_same_name_has_no_stored_theorem():
     assert list(stored_theorems(get_method("local_sgd"), "nonconvex"))
+    assert law_for("local_sgd", "nonconvex", seconds=0).settings == ("H",)
     impostor = replace(get_method("scaffold"), name="local_sgd")
     assert not list(stored_theorems(impostor, "nonconvex"))
     with pytest.raises(vr.Unsupported, match="no theorem in letters is stored"):

@@ -42,7 +42,7 @@ def law_for(
     if claim is not None:
         return _of_claim(method, kind, fixed, claim)
     for theorem in stored_theorems(method, kind):
-        is_plain = OF_VARIANTS.isdisjoint(theorem.problem) and theorem.problem.get("sigma2") == "sigma2"
+        is_plain = OF_VARIANTS.isdisjoint(theorem.problem) and bool(theorem.problem.get("sigma2"))
         if is_plain and (law := law_of_theorem(theorem).with_hyper(fixed)):
             return law
     if seconds == 0:
