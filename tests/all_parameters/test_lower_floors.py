@@ -1,5 +1,7 @@
 """Floors of the published order, and the lines that say where a rate at numbers has a better one."""
 
+import json
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
@@ -14,6 +16,7 @@ from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, Form
 from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, Range, symbol
 from verify_rates.theory.lyapunov._prove_theorem.system import System
+from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
 from verify_rates.theory.lyapunov._state_theorem.tightness import better_orders
 from verify_rates.theory.lyapunov._stored import stored_theorem
 from verify_rates.theory.symbolic._scripts.random_round import Letter
@@ -63,6 +66,12 @@ def floor_of(theorem):
 )
 def test_a_stored_floor_has_the_published_order(name, floor):
     assert floor_of(stored_theorem(name)) == floor
+
+
+def test_the_certificate_of_fedvarp_has_heterogeneity_only_in_the_drift():
+    certificate = json.loads((Path(__file__).parents[1] / "data" / "fedvarp_theorem.json").read_text())
+    theorem = theorem_of(certificate, ASKED["fedvarp"].method)
+    assert {term for term in floor_of(theorem) if "zeta2" in term} == {"gamma^2 L^2 H^2 zeta2_sup"}
 
 
 @pytest.mark.exhaustive

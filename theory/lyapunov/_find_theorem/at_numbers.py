@@ -17,6 +17,7 @@ from typing import NamedTuple, cast
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory.lyapunov._find_theorem.parameters import SHARE_OF_STEPS
 from verify_rates.theory.lyapunov._find_theorem.search import Finding
+from verify_rates.theory.lyapunov._find_theorem.sketch import Bound
 from verify_rates.theory.lyapunov._prove_theorem.scalars import scalar_of
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, RateStatement, with_values
 from verify_rates.theory.lyapunov.proof.rate_choice import Bounds
@@ -95,17 +96,21 @@ class _Compared(NamedTuple):
         return float(self.floor[letter] / least) if least > 0 else math.inf
 
 
+def _multiples(terms: Bound, values: Mapping[str, Fraction]) -> dict[Letter, Fraction]:
+    return {letter: cast(Fraction, scalar_of(term, values)) for letter, term in terms.items()}
+
+
 def _compared(statement: RateStatement, place: Place, start_weight: float) -> _Compared | None:
     """If no term is much worse than the theorem's.  The letters have values with which each term of the floor is 1."""
     gamma = place.step * limit_at(statement, place.shares)
     if gamma > 1:
         return None
     values = values_at(statement, place.shares) | {STEP_SIZE: gamma}
-    floor = {letter: cast(Fraction, scalar_of(term, values)) for letter, term in statement.floor.items()}
-    first = cast(Fraction, scalar_of(statement.start[Letter.D], values))
+    floor, of_start = _multiples(statement.floor, values), _multiples(statement.start, values)
+    first = of_start.pop(Letter.D)
     sizes = {letter: 1 / multiple for letter, multiple in floor.items()}
-    sizes |= dict.fromkeys(statement.start.keys() - {*floor, Letter.D}, max(sizes.values(), default=1 / gamma))
-    start = first + sum(sizes[one] * scalar_of(term, values) for one, term in statement.start.items() if one in sizes)
+    sizes |= dict.fromkeys(of_start.keys() - floor.keys(), max(sizes.values(), default=1 / gamma))
+    start = first + sum(sizes[letter] * multiple for letter, multiple in of_start.items())
     try:
         round = round_at(statement, place.shares, gamma)
         question = round.question.assuming(**{str(letter): size for letter, size in sizes.items()})
