@@ -58,6 +58,7 @@ ROWS = {
     "dd_ef_sgd.varying": Row("The same with delays that vary", {"tau": 2}, CONTRACTIVE | {"delays": "any"}),
     "ef21": Row("EF21", {}, CONTRACTIVE),
 }
+SECONDS = {"diloco.late_compressed.strong": 240}  # of a search that needs more than the usual ones
 INTRODUCTION = r"""# Iteration complexities
 
 Each entry is a theorem for all values of its parameters, which [`rate --formula`](letters.md) found from the step.
@@ -92,16 +93,17 @@ def search(name: str) -> bool:
     _, hyper, problem = ROWS[row]
     problem = {"n": 4, "sigma2": 1} | CLASSES[kind] | problem
     rate = vr.rate(row.partition(".")[0], {"gamma": 0.005} | hyper, **problem)
-    certificate = rate.formula().certificate
+    certificate = rate.formula(SECONDS.get(name)).certificate
     if certificate:
         (FOLDER / f"{name}.json").write_text(json.dumps(certificate, separators=(",", ":")) + "\n")
     return bool(certificate)
 
 
-def _remarks(theorem: Theorem) -> str:
+def _remarks(name: str, theorem: Theorem) -> str:
     idle = OF_ADAM if theorem.hyper.get("adam") == 0 else ()
-    fixed = {name: value for name, value in theorem.hyper.items() if str(value) != name and name not in idle}
-    remarks = [", ".join(f"{name} = {theorem.written(value)}" for name, value in fixed.items())]
+    fixed = {key: value for key, value in theorem.hyper.items() if str(value) != key and key not in idle}
+    remarks = [", ".join(f"{key} = {theorem.written(value)}" for key, value in fixed.items())]
+    remarks += [f"found with `--formula-seconds {SECONDS[name]}`"] if name in SECONDS else []
     remarks += ["bounds the gap"] * (theorem.measure == "function_gap")
     remarks += [rf"for $\epsilon \ge {theorem.bound.least_accuracy(latex=True)}$"] * bool(theorem.bound.lasting)
     if condition := theorem.bound.large_enough(theorem.server_step, latex=True):
@@ -116,7 +118,7 @@ def _table(kind: str) -> Iterator[str]:
         if (name := f"{row}.{kind}") in stored_names():
             theorem = stored_theorem(name)
             cells = [f"{title}, `{theorem.method.name}`", f"${theorem.bound.limit(latex=True)}$"]
-            cells += [f"${theorem.bound.complexity(latex=True)}$", _remarks(theorem)]
+            cells += [f"${theorem.bound.complexity(latex=True)}$", _remarks(name, theorem)]
             yield f"| {' | '.join(cells)} | [certificate]({CERTIFICATES}/{name}.json) |"
 
 

@@ -82,6 +82,7 @@ class Rate(Subject):
         self.potentials = Script(data["potentials"], self.places, ()) if self.problem.tau else None
         self.functions = [self._function(function) for function in _list(data["functions"], "functions")]
         self.factors = [fraction(function["factor"], "a factor") for function in data["functions"]]
+        self.of_storages = self.factors  # with a queue, the factor of each descent's conditions
         _need(self.take == "last" or self.factors == [1], "a mean has the factor 1")
         if self.take == "last":
             self._check_factors()
@@ -219,7 +220,7 @@ class Rate(Subject):
             self._inside(end)
             self._add(run, end, [-probability] * count)
         if self.potentials:
-            queues.state_in_flight(run, self.start, (places, end), self.potentials, self.factors[0])
+            queues.state_in_flight(run, self.start, (places, end), self.potentials, self.of_storages[count - 1])
         return run.settle(multipliers, "descent")[1]
 
     def settled(self, multipliers: object) -> Settled:
@@ -230,7 +231,7 @@ class Rate(Subject):
         starts = [self.at_start(k, rows) for k, rows in enumerate(_list(data["start"], "start", count))]
         descents = _list(data["descent"], "descent", count * len(self.laws))
         if self.potentials:
-            queues.require_one_storage(descents)
+            self.of_storages = queues.factors_of_storages(self.factors, descents)
         gains = [self.descent(1 + k % count, rows, k // count) for k, rows in enumerate(descents)]
         return Settled(below, starts, [gains[k::count] for k in range(count)])
 

@@ -332,6 +332,7 @@ QUESTIONS = {  # the hyper-parameters besides gamma, and the assumptions besides
     "feedback_after_delay": (TAU, DELTA),
     "two_queues": (TAU, OMEGA),
     "late_rounds": (H | TAU, {}),
+    "late_rounds.varying": (H | TAU, VARYING),
     "late_compressed_rounds": (H | TAU, DELTA),
     "co2": (H | TAU | OUTER, {}),
     "diloco.late": (H | TAU | OUTER | {"adam": 0}, {}),

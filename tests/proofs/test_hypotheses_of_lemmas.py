@@ -181,7 +181,7 @@ QUEUES = {
         "have no potential",
     ),
     "a fast factor": ([*LAST, OF_NOTHING, ("functions", 0, "factor", "47/50")], "too fast"),
-    "two storages": (
+    "a second storage that is too fast": (
         [
             *LAST,
             OF_NOTHING,
@@ -189,7 +189,7 @@ QUEUES = {
             ("multipliers", "start", [[], []]),
             ("multipliers", "descent", [[], [ROW]]),
         ],
-        "belong to V",
+        "too fast",
     ),
     "the lag tau for varying delays": ([*LAST, ("lag", 5), ("problem", "picked", ["delays"])], "only arrivals move"),
     "the lag tau for a model that decays": (

@@ -12,9 +12,10 @@ Hypotheses.  Each is tested where its name stands in the code.  ``problem.py`` s
     equal rounds   All rounds are the same steps from the usual start, with no matrices that change.
     sum            For each call, a place starts at 0 and moves by v - arrival.
     potential      p is 0 at the start.  It is always 0 if the delays vary.
-    slow           The factor r of V has tau (1 - r) <= 1/4.  By Bernoulli's inequality, r^-tau <= kappa = 4/3.
+    slow           A storage's factor r has tau (1 - r) <= 1/4.  By Bernoulli's inequality, r^-tau <= kappa = 4/3.
                    For a mean, r and kappa are 1.
-    one storage    All descents have the same multipliers of these conditions.
+    storages       If both descents have the same multipliers of these conditions, r is the factor of V.  Otherwise
+                   each has the factor of its own function.
     arrivals       With the lag tau, the delay is fixed, and the measure reads means that only arrivals move.
 
 Lemma, "in flight".  The three parts and the arrival are known before the round.  Each of these holds in the sum over
@@ -30,6 +31,10 @@ the rounds t < k with the weights r^-t, for the queue q and the side s:
 So the weighted sum of what they leave over is a storage that starts at 0 and is never negative.  It is a hidden term of
 V.  If an adversary picks each delay from 0 to tau before the round draws, alike for all workers, then up to tau + 1
 items arrive at once, and one may be the newest.  Condition 0 then has kappa (tau + 1).
+
+Let V have the factor q and the storage T, and let the descent of V + U have a storage T' of its own, with the factor r
+of U.  Then X = V + T and Y = V + U + T' have  next X <= q X + C  and  next Y <= r Y + (q - r) V + C'.  Here V <= X, and
+V + U <= Y.  So X and Y bound the measure just as V and V + U do without a queue.
 
 ``scripts/of_queues.py`` proves the steps of this.
 """
@@ -80,11 +85,11 @@ def drains(data: dict, problem: Problem) -> bool:
     return is_late
 
 
-def require_one_storage(descents: Sequence[object]) -> None:
-    """Of the multipliers of all descents."""
+def factors_of_storages(factors: Sequence[Fraction], descents: Sequence[object]) -> list[Fraction]:
+    """The r of each descent, from their multipliers."""
     first, *others = map(_rows_in_flight, descents)
-    are_equal = all(rows == first for rows in others)  # one storage
-    _need(are_equal, "the multipliers of a queue belong to V, so they are those of its descent")
+    is_shared = all(rows == first for rows in others)  # storages
+    return [factors[0] if is_shared else own for own in factors]
 
 
 def _rows_in_flight(multipliers: object) -> list[object]:

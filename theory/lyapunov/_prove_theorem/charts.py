@@ -402,6 +402,11 @@ class Chart:
         """Whether V reads a vector that is 0 at an end of a range, such as beta times a momentum."""
         return not self.lasting and any(_fading(v) != 1 for v in self.round.features.vectors)
 
+    @property
+    def settles_slowly(self) -> bool:
+        """Whether the second factor is slow enough for a queue.  Only so can U pay for a momentum behind it."""
+        return "tau" in self.statement.values and self.round.gathers_arrivals
+
     def factors(self, count: int) -> tuple[Scalar, ...]:
         """q, and perhaps a faster one: about the q of the longest step at mu = L."""
         statement = self.statement
@@ -412,11 +417,14 @@ class Chart:
             return (q,)
         strongest = dict.fromkeys(_names_in(*(statement.values.get(name, sp.S.One) for name in ("mu", "pl"))), ONE)
         limit = self._least([self.limit, *(self._limits_with(self.plain["mu"]).values() if "mu" in self.plain else ())])
-        if "tau" in statement.values:  # a delay shortens the step, but the fields settle as fast as without it
+        if "tau" in statement.values and not self.settles_slowly:  # the fields settle as fast as without the delay
             values = self._of_parameters | {one.name: one.value(ONE) for one in self.plain.values()} | {"tau": ONE}
             limit = self._least(scalar_of(one, values) for one in statement.limits)
         progress = 1 - scalar_of(statement.factor, self.values | strongest | {STEP_SIZE: limit})
         order = order_of(progress, self.count)
+        if self.settles_slowly:  # by each share once, at most
+            shares = self.scalar(sp.Mul(*(one.share for one in statement.parameters)))
+            return q, 1 - LEAST_SETTLING * monomial(tuple(map(min, order, order_of(shares, self.count))))
         leading = monomial(order)
         size = value_at(progress / leading, [ZERO] * self.count)
         settling = min(ONE, max(LEAST_SETTLING, size)) * leading

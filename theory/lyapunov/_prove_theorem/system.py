@@ -48,7 +48,8 @@ class System(Reading):
         self.chart = chart
         statement = chart.statement
         factors = cast("tuple[Fraction, ...]", chart.factors(form.functions))
-        program = RateProgram(chart.round, Shape(statement.take, factors, statement.lag, form.band))
+        shape = Shape(statement.take, factors, statement.lag, form.band, chart.settles_slowly)
+        program = RateProgram(chart.round, shape)
         super().__init__(program, form, chart.count)
         self.plain = [field for field in chart.plain if not (field == "mu" and form.scales_mu)]
         self.guesses: dict[Unknown, float] = {}  # at the numbers of the bound

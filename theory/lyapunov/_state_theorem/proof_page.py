@@ -172,6 +172,7 @@ def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Envir
         opening += f" Here is the part of the region where {part}; the others have their own weights." * bool(smaller)
     elif smaller:
         opening += f" The region is cut into {len(proof.charts)} parts with their own weights."
-    lemmas = lemmas_of(program.round, is_mean=wording.bound.progress is None)
+    storages = len(program.shape.factors) if program.shape.two_storages else 1
+    lemmas = lemmas_of(program.round, wording.bound.progress is None, storages)
     descent, limits = _descent(wording, own, letters)
     return _page.proof(setting, [Paragraph(opening), *lemmas, *(definition or lyapunov.outline()), *limits], descent)

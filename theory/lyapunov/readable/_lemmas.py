@@ -48,6 +48,10 @@ IN_FLIGHT = (
     rf"Let ${LEFT_OVER}$ add up what these inequalities leave over, with the certificate's multipliers@discount. "
     rf"Then ${LEFT_OVER}_0 = 0$ and $\mathbb E\,{LEFT_OVER}_k \ge 0$."
 )
+SECOND_STORAGE = (
+    rf" Let ${LEFT_OVER}'$ be the same for the multipliers and the factor of $U$'s descent, "
+    rf"and add ${LEFT_OVER}' - {LEFT_OVER}$ to the $U$ below."
+)
 
 
 def _of_local_steps(scripted: ScriptedRound) -> str:
@@ -73,9 +77,10 @@ def _of_delays(is_mean: bool, may_vary: bool) -> str:
     return text.replace("  ", " ")
 
 
-def lemmas_of(scripted: ScriptedRound, is_mean: bool) -> list[Block]:
+def lemmas_of(scripted: ScriptedRound, is_mean: bool, storages: int = 1) -> list[Block]:
     """Those that the proof about this round uses."""
     texts = [_of_local_steps(scripted)] if scripted.setting.summed is not None else []
-    texts += [_of_delays(is_mean, scripted.setting.any_delays)] if scripted.keeps_sums else []
+    if scripted.keeps_sums:
+        texts.append(_of_delays(is_mean, scripted.setting.any_delays) + SECOND_STORAGE * (storages > 1))
     texts += [MASK] if scripted.setting.mask else []
     return list(map(NewParagraph, texts))
