@@ -96,6 +96,11 @@ def at_the_faces(scales: Scales) -> list[Exponents]:
     return [tuple(map(int, row)) for row in _whole(slopes)]
 
 
+def at_the_corner(scales: Scales) -> list[Exponents]:
+    """Where all variables are small.  A further term of a sum may be room that no proof needs."""
+    return [tuple(map(int, row)) for row in _whole(scales.slopes[0])]
+
+
 def _whole(slopes: np.ndarray) -> np.ndarray:
     return np.clip(np.ceil(slopes - SLOPE_TOLERANCE), -MAX_EXPONENT, MAX_EXPONENT)
 

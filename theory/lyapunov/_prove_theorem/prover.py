@@ -23,7 +23,7 @@ from flint import fmpq
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, at_the_faces, settled
+from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, at_the_corner, at_the_faces, settled
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.charts import PLAIN_FIELDS, Chart, Cut
 from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
@@ -214,9 +214,9 @@ def _telling_cut(scales: Scales) -> Cut | None:
 
 def _ansatzes(family: Family, scales: Scales) -> Iterator[Ansatz]:
     """A given bound gets higher degrees too, and the scales of a looser one."""
-    yield Ansatz(family, settled(scales), degree=1, elevation=0)
-    if at_the_faces(scales) != settled(scales):
-        yield Ansatz(family, at_the_faces(scales), degree=1, elevation=0)
+    readings = [settled, *[at_the_corner] * bool(family.system.chart.binding), at_the_faces]
+    for orders in dict.fromkeys(tuple(reading(scales)) for reading in readings):
+        yield Ansatz(family, orders, degree=1, elevation=0)
     if not family.system.chart.statement.constants:
         yield Ansatz(family, settled(scales), degree=2, elevation=1)
         roomy = Family(family.system, ROOM)
