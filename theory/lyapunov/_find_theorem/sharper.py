@@ -71,7 +71,8 @@ def monomial_of(halves: Halves, shares: Iterable[sp.Expr]) -> sp.Expr:
     return sp.Mul(*(share ** sp.Rational(half, 2) for share, half in zip(shares, halves, strict=True)))
 
 
-def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
+def _limits(finding: Finding, helpers: list[Parameter]) -> list[tuple[sp.Expr, ...]]:
+    """Those that fit, and then the same with the root of n.  Near the limit in L alone, its help looks larger."""
     sketch = finding.sketch.with_roots(())  # the slopes are those in the shares
     steps = Steps(sketch, helpers)
     shares = {one.name: one.share for one in (*sketch.scaled, *helpers)}
@@ -84,7 +85,10 @@ def _limits(finding: Finding, helpers: list[Parameter]) -> tuple[sp.Expr, ...]:
     if chosen == (tuple(most.values()),):
         raise NoProof("one monomial fits the longest step")
     constant = sp.cancel(finding.statement.limits[0] / finding.law.limit(sketch)) * finding.law.constant
-    return tuple(constant * monomial_of(halves, [shares[name] for name in most]) for halves in with_constant(chosen))
+    limits = tuple(constant * monomial_of(halves, [shares[name] for name in most]) for halves in with_constant(chosen))
+    n = sketch.workers.symbol
+    with_root = tuple(limit / sp.sqrt(n) if limit.has(n) and not (limit / n).has(n) else limit for limit in limits)
+    return list(dict.fromkeys([limits, with_root]))
 
 
 def _choices_of_terms(finding: Finding, limits: Sequence[sp.Expr]) -> Iterator[Sequence[FloorTerm]]:
@@ -117,14 +121,15 @@ def sharper(finding: Finding, clock: Clock) -> Finding:
     clock.report("searching for a longer step")
     try:
         with time_limit(SHARE_OF_TIME * clock.left):
-            limits = _limits(finding, helpers)
+            choices = _limits(finding, helpers)
     except (NoProof, OutOfTime, Unsupported):
         return finding
-    sketch = with_roots(finding.sketch, limits)
-    for terms in _choices_of_terms(finding, limits):
-        with suppress(NoProof, Unsupported):
-            wider = Finding(sketch, finding.law, terms, conjecture(sketch, limits, terms), "")
-            wider = decided(wider, clock, SHARE_OF_PROOF)
-            if wider.certificate:
-                return wider
+    for limits in choices:
+        sketch = with_roots(finding.sketch, limits)
+        for terms in _choices_of_terms(finding, limits):
+            with suppress(NoProof, Unsupported):
+                wider = Finding(sketch, finding.law, terms, conjecture(sketch, limits, terms), "")
+                wider = decided(wider, clock, SHARE_OF_PROOF)
+                if wider.certificate:
+                    return wider
     return finding
