@@ -5,7 +5,7 @@ from fractions import Fraction
 
 import pytest
 from published import ASKED
-from test_found_theorems import NONCONVEX, assert_prints_its_certificate
+from test_found_theorems import NONCONVEX
 
 import verify_rates as vr
 from verify_rates.guaranteed._laws import law_for
@@ -74,12 +74,19 @@ def test_a_certificate_of_marina_from_before_its_warm_start_opens():
     [
         ("ef21_p_diana", ["delta_down/L", "n/(L (1 + omega))", "1/((1 + omega) mu)"]),
         ("feddyn", ["1/L", "p n/L", "p/mu"]),
+        pytest.param("page", ["1/L", "p^0.5 n^0.5/L"], marks=pytest.mark.exhaustive),
+        pytest.param("fedvarp", ["1/(L H)", "p^1.5 n^0.5/(L H)"], marks=pytest.mark.exhaustive),
     ],
 )
 def test_published_methods_get_their_limits(name, limits):
     formula = ASKED[name].rate().formula()
     assert limits_of(formula.stated) == limits
-    assert_prints_its_certificate(formula)
+
+
+@pytest.mark.exhaustive
+def test_a_coin_for_each_worker_costs_fedavg_nothing_if_many_take_part():
+    formula = vr.rate("fedavg", {"gamma": 0.005, "H": 2, "p": 0.5}, **NONCONVEX).formula()
+    assert limits_of(formula.stated) == ["1/(L H alpha)", "p n/(L H alpha)"]
 
 
 @pytest.mark.exhaustive

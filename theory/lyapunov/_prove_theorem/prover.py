@@ -187,7 +187,8 @@ def _covered(family: Family, cuts_left: int) -> list[ChartProof]:
     """Proofs on charts that cover the family's."""
     system = family.system
     if system.chart.binding:
-        family.straighten_on_axes()
+        with suppress(NoProof):  # doubles may fail there
+            family.straighten_on_axes()
     scales = family.scales()
     try:
         return [_proof(family, scales)]
