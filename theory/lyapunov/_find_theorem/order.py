@@ -5,6 +5,7 @@
 3. The floor gets a lower order (``lower_floor.py``), and the limit becomes a minimum of several (``sharper.py``).
 4. If H or tau has stayed a number, the same theorem at other values of it.
 5. With the time that is left, a server step becomes a letter (``server_step.py``).
+6. Last come the full progress of a linear rate, and a better constant in the limit (``constants.py``).
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
+from verify_rates.theory.lyapunov._find_theorem.constants import with_better_numbers
 from verify_rates.theory.lyapunov._find_theorem.every_h import summed_sketch, with_drift
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import at_several, integer_of, within_reach
 from verify_rates.theory.lyapunov._find_theorem.lower_floor import lowered
@@ -79,7 +81,8 @@ def search(question: Question, take: Take, one_matrix: bool, seconds: float) -> 
     load_solver()
     with one_thread():
         clock = Clock(seconds)
-        return _for_server_steps(_best(sketch, clock), clock)
+        found = _for_server_steps(_best(sketch, clock), clock)
+        return found._replace(finding=with_better_numbers(found.finding, clock))
 
 
 def _for_server_steps(found: Found, clock: Clock) -> Found:

@@ -130,7 +130,7 @@ class Sketch:
     def statement(
         self, limits: tuple[sp.Expr, ...], start: Bound, floor: Bound, constants: Mapping[str, float] | None = None
     ) -> RateStatement:
-        """Its factor makes half the progress that the flattest quadratic would allow a distance."""
+        """Its factor makes half the progress that the flattest quadratic would allow a distance, at first."""
         if self.of_operators:
             floor = {**floor, Letter.UNIT: self.of_operators}
             start = {**start, Letter.UNIT: 2 * self.of_operators} if self.round.first_steps else start

@@ -7,6 +7,6 @@ on the whole box.  For SGD with gamma = u, V has the weight 2/u on the gap.
     statement, charts   the theorem, and its region as boxes
     reading, system     M(u, y); scalars and linear are their arithmetic, and sample a word in letters
     family, pieces      solves at a few points, by barrier and blocks: the size of each y, and good bases
-    ansatz              y(u) as polynomials, from one more program
+    ansatz              y(u) as polynomials, from one more program; complexity prices its constants
     prover              the ladder of attempts; tidying and proof make its result
 """

@@ -35,6 +35,7 @@ from verify_rates.theory.lyapunov._prove_theorem.barrier import (
     place_in_triangle,
     triangle_size,
 )
+from verify_rates.theory.lyapunov._prove_theorem.complexity import worth
 from verify_rates.theory.lyapunov._prove_theorem.family import Family, Scales
 from verify_rates.theory.lyapunov._prove_theorem.linear import (
     UNIT,
@@ -164,6 +165,8 @@ class Ansatz:
         self._numbers = {unknown: k for k, unknown in enumerate(self.unknowns)}
         self.guesses = {u: guess for u, guess in family.system.guesses.items() if u.role is Role.CONSTANT}
         self.guesses = {u: guess for u, guess in self.guesses.items() if u in self._numbers}
+        powers = worth(family.system.chart.statement)
+        self.prices = {u: powers[str(u.key[0])] / guess for u, guess in self.guesses.items()}
 
     def _without_largest_terms(self) -> list[Linear]:
         """Solve equations for their largest term, which thus gets the monomials of the others.  Returns the rest."""
@@ -333,7 +336,7 @@ class Ansatz:
         """The exact coefficients, with nearly the least constants."""
         program, centre = self._interior()
         basis = program.solutions.basis
-        rows = [basis[self._numbers[unknown], :-1] / guess for unknown, guess in self.guesses.items()]
+        rows = [price * basis[self._numbers[unknown], :-1] for unknown, price in self.prices.items()]
         cost = np.sum(rows, axis=0) if np.any(rows) else None
         best = interior_point(program.blocks, cost, near=centre)
         if best is None:

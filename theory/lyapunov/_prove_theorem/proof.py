@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from decimal import ROUND_CEILING, Context
 from fractions import Fraction
 from typing import NamedTuple, cast
 
@@ -25,6 +26,8 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
 from verify_rates.theory.lyapunov.rounds.scripted_round import Spans
 from verify_rates.theory.symbolic.vectors.algebra import ZERO
+
+CONSTANT_DIGITS = 2
 
 
 class PieceEvidence(NamedTuple):
@@ -108,6 +111,28 @@ class LetterProof:
     def plain(self) -> int:
         """The number of variables, at the end, that are expanded first."""
         return self.charts[0].plain
+
+    @property
+    def with_unknowns(self) -> RateStatement:
+        """The statement before its constants were found."""
+        return self.charts[0].chart.statement
+
+    @property
+    def constants(self) -> dict[str, Fraction]:
+        """The values that these have got."""
+        return _largest(self.charts)
+
+
+def _largest(charts: Sequence[ChartProof]) -> dict[str, Fraction]:
+    """The constants that serve all charts, rounded up."""
+    values = {name: max(one.constants[name] for one in charts) for name in charts[0].constants}
+    rounding = Context(CONSTANT_DIGITS, ROUND_CEILING)
+    return {name: Fraction(rounding.divide(c.numerator, c.denominator)) for name, c in values.items()}
+
+
+def joined(charts: list[ChartProof], excluded: list[Scalar]) -> LetterProof:
+    """The proof of the statement whose region these charts cover."""
+    return LetterProof(charts[0].chart.statement.with_constants(_largest(charts)), charts, excluded)
 
 
 def _matrices(ansatz: Ansatz, functions: Mapping[Unknown, Laurent]) -> dict[tuple[int, int], Evidence]:

@@ -15,8 +15,6 @@ import logging
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from decimal import ROUND_CEILING, Context
-from fractions import Fraction
 
 import numpy as np
 from flint import fmpq
@@ -27,7 +25,7 @@ from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, at_the_co
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.charts import PLAIN_FIELDS, Chart, Cut
 from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
-from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, LetterProof
+from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, LetterProof, joined
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint, RateStatement
 from verify_rates.theory.lyapunov._prove_theorem.system import System
@@ -42,7 +40,6 @@ MAX_FURTHER_CUTS = 2  # in a row, for sizes that are no monomials
 MAX_FAILURES = 2  # of the polynomials of one form, at ever shorter steps
 TRIAL_DEPTHS = (8, 5)  # a form must have a proof where all variables are 2^-depth; at the first, doubles may fail
 DIFFERENT_SLOPES = 0.5
-CONSTANT_DIGITS = 2
 NEARLY_LONGEST = fmpq(63, 64)  # a given limit may leave no room at all
 _log = logging.getLogger(__name__)
 
@@ -78,19 +75,21 @@ def ladder(statement: RateStatement, divisors: Sequence[int]) -> LetterProof:
             _log.debug("%s: %s", form, why)
             reasons.append(why)
             continue
-        largest = {name: _largest(name, charts) for name in statement.constants}
-        return LetterProof(charts[0].chart.statement.with_constants(largest), charts, excluded)
+        return joined(charts, excluded)
     raise _furthest(reasons)
+
+
+def proved_like(proof: LetterProof, statement: RateStatement) -> LetterProof:
+    """A statement that differs from the proof's in its numbers alone, on the same charts and in the same forms."""
+    families = []
+    for one in proof.charts:
+        families.append(Family(System(replace(one.chart, statement=statement), one.form)))
+        families[-1].try_corners(NEARLY_LONGEST)
+    return joined([chart for family in families for chart in _covered(family, cuts_left=0)], proof.excluded)
 
 
 def _furthest(reasons: Sequence[NoProof]) -> NoProof:
     return min(reversed(reasons), key=lambda why: isinstance(why, NoProofAtPoint))
-
-
-def _largest(constant: str, charts: Sequence[ChartProof]) -> Fraction:
-    """Its value that serves all charts, rounded up."""
-    value = max(one.constants[constant] for one in charts)
-    return Fraction(Context(CONSTANT_DIGITS, ROUND_CEILING).divide(value.numerator, value.denominator))
 
 
 def _forms(statement: RateStatement) -> Iterator[Form]:

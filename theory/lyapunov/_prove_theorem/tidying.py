@@ -39,7 +39,7 @@ class _Tidier:
         self.weights = [unknown for unknown in ansatz.orders if unknown.role is Role.WEIGHT]
 
     def _cost(self, numbers: Numbers) -> float:
-        return sum(float(numbers[unknown]) / guess for unknown, guess in self.ansatz.guesses.items())
+        return sum(price * float(numbers[unknown]) for unknown, price in self.ansatz.prices.items())
 
     def impose(self, equations: Iterable[Row]) -> bool:
         """Whether there is a proof with these too, at a fair price."""

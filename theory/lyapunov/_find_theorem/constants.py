@@ -1,0 +1,89 @@
+"""Better numbers for a theorem that stands: the full progress of a linear rate, and the constant of the limit.
+
+The first proof has half the progress, and about the longest step that has any proof.  Near that step the constants
+are large.  Another theorem takes its place if it promises fewer rounds, and no term of its complexity is larger.
+
+Error feedback has no proof of ``1 - gamma mu`` for ``gamma <= delta/8``, but has one for ``gamma <= delta/16``.  That
+gives as many rounds as before without noise, and a third of them with much noise.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+from dataclasses import replace
+from statistics import fmean
+from typing import NamedTuple
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.proofs_check._writers.theorems import Refused, certificate_of
+from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
+from verify_rates.theory.lyapunov._prove_theorem.complexity import LIMIT, PROGRESS, terms_of_rounds
+from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
+from verify_rates.theory.lyapunov._prove_theorem.prover import proved_like
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, RateStatement
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+
+GAIN = 0.9  # the geometric mean of the complexity's terms must fall to this share
+ROUNDING = 1.1  # by so much a term may grow, as constants are rounded up to two digits
+SHORTER = sp.Rational(1, 2)
+LONGER = (2, 4, 8)
+_log = logging.getLogger(__name__)
+
+
+class _Better(NamedTuple):
+    """A theorem, and its rounds as a share of those of the first one."""
+
+    theorem: Finding
+    rounds: float
+
+
+def _statement(proof: LetterProof, progress: int, limit: int | sp.Rational) -> RateStatement:
+    """With these multiples of the progress and of the limits.  The proof's constants are the guesses."""
+    first = proof.with_unknowns.with_constants({name: c for name, c in proof.constants.items() if not c})
+    guesses = {name: float(c) for name, c in proof.constants.items() if c}
+    limits = tuple(limit * one for one in first.limits)
+    return replace(first, limits=limits, factor=1 - progress * (1 - first.factor), constants=guesses)
+
+
+def _better(first: Finding, progress: int, limit: int | sp.Rational, rounds: float) -> _Better | None:
+    """The theorem with these multiples, if it needs clearly less than this share of the first one's rounds."""
+    assert first.proof is not None
+    statement = _statement(first.proof, progress, limit)
+    try:
+        proof = proved_like(first.proof, statement)
+        ratios = {name: c / statement.constants[name] or 1.0 for name, c in proof.constants.items()}
+        ratios |= {PROGRESS: progress, LIMIT: float(limit)}
+        logs = [
+            sum(power * math.log(ratios[name]) for name, power in term.items()) for term in terms_of_rounds(statement)
+        ]
+        own = math.exp(fmean(logs))
+        _log.debug("%s times the progress and %s times the limit: %.2f of the rounds", progress, limit, own)
+        if max(logs) > math.log(ROUNDING) or own > GAIN * rounds:
+            return None
+        return _Better(first._replace(statement=proof.statement, proof=proof, certificate=certificate_of(proof)), own)
+    except (NoProof, OutOfTime, Refused, Unsupported) as why:
+        _log.debug("%s times the progress and %s times the limit: %r", progress, limit, why)
+        return None
+
+
+def with_better_numbers(first: Finding, clock: Clock) -> Finding:
+    """Within the time that is left.  A theorem with a threshold or a free weight has another kind of complexity."""
+    if not first.certificate or first.sketch.scale or not clock.left:
+        return first
+    clock.report("searching for better constants")
+    progress = 2 if first.statement.take is Take.LAST else 1
+    with time_limit(clock.left):
+        best = _better(first, progress, 1, 1.0) if progress > 1 else None
+        if not best and (shorter := _better(first, progress, SHORTER, 1.0)):
+            return shorter.theorem
+        progress = progress if best else 1
+        best = best or _Better(first, 1.0)
+        for limit in LONGER:
+            if not (longer := _better(first, progress, limit, best.rounds)):
+                break
+            best = longer
+    return best.theorem
