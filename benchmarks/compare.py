@@ -1,11 +1,14 @@
-"""CPU seconds of the first example of ``compare``: python benchmarks/compare.py [--write]
+"""CPU seconds of the first example of ``compare``: python benchmarks/compare.py [--theorems] [--write]
 
 It runs three times in one empty cache folder: with nothing compiled, with compiled code, and with kept runs too.
+With --theorems, it measures instead how far the stored theorems lie above runs on the hard function.
 """
 
+import math
 import os
 import resource
 import shutil
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -13,12 +16,21 @@ from pathlib import Path
 
 from page import processor, write_section
 
+from verify_rates._compare.judge import Judge
+from verify_rates._compare.runner import Runner
+from verify_rates._compare.testbeds import TARGETS, hard_testbed
+from verify_rates.guaranteed._laws import OF_VARIANTS
+from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
+
 EXAMPLE = "compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot figure.pdf"
 MOST_SECONDS = {
     "nothing is compiled, as after the installation": 60,
     "the code is compiled": 50,
     "the runs are kept": 50,
 }
+SETTINGS = {"H": 4, "tau": 2, "delta": 0.5}
+ERRORS = (1, 100)  # the noise and the heterogeneity, in units of the accuracy
 
 
 def cpu_seconds(folder: Path) -> float:
@@ -40,7 +52,54 @@ def measured() -> list[float]:
         return [cold, cpu_seconds(folder), cpu_seconds(folder)]
 
 
-if __name__ == "__main__":
+def over_hard_run(theorem, errors: float) -> float:
+    """The steps that a theorem promises, over those of a run with its step size.  NaN without a promise or a run."""
+    law = law_of_theorem(theorem)
+    convex = law.take == "last"
+    bed = hard_testbed(convex, TARGETS[convex], n=4, d=30, mu=0.1, noise=errors, heterogeneity=errors)
+    runner = Runner(law.method, law.measure, law.take, unbiased=law.unbiased, tosses_coins=True)
+    judge = Judge(runner, law, {})
+    settings = judge.complete(bed.values, {name: SETTINGS[name] for name in law.settings})
+    promise = judge.promise(bed.values, settings, runner.eps(bed))
+    if math.isinf(promise.steps):
+        return math.nan
+    return promise.steps / runner.as_promised(bed, settings, runner.eps(bed), promise)
+
+
+def theorems_over_runs() -> list[str]:
+    """Of the theorems that ``compare`` takes: without gossip, samples or delays that vary."""
+    ratios = {"strong": [], "nonconvex": []}
+    for name in stored_names():
+        theorem = stored_theorem(name)
+        if OF_VARIANTS.isdisjoint(theorem.problem) and not theorem.problem.get("mixing"):
+            own = [over_hard_run(theorem, errors) for errors in ERRORS]
+            print(name, *(f"{ratio:.2f}" for ratio in own), file=sys.stderr)
+            ratios[name.rpartition(".")[2]] += filter(math.isfinite, own)
+    rows = {"strongly convex": ratios["strong"], "nonconvex": ratios["nonconvex"]}
+    rows["both"] = ratios["strong"] + ratios["nonconvex"]
+    return [
+        "## Theorems over hard runs",
+        "",
+        "`python benchmarks/compare.py --theorems` divides the steps that a [stored theorem](complexities.md) promises"
+        " by those of a run on the [hard function](compare.md#the-gap) with the same step size.",
+        "There are 4 workers, mu = 0.1 L, H = 4, tau = 2 and delta = 0.5."
+        " Noise and heterogeneity are 1 and 100 times the accuracy. Theorems with gossip or samples are left out.",
+        "",
+        "| functions | cases | least | median | most |",
+        "| --- | --- | --- | --- | --- |",
+        *(f"| {k} | {len(v)} | {min(v):.1f} | {statistics.median(v):.1f} | {max(v):.1f} |" for k, v in rows.items()),
+    ]
+
+
+def report(lines: list[str]) -> None:
+    print("\n".join(lines))
+    if "--write" in sys.argv:
+        write_section("\n".join(lines))
+
+
+if __name__ == "__main__" and "--theorems" in sys.argv:
+    report(theorems_over_runs())
+elif __name__ == "__main__":
     seconds = dict(zip(MOST_SECONDS, measured(), strict=True))
     lines = [
         "## Runs beside bounds",
@@ -51,7 +110,5 @@ if __name__ == "__main__":
         "| --- | --- |",
         *(f"| {state} | {spent:.0f} |" for state, spent in seconds.items()),
     ]
-    print("\n".join(lines))
-    if "--write" in sys.argv:
-        write_section("\n".join(lines))
+    report(lines)
     sys.exit(any(spent > MOST_SECONDS[state] for state, spent in seconds.items()))
