@@ -21,7 +21,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._writers.theorems import Refused, certificate_of
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
-from verify_rates.theory.lyapunov._prove_theorem.complexity import LIMIT, PROGRESS, terms_of_rounds
+from verify_rates.theory.lyapunov._prove_theorem.complexity import LIMIT, PROGRESS, of_first_term, terms_of_rounds
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.prover import proved_like
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, RateStatement
@@ -29,8 +29,10 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 
 GAIN = 0.9  # the geometric mean of the complexity's terms must fall to this share
 ROUNDING = 1.1  # by so much a term may grow, as constants are rounded up to two digits
+FULL = 2  # times the first progress
 SHORTER = sp.Rational(1, 2)
 LONGER = (2, 4, 8)
+NEAR_LONGEST, FAR_FROM_LONGEST = 2.5, 1.25  # in between, neither half nor twice the limit can be better in all terms
 _log = logging.getLogger(__name__)
 
 
@@ -49,7 +51,7 @@ def _statement(proof: LetterProof, progress: int, limit: int | sp.Rational) -> R
     return replace(first, limits=limits, factor=1 - progress * (1 - first.factor), constants=guesses)
 
 
-def _better(first: Finding, progress: int, limit: int | sp.Rational, rounds: float) -> _Better | None:
+def _better(first: Finding, progress: int, limit: int | sp.Rational, rounds: float = 1.0) -> _Better | None:
     """The theorem with these multiples, if it needs clearly less than this share of the first one's rounds."""
     assert first.proof is not None
     statement = _statement(first.proof, progress, limit)
@@ -70,20 +72,34 @@ def _better(first: Finding, progress: int, limit: int | sp.Rational, rounds: flo
         return None
 
 
+def _with_longer_steps(first: Finding, progress: int, best: _Better) -> _Better:
+    for limit in LONGER:
+        if not (longer := _better(first, progress, limit, best.rounds)):
+            break
+        best = longer
+    return best
+
+
+def _of_linear_rate(first: Finding) -> _Better | None:
+    if full := _better(first, FULL, 1):
+        return _with_longer_steps(first, FULL, full)
+    return _better(first, FULL, SHORTER)
+
+
+def _of_mean(first: Finding) -> _Better | None:
+    """The constant of ``D/(pace k)`` is about 1/(1 - x) at the share x of the longest step.  That spares most tries."""
+    assert first.proof is not None
+    constant = max(first.proof.constants[name] for name in of_first_term(first.proof.with_unknowns))
+    if constant > NEAR_LONGEST:
+        return _better(first, 1, SHORTER)
+    return _with_longer_steps(first, 1, _Better(first, 1.0)) if constant < FAR_FROM_LONGEST else None
+
+
 def with_better_numbers(first: Finding, clock: Clock) -> Finding:
     """Within the time that is left.  A theorem with a threshold or a free weight has another kind of complexity."""
     if not first.certificate or first.sketch.scale or not clock.left:
         return first
     clock.report("searching for better constants")
-    progress = 2 if first.statement.take is Take.LAST else 1
     with time_limit(clock.left):
-        best = _better(first, progress, 1, 1.0) if progress > 1 else None
-        if not best and (shorter := _better(first, progress, SHORTER, 1.0)):
-            return shorter.theorem
-        progress = progress if best else 1
-        best = best or _Better(first, 1.0)
-        for limit in LONGER:
-            if not (longer := _better(first, progress, limit, best.rounds)):
-                break
-            best = longer
-    return best.theorem
+        best = _of_linear_rate(first) if first.statement.take is Take.LAST else _of_mean(first)
+    return best.theorem if best else first

@@ -42,7 +42,7 @@ from verify_rates.theory.lyapunov._prove_theorem.scalars import (
     value_at,
 )
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, RateStatement, with_values
-from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.proof.rate_program import RateProgram, Shape, Take
 from verify_rates.theory.lyapunov.rounds._summed import two_paths
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound, Spans
 from verify_rates.theory.symbolic._scripts._classes import Relation, relations_of
@@ -396,6 +396,15 @@ class Chart:
         question = self.question.assuming(mu=ZERO)
         mu = self.question.setting.mu
         return RoundInLetters(question, statement.ahead, statement.one_matrix, True, strong=mu, lasting=self.lasting)
+
+    @cached_property
+    def _programs(self) -> dict[Shape, RateProgram]:
+        return {}
+
+    def program(self, factors: tuple[Fraction, ...], band: int) -> RateProgram:
+        """It keeps its inequalities, for all forms of a proof."""
+        shape = Shape(self.statement.take, factors, self.statement.lag, band, self.settles_slowly)
+        return self._programs.setdefault(shape, RateProgram(self.round, shape))
 
     @property
     def has_fading_features(self) -> bool:

@@ -24,11 +24,16 @@ def _multiple(constant: str, terms: Iterable[sp.Expr]) -> sp.Expr:
     return total.diff(symbol(constant))
 
 
+def of_first_term(statement: RateStatement) -> list[str]:
+    """The unknown constants in the multiple of D."""
+    return [name for name in statement.constants if _multiple(name, [statement.start.get(Letter.D, sp.S.Zero)])]
+
+
 def terms_of_rounds(statement: RateStatement) -> list[Powers]:
     """The powers of the unknown constants in each.  What no step size lessens is a term of its own."""
     is_linear = statement.take is Take.LAST
     of_start = IN_LOGARITHM if is_linear else 1.0
-    first = [name for name in statement.constants if _multiple(name, [statement.start.get(Letter.D, sp.S.Zero)])]
+    first = of_first_term(statement)
     need = dict.fromkeys(first, of_start) | ({PROGRESS: -1.0} if is_linear else {})
     terms = [need | {LIMIT: -1.0}]
     for name in (name for name in statement.constants if name not in first):

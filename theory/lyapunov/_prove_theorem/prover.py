@@ -15,6 +15,7 @@ import logging
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cache, partial
 
 import numpy as np
 from flint import fmpq
@@ -62,13 +63,14 @@ def prove(statement: RateStatement, seconds: float = MAX_SECONDS, divisors: Sequ
 def ladder(statement: RateStatement, divisors: Sequence[int]) -> LetterProof:
     """The same, within the caller's time limit."""
     excluded = Chart(statement).tested()
+    cover = cache(partial(_cover, statement.shortened(divisors[-1])))
     reasons = []
     passed = False
     for depth, form in itertools.product(TRIAL_DEPTHS, _forms(statement)):
         if depth != TRIAL_DEPTHS[0] and passed:
             break
         try:
-            shortest = _on_trial(statement.shortened(divisors[-1]), form, depth)
+            shortest = [_leanest(chart, form, depth) for chart in cover(form.scales_mu)]
             passed |= depth == TRIAL_DEPTHS[0]
             charts = _attempt(statement, shortest, divisors)
         except NoProof as why:
@@ -142,14 +144,14 @@ def _leanest(chart: Chart, form: Form, depth: int) -> Family:
     return family
 
 
-def _on_trial(statement: RateStatement, form: Form, depth: int) -> list[Family]:
-    """Of the charts that cover a statement.  NoProof unless each has a proof of this form at this depth."""
-    limited = tuple(field for field in PLAIN_FIELDS if not (field == "mu" and form.scales_mu))
+def _cover(statement: RateStatement, scales_mu: bool) -> list[Chart]:
+    """The charts of its region.  All forms share them, so that the step is read once."""
+    limited = tuple(field for field in PLAIN_FIELDS if not (field == "mu" and scales_mu))
     whole = Chart(statement, rounded=bool(statement.constants), limited=limited)
     charts = _resolved(whole)
     if not all(chart.keeps_limits for chart in charts):  # their constants differ
         charts = _resolved(replace(whole, limited=()))
-    return [_leanest(chart, form, depth) for chart in charts]
+    return charts
 
 
 def _at_divisor(statement: RateStatement, shortest: Sequence[Family], divisors: Sequence[int], k: int) -> list[Family]:

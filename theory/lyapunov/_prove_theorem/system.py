@@ -34,7 +34,7 @@ from verify_rates.theory.lyapunov._prove_theorem.scalars import (
 )
 from verify_rates.theory.lyapunov._prove_theorem.statement import substituted
 from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
-from verify_rates.theory.lyapunov.proof.rate_program import RateProgram, Shape, Take
+from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import SETTLED_DEVIATIONS, Letter
 from verify_rates.theory.symbolic.vectors.algebra import ONE
 
@@ -46,11 +46,8 @@ class System(Reading):
 
     def __init__(self, chart: Chart, form: Form) -> None:
         self.chart = chart
-        statement = chart.statement
         factors = cast("tuple[Fraction, ...]", chart.factors(form.functions))
-        shape = Shape(statement.take, factors, statement.lag, form.band, chart.settles_slowly)
-        program = RateProgram(chart.round, shape)
-        super().__init__(program, form, chart.count)
+        super().__init__(chart.program(factors, form.band), form, chart.count)
         self.plain = [field for field in chart.plain if not (field == "mu" and form.scales_mu)]
         self.guesses: dict[Unknown, float] = {}  # at the numbers of the bound
         self.charged: dict[tuple[int, Letter], Combination] = defaultdict(dict)  # by the inequality
