@@ -205,10 +205,9 @@ class _Newton:
 
     def corrected(self) -> np.ndarray:
         _, dS, dX = self.direction(-self.here)
-        share = max(LEAST_CENTRING, (1 - self.longest(dX, self.longest(dS, 1.0))) ** 2)
-        aim = self.centring(share)
-        if share < 1 / 2:
-            blocks.subtract_second_order(self.program.orders, self.padded, dS, dX, aim)
+        length = self.longest(dX, self.longest(dS, 1.0))
+        aim = self.centring(max(LEAST_CENTRING, (1 - length) ** 2))
+        blocks.subtract_second_order(self.program.orders, self.padded, length * dS, dX, aim)
         return aim
 
 
