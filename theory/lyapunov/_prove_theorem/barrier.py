@@ -207,7 +207,8 @@ class _Newton:
         _, dS, dX = self.direction(-self.here)
         length = self.longest(dX, self.longest(dS, 1.0))
         aim = self.centring(max(LEAST_CENTRING, (1 - length) ** 2))
-        blocks.subtract_second_order(self.program.orders, self.padded, length * dS, dX, aim)
+        trusted = dS if length > LONG else length * dS  # a predictor that soon meets the border says less
+        blocks.subtract_second_order(self.program.orders, self.padded, trusted, dX, aim)
         return aim
 
 
