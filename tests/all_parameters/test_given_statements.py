@@ -74,8 +74,9 @@ def test_the_program_of_a_rate_reads_rational_functions(case):
 @pytest.mark.slow
 def test_error_feedback_is_proved_with_small_constants():
     proved = prove(error_feedback()).statement
-    assert 2 <= proved.start[Letter.D] * gamma <= 3
-    assert 1 <= proved.floor[Letter.ZETA2_SUP] * delta**2 / gamma**2 <= 2.5
+    start, floor = proved.start[Letter.D] * gamma, proved.floor[Letter.ZETA2_SUP] * delta**2 / gamma**2
+    assert 2 <= start <= 2.5
+    assert 2 <= start * sp.sqrt(floor) <= 4.4  # the rounds that the heterogeneity costs
 
 
 def test_the_textbook_bound_of_sgd_is_proved_with_its_own_constants():
