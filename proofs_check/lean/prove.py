@@ -99,7 +99,8 @@ class _Run:
             raise Unsupported(UNLIKE)
         if len(made["workers"]) > 1 and made["workers"][0]["n"] != "1":
             raise Unsupported("a Lean proof of a sum for several workers; ask for one worker")
-        if "expectation" in made:
+        tosses_in_several = made["about"].get("coins") and int(made["about"]["steps"]) > 1
+        if "expectation" in made or tosses_in_several:
             raise Unsupported(
                 "a Lean proof of several random steps; ask for one step, or check the certificate instead"
             )

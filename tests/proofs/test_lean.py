@@ -192,7 +192,11 @@ def test_every_method_with_a_certificate(name, steps, lean):
         )
     except (Refused, vr.Unsupported, vr.UsageError) as why:
         pytest.skip(f"no certificate: {why}")
-    assert not lean.errors(vr.prove_certificate(made))
+    if steps and made["about"].get("coins"):
+        with pytest.raises(vr.Unsupported, match="a Lean proof of several random steps"):
+            vr.prove_certificate(made)
+    else:
+        assert not lean.errors(vr.prove_certificate(made))
 
 
 # --- the command ------------------------------------------------------------------------------------------------------

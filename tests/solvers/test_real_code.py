@@ -332,8 +332,10 @@ def test_a_false_claim_fails_at_a_case(properties):
 
 @pytest.mark.exhaustive
 def test_a_false_claim_fails_at_a_shrunk_case(properties):
+    cases = testing.cases(replace(properties["short_steps"], when=()))
+
     @hypothesis.settings(deadline=None, derandomize=True)
-    @hypothesis.given(testing.cases(replace(properties["short_steps"], when=())))
+    @hypothesis.given(cases.filter(lambda case: case.values))  # the search of the far corners has no values to shrink
     def holds(case):
         testing.assert_holds(case)
 
