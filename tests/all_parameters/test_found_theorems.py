@@ -134,5 +134,5 @@ def has_a_step_of_its_own(s, w, h, t):
 
 
 def test_a_step_that_does_not_scale_with_L_gets_no_theorem_for_all_L():
-    with pytest.raises(vr.Unsupported, match="for all L"):
+    with pytest.raises(vr.Unsupported, match="does not scale with L"):
         vr.rate(has_a_step_of_its_own, {"gamma": 0.1}, **NONCONVEX).formula()

@@ -7,6 +7,7 @@ limit is a monomial in the parameters or a minimum of such, and start and floor 
 
     order           the door: which theorems are tried, and when
     widest          as many letters as possible; every_h and fixed_integers treat H and tau
+    last_resort     a crude theorem, where the plain one fails
     server_step     one more letter, for a step size of the server
     step_sizes      a second step size, or one of another name, follows gamma
     parameters      which numbers may become letters, and sketch what follows from the step alone

@@ -91,7 +91,7 @@ class FloorTerm(NamedTuple):
 
 def _parts(sketch: Sketch, law: StepLaw) -> list[Part]:
     """Those that a theorem would most like to be without come first."""
-    kinds = (False, True) if sketch.question.setting.n != 1 else (False,)
+    kinds = (False, True) if sketch.frees_n else (False,)
     letters = [letter for letter in sketch.letters if not (law.is_exact and letter in HETEROGENEITY)]
     floors = [Part(letter, True, over_n) for letter in letters for over_n in kinds]
     return floors + [Part(letter, False) for letter in sketch.letters_of_start]
@@ -112,7 +112,7 @@ def _family(sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None) -> t
     over_n = sketch.workers.share
     for part in parts:
         terms = floor if part.in_floor else start
-        is_split = part.in_floor and sketch.question.setting.n != 1
+        is_split = part.in_floor and sketch.frees_n
         share = (over_n if part.over_n else 1 - over_n) if is_split else 1
         terms[part.letter] = (
             terms.get(part.letter, 0) + symbol(part.name) * share * _unit(sketch, part) / shares**part.hardness

@@ -175,6 +175,10 @@ class Viability:
         self._verdicts.append((sketch, why))
         return why
 
+    def reject(self, sketch: Sketch, why: str) -> None:
+        """It has no theorem, so the next candidate gets its turn."""
+        self._verdicts.insert(0, (sketch, why))
+
     def first(self, sketch: Sketch, name: str, candidates: Iterable[Sketch]) -> Sketch:
         """The first viable one.  Otherwise the sketch keeps this number."""
         reasons = []

@@ -38,7 +38,7 @@ def _helpers(finding: Finding) -> list[Parameter]:
     sketch = finding.sketch
     setting = sketch.question.setting
     draws = setting.omega is not None or not sketch.round.words.isdisjoint((*SAMPLES, Word.SAME_GRAD))
-    averages = setting.n != 1 and draws
+    averages = sketch.frees_n and draws
     is_exact = not any(letter in finding.statement.floor for letter in HETEROGENEITY)
     settles = sketch.take is Take.LAST and is_exact and not sketch.scales_mu
     return [Parameter("mu")] * settles + [sketch.workers] * averages

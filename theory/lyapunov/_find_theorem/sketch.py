@@ -16,6 +16,7 @@ from functools import cached_property
 
 import sympy as sp
 
+from verify_rates.proofs_check._writers.stating import Unscaled as Unscaled
 from verify_rates.proofs_check._writers.stating import units_of
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart, RoundInLetters
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, expression_of, monomial, order_of, value_at
@@ -58,6 +59,7 @@ class Sketch:
     scale: str | None = None
     of_operators: sp.Expr = sp.S.Zero  # their term of the floor
     slowed: sp.Expr = sp.S.One  # the share of the pace that a stated condition leaves
+    keeps_n: bool = False
     kept: Mapping[str, str] = field(default_factory=dict, compare=False)  # why these numbers are no parameters
 
     def with_parameter(self, parameter: Parameter, values: Values) -> Sketch:
@@ -92,6 +94,11 @@ class Sketch:
         return Parameter(size if self.question.setting.sampled else "n", Range.RECIPROCAL)
 
     @property
+    def frees_n(self) -> bool:
+        """Whether the number of workers is a parameter."""
+        return self.question.setting.n != 1 and not self.keeps_n
+
+    @property
     def frees_share(self) -> bool:
         """Whether the share of a sample of a fixed size is a parameter."""
         return bool(self.question.setting.sampled) and any(one.name == SHARE for one in self.own)
@@ -119,7 +126,7 @@ class Sketch:
         if setting.mu or setting.pl:
             parameters.append(Parameter("mu"))
             values["pl" if setting.pl else "mu"] = MU
-        if setting.n != 1:
+        if self.frees_n:
             parameters.append(self.workers)
             values.setdefault("n", self.workers.symbol * sp.Rational(*(1 / setting.sampled_share).as_integer_ratio()))
         if setting.sampled:

@@ -33,11 +33,12 @@ GENEROUS = 2**10  # a floor over its constant, where all parameters are moderate
 MODEST = 8  # the floor over the heterogeneity at the longest step; beyond, it saturates and is no monomial
 BELOW_TRIVIAL = sp.Rational(1, 2)  # the floor over G2, which bounds the squared gradient without any method
 FIRST_PACES = (sp.Rational(1, 16), sp.Rational(1, 256))  # one of them must have a proof at moderate parameters
+LAST_PACES = (sp.Rational(1, 2**12), sp.Rational(1, 2**16))  # for numbers that stay, such as a momentum of 0.9999
 NEAR, FAR = 4, 8  # the depths between which a slope is taken; a variable is 2^-depth
 VERY_FAR = 16  # where a root is tested
 LESS_FAR = 6  # if the solver fails at the far depth
 TOP = Fraction(15, 16)  # a variable at the depth 0
-CLOSED_END = Fraction(4095, 4096)
+CLOSED_END = Fraction(1023, 1024)
 COLLAPSE = 2.5  # bits that the step may lose between these two
 MAX_SLOPE = 4
 RESOLUTION = 0.3  # bits
@@ -109,7 +110,8 @@ class Steps:
             floors.insert(0, {})
         if self.like:
             levels, floors = [self.like.reads], [exact if self.like.is_exact else modest]
-        for pace, own in itertools.product(FIRST_PACES, floors):
+        paces = (*FIRST_PACES, *LAST_PACES) if self.like and not sketch.own else FIRST_PACES
+        for pace, own in itertools.product(paces, floors):
             limits = (pace / speed, *(pace / speed / one.share for one in self.helpers))  # the first is the least
             chart = Chart(sketch.statement(limits, start, own))
             for reads in levels:

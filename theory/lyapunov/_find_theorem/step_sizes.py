@@ -16,8 +16,7 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._writers.stating import Unscaled
-from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, Sketch
+from verify_rates.theory.lyapunov._find_theorem.sketch import GAMMA, Sketch, Unscaled
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 

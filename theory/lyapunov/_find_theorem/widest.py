@@ -1,7 +1,9 @@
 """The theorem with the most parameters that is proved in time.
 
 First comes the plain theorem, which keeps all numbers but gamma, L, mu, the noise and n.  It is cheap, and no later
-failure takes it away.  Then come sketches with ever fewer parameters, until one has a theorem.  The time that is left
+failure takes it away.  If it fails, a crude one stands in (``last_resort.py``).
+
+Then come sketches with ever fewer parameters, until one has a theorem.  The time that is left
 widens that again: by a conjecture that had failed, now for shorter steps, or by one more parameter.
 
 For example, the conjecture ``gamma <= delta/tau`` may have no proof.  A theorem in delta at tau = 2 follows, and then
@@ -20,6 +22,7 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.lyapunov._find_theorem.last_resort import crude_theorem, require_short_steps
 from verify_rates.theory.lyapunov._find_theorem.parameters import (
     MAX_OWN,
     TOO_MANY,
@@ -39,8 +42,9 @@ from verify_rates.theory.symbolic._scripts.script import Word
 
 MOST_AT_FIRST = 2  # parameters besides the step size, mu and n; each further one costs about ten times the time
 SHARE_OF_SKETCH = 0.8  # of the time that is left
-SHARE_OF_PLAIN = 0.25  # of the time, for the first try at the plain theorem
+SHARE_OF_PLAIN = 0.3  # of the time, for the first try at the plain theorem
 SHARE_IN_RESERVE = 0.6  # once less of the time is left, a theorem with one parameter is sought before all others
+FOR_FEWER = "no theorem was found for every number of workers"
 _log = logging.getLogger(__name__)
 
 
@@ -121,34 +125,48 @@ class Attempts:
         self._failed(sketch, finding.why.partition("; ")[2])
         return None
 
-    def _first_of_variants(self, freed: Freed, most: int, clock: Clock) -> Finding | None:
+    def _first_of_variants(self, most: int, clock: Clock) -> Finding | None:
+        freed = Freed.HYPERS if most else Freed.NOTHING
         for variant in _variants(self.first):
             if theorem := self._theorem(variant, freed, most, clock.share_of_rest(SHARE_OF_SKETCH)):
                 return theorem
         return None
 
-    def _early_plain(self, clock: Clock) -> Finding | None:
-        """Nothing if it is the only theorem to seek.  If its time is too short, it may be tried again."""
-        if not numbers_of(self.first):
+    def _crude(self, clock: Clock) -> Finding | None:
+        """For all n, or else at the given one.  A summed round has none, since one H may have a better theorem."""
+        setting = self.first.question.setting
+        if setting.summed is not None or self.first.scale:
             return None
-        plain = self._first_of_variants(Freed.NOTHING, 0, clock.part(SHARE_OF_PLAIN))
-        if not plain and any(GAVE_UP in why for why in (*self.failures, *(one.why for one in self.conjectures))):
+        sketches = list(_variants(self.first))
+        if self.first.frees_n and not setting.sampled:
+            sketches += [replace(one.keeping("n", FOR_FEWER), keeps_n=True) for one in sketches]
+        with suppress(OutOfTime, Unsupported):
+            return next(filter(None, (crude_theorem(sketch, clock) for sketch in sketches)), None)
+        return None
+
+    def _early_plain(self, clock: Clock) -> Finding | None:
+        """If its time is too short, it may be tried again."""
+        share = SHARE_OF_PLAIN if numbers_of(self.first) else SHARE_OF_SKETCH
+        plain = self._first_of_variants(0, clock.share_of_rest(share))
+        reasons = (*self.failures, *(conjecture.why for conjecture in self.conjectures))
+        if not plain and share == SHARE_OF_PLAIN and any(GAVE_UP in why for why in reasons):
             self.tried, self.conjectures, self.failures = [], [], []
         return plain
 
     def best(self, clock: Clock) -> Finding:
         """The theorem with the most parameters, or else the widest conjecture.  NoProof if there is neither."""
         plain = self._early_plain(clock)
+        crude = None if plain else self._crude(clock.share_of_rest(SHARE_OF_SKETCH))
         narrow = None
         for variant, freed in itertools.product(_variants(self.first), freedoms(self.first)):
             if theorem := self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(SHARE_OF_SKETCH)):
                 return theorem
             if not narrow and clock.left < SHARE_IN_RESERVE * clock.seconds:
-                plain = plain or self._first_of_variants(Freed.NOTHING, 0, clock)
-                narrow = self._first_of_variants(Freed.HYPERS, 1, clock)
-        narrow = narrow or self._first_of_variants(Freed.HYPERS, 1, clock)
-        if theorem := narrow or plain or self._first_of_variants(Freed.NOTHING, 0, clock):
+                narrow = self._first_of_variants(1, clock)
+        narrow = narrow or self._first_of_variants(1, clock)
+        if theorem := narrow or plain or self._first_of_variants(0, clock) or crude:
             return theorem
+        require_short_steps(self.first)
         if self.conjectures:
             return max(self.conjectures, key=lambda one: len(one.sketch.own))
         raise NoProof(self.failures[0])
@@ -166,7 +184,9 @@ class Attempts:
                     shorter = decided(with_floor(conjecture.sketch, law, clock), clock)
                     if shorter.certificate:
                         return shorter
-        elif self._proved and TOO_MANY in finding.sketch.kept.values():
+        if finding.certificate and self._proved and TOO_MANY in finding.sketch.kept.values():
+            for failed in (sketch for sketch in self.tried if len(sketch.own) > len(finding.sketch.own)):
+                self._viability.reject(failed, self.reasons.get(failed.own[-1].name, self.last_failure))
             return self._theorem(*self._proved, min(len(finding.sketch.own) + 1, MAX_OWN), clock)
         return None
 

@@ -96,6 +96,11 @@ class Centre(NamedTuple):
         order = self.orders[piece]
         return self.iterate.scalings[piece, :order, :order] / np.sqrt(self.iterate.values[piece, :order, None])
 
+    def least_slack(self) -> float:
+        """The least eigenvalue of all pieces."""
+        roots = self.iterate.scalings / np.sqrt(self.iterate.values)[:, :, None]
+        return float(np.linalg.norm(roots, 2, axis=(1, 2)).max() ** -2)
+
     def all_sizes(self) -> np.ndarray:
         """Those of the unknowns, and then those of the diagonal entries."""
         return np.concatenate([self.sizes, *self.diagonals()])
@@ -304,11 +309,19 @@ class Family:
                 if ratio < 1 / 2
             ]
             if not (vanishing or self._straighten([second])):
-                return
+                if second.least_slack() > first.least_slack() / 2:
+                    return
+                if not self._straighten([second, *self._relaxed_neighbours(point, second)]):
+                    break
             for piece, column in vanishing:
                 self.equations += piece.drop(column)
             self._tidy()
         raise NoProof("the rows that must vanish were not all found")
+
+    def _relaxed_neighbours(self, point: Sequence[fmpq], near: Centre) -> Iterator[Centre]:
+        """They show a vector of the kernel whose entries are monomials."""
+        for variable in range(self.count):
+            yield self.centre([x / 2 if k == variable else x for k, x in enumerate(point)], near, RELAXED)
 
     # --- bases -------------------------------------------------------------------------------------------------------
 
