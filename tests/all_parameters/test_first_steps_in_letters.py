@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 import pytest
+from published import page
 
 import verify_rates as vr
 
@@ -15,15 +16,8 @@ class Estimates(NamedTuple):
     v: vr.PerWorker
 
 
-class Recursive(NamedTuple):
-    x: vr.Shared
-    old: vr.Shared
-    v: vr.Shared
-
-
 class Hyper(NamedTuple):
     gamma: float
-    p: float = 0.5
 
 
 @vr.method(state=Estimates, hyper=Hyper)
@@ -31,16 +25,6 @@ def ef21_from_gradients(s, w, h, t):
     g = vr.grad(w, s.x)
     v = g if t == 0 else s.v + vr.compress(w, g - s.v)
     return Estimates(x=s.x - h.gamma * vr.mean(w, v), v=v)
-
-
-@vr.method(state=Recursive, hyper=Hyper, start=("x", "old"))
-def page_from_a_gradient(s, w, h, t):
-    if t == 0 or vr.chance(w, h.p):
-        v = vr.mean(w, vr.full_grad(w, s.x))
-    else:
-        new, old = vr.grad_pair(w, s.x, s.old)
-        v = s.v + vr.mean(w, new - old)
-    return Recursive(x=s.x - h.gamma * v, old=s.x, v=v)
 
 
 def terms(monomials):
@@ -56,6 +40,7 @@ def test_ef21_needs_no_bound_on_the_heterogeneity():
 
 
 def test_page_has_no_floor():
-    formula = vr.rate(page_from_a_gradient, {"gamma": 0.01}, **ANY_HETEROGENEITY).formula()
+    formula = vr.rate(page, {"gamma": 0.01}, **ANY_HETEROGENEITY).formula()
     assert formula.standing == "proved", formula.why
     assert not formula.stated.bound.floor
+    assert "p" in formula.stated.parameters

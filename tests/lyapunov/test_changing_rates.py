@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
+from published import dasha, l_svrg, page, storm
 
 import verify_rates as vr
 from verify_rates.proofs_check.checker import Refused, seal
@@ -166,39 +167,6 @@ def warm_ef21(s, w, h, t):
 
 
 @estimating
-def warm_dasha(s, w, h, t):
-    v = vr.grad(w, s.x)
-    if t > 0:
-        old = vr.grad(w, s.old)
-        v = s.v + vr.compress(w, v - old - h.p * (s.v - old))
-    return Estimates(s.x - h.gamma * vr.mean(w, v), s.x, v)
-
-
-@estimating
-def page(s, w, h, t):
-    if t == 0 or vr.chance(w, h.p):
-        v = vr.full_grad(w, s.x)
-    else:
-        new, old = vr.grad_pair(w, s.x, s.old)
-        v = s.v + new - old
-    return Estimates(s.x - h.gamma * vr.mean(w, v), s.x, v)
-
-
-@estimating
-def storm(s, w, h, t):
-    new, old = vr.grad_pair(w, s.x, s.old)
-    v = new if t == 0 else new + (1 - h.p) * (s.v - old)
-    return Estimates(s.x - h.gamma * vr.mean(w, v), s.x, v)
-
-
-@estimating
-def loopless_svrg(s, w, h, t):
-    new, old = vr.grad_pair(w, s.x, s.old)
-    x = s.x - h.gamma * vr.mean(w, new - old + vr.full_grad(w, s.old))
-    return Estimates(x, s.x if vr.chance(w, h.p) else s.old, s.v)
-
-
-@estimating
 def three_wild_steps(s, w, h, t):
     gamma = 5 if t < 3 and vr.chance(w, 0.5) else h.gamma
     return Estimates(s.x - gamma * vr.mean(w, vr.grad(w, s.x)), s.x, s.v)
@@ -211,7 +179,7 @@ NONCONVEX = {"functions": "smooth", "n": 8}
     ("method", "hyper", "problem"),
     [
         (warm_ef21, {"gamma": 0.29}, {"delta": 0.5}),  # 1/gamma = 1 + sqrt(beta/theta) = 2 + sqrt(2)
-        (warm_dasha, {"gamma": 0.289, "p": "1/3"}, {"omega": 1}),
+        (dasha, {"gamma": 0.289, "a": "1/3"}, {"omega": 1}),
         (page, {"gamma": 0.58}, {"sigma2": 1}),
     ],
 )
@@ -223,14 +191,14 @@ def test_the_papers_start_gives_the_papers_theorem_for_any_heterogeneity(method,
 
 
 def test_storm_has_a_floor_of_the_order_of_its_momentum():
-    answer = certified(storm, {"gamma": 0.1, "p": 0.01}, **NONCONVEX, sigma2=1)
+    answer = certified(storm, {"gamma": 0.1, "a": 0.01}, **NONCONVEX, sigma2=1)
     assert answer.constant <= 2 / 0.1 and answer.floor_lower <= answer.floor <= 2 * 0.01 / 8
     assert "E||g(x) - g(y)||^2 <= 1^2 ||x - y||^2" in str(answer)
 
 
 @pytest.mark.slow
 def test_loopless_svrg_beats_its_papers_factor():
-    answer = certified(loopless_svrg, {"gamma": "1/6", "p": 0.1}, mu=0.1, n=1, sigma2=1)
+    answer = certified(l_svrg, {"gamma": "1/6", "p": 0.1}, mu=0.1, n=1, sigma2=1)
     assert answer.factor <= 1 - 0.1 / 6 and answer.floor <= NO_FLOOR
     assert "convex and 1-smooth" in str(answer)
     assert certified("ec_lsvrg", {"gamma": 0.05, "p": 0.2}, mu=0.1, n=4, sigma2=1, delta=0.5).floor <= NO_FLOOR
@@ -242,8 +210,8 @@ def test_rougher_samples_are_charged():
     gamma, L_sample = 0.25, 20
     assert (1 - gamma) ** 2 + gamma**2 * (L_sample - 1) > 1
     hyper, problem = {"gamma": gamma, "p": 0.01}, {"mu": 0.5, "n": 1, "sigma2": 1}
-    assert vr.rate(loopless_svrg, hyper, L_sample=L_sample, **problem).floor > gamma**2
-    assert vr.rate(loopless_svrg, hyper, **problem).floor <= NO_FLOOR
+    assert vr.rate(l_svrg, hyper, L_sample=L_sample, **problem).floor > gamma**2
+    assert vr.rate(l_svrg, hyper, **problem).floor <= NO_FLOOR
 
 
 def test_several_first_steps_with_coins_count_in_a_mean():
@@ -260,7 +228,7 @@ def test_several_first_steps_with_coins_count_in_a_mean():
         (page, {"gamma": 0.58}, {"sigma2": 1}, lambda c: c["problem"].pop("L_sample")),
         (warm_ef21, {"gamma": 0.29}, {"delta": 0.5}, lambda c: c.pop("first")),
         (three_wild_steps, {"gamma": 1}, {}, lambda c: c.update({"first coins": ["9/16", *["1/16"] * 7]})),
-        (loopless_svrg, {"gamma": 0.5}, {"sigma2": 1, "functions": "smooth_strongly_convex", "mu": 0.1}, None),
+        (l_svrg, {"gamma": 0.5}, {"sigma2": 1, "functions": "smooth_strongly_convex", "mu": 0.1}, None),
         ("fedavg", {"gamma": 0.1, "p": 0.5}, {"sampled": 4, "zeta2_sup": 1}, lambda c: c["problem"].pop("sampled")),
         (
             "gossip_sgd",
@@ -321,9 +289,9 @@ def test_noise_that_no_step_meets_costs_nothing():
 
 @pytest.mark.slow
 def test_the_search_looks_ahead_by_itself():
-    hyper, problem = {"gamma": 0.5, "p": "1/3"}, NONCONVEX | {"omega": 1, "zeta2_sup": 1}
-    assert not vr.rate(warm_dasha, hyper, ahead=0, **problem).ok
-    assert certified(warm_dasha, hyper, **problem)
+    hyper, problem = {"gamma": 0.5, "a": "1/3"}, NONCONVEX | {"omega": 1, "zeta2_sup": 1}
+    assert not vr.rate(dasha, hyper, ahead=0, **problem).ok
+    assert certified(dasha, hyper, **problem)
 
 
 @pytest.mark.slow

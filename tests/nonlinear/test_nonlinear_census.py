@@ -4,23 +4,12 @@ from typing import NamedTuple
 
 import bounded_steps as steps
 import pytest
+from published import clip21, distributed_lion
 
 import verify_rates as vr
 from verify_rates.proofs_check.rates import certificate_of
-from verify_rates.solvers.method import Method
 
 NOISY = {"functions": "smooth", "workers": 8, "sigma2": 1}
-
-
-def distributed_lion(s, w, h, t):
-    g = vr.grad(w, s.x)
-    vote = vr.sign(w, 0.9 * s.m + 0.1 * g)
-    return steps.OwnMomentum(x=s.x - h.gamma * vr.sign(w, vr.mean(w, vote)), m=0.99 * s.m + 0.01 * g)
-
-
-def clip21(s, w, h, t):
-    m = s.m + vr.rescale(w, vr.grad(w, s.x) - s.m, 0, h.c)
-    return steps.OwnMomentum(x=s.x - h.gamma * vr.mean(w, m), m=m)
 
 
 class Sparse(NamedTuple):
@@ -45,8 +34,7 @@ def sparse_loco(s, w, h, t):
 
 
 def test_distributed_lion_with_a_majority_vote():
-    method = Method("lion", distributed_lion, steps.OwnMomentum, steps.Hyper)
-    answer = vr.rate(method, {"gamma": 0.005}, zeta2_sup=0, d=10, **NOISY)
+    answer = vr.rate(distributed_lion, {"gamma": 0.005}, zeta2_sup=0, d=10, **NOISY)
     assert answer.floor == pytest.approx(6.49, rel=0.01)
     assert certificate_of(answer)
 
@@ -75,5 +63,4 @@ def test_clip21_has_no_constant_for_every_start():
         return total / gap
 
     assert squares_over_gap(1e4) > 100 * squares_over_gap(10.0)
-    method = Method("clip21", clip21, steps.OwnMomentum, steps.Hyper)
-    assert not vr.rate(method, {"gamma": 0.1}, functions="smooth", n=1, measure="grad_norm").ok
+    assert not vr.rate(clip21, {"gamma": 0.1}, functions="smooth", n=1, measure="grad_norm").ok
