@@ -22,7 +22,7 @@ from typing import NamedTuple
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory.lyapunov._find_theorem.sketch import FIRST, LAST, SHARE, Sketch, Values
+from verify_rates.theory.lyapunov._find_theorem.sketch import FIRST, GAMMA, LAST, SHARE, Sketch, Values
 from verify_rates.theory.lyapunov._find_theorem.step_law import Steps
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
     OF_THE_DOWNLINK,
@@ -209,6 +209,15 @@ def _with_ties(sketch: Sketch, constant: Constant, hypers: dict[str, Fraction]) 
     yield with_tie(hypers, 1, Fraction(1))
 
 
+def _further_step_sizes(sketch: Sketch) -> list[Parameter]:
+    """Those that follow gamma may get a range of their own, up to 1/L.  A summed round has none."""
+    question = sketch.question
+    if STEP_SIZE not in question.hyper._fields or question.setting.summed is not None:
+        return []
+    tied = (name for name in question.hyper._fields if name in sketch.values and name not in RESERVED)
+    return [Parameter(name) for name in tied if (sketch.values[name] / GAMMA).is_number]
+
+
 def numbers_of(sketch: Sketch) -> list[str]:
     """The names of all that might become parameters."""
     constants = (*_constants(sketch), *_further_constants(sketch))
@@ -242,4 +251,6 @@ def with_parameters(sketch: Sketch, freed: Freed, most: int, viability: Viabilit
             if sketch.round.states_conditions:  # an error that may be as long as the step takes away the progress
                 ranges.append(replace(ranges[-1], slowed=sketch.slowed * parameters[-1].share))
             sketch = widened(sketch, name, iter(ranges))
+    for size in _further_step_sizes(sketch) if freed is Freed.HYPERS else ():
+        sketch = widened(sketch, size.name, iter([sketch.with_parameter(size, {size.name: size.symbol})]))
     return sketch

@@ -162,8 +162,8 @@ class Attempts:
             if theorem := self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(SHARE_OF_SKETCH)):
                 return theorem
             if not narrow and clock.left < SHARE_IN_RESERVE * clock.seconds:
-                narrow = self._first_of_variants(1, clock)
-        narrow = narrow or self._first_of_variants(1, clock)
+                narrow = self._first_of_variants(MOST_AT_FIRST - 1, clock)
+        narrow = narrow or self._first_of_variants(MOST_AT_FIRST - 1, clock)
         if theorem := narrow or plain or self._first_of_variants(0, clock) or crude:
             return theorem
         require_short_steps(self.first)
