@@ -4,7 +4,7 @@ The first proof has half the progress, and about the longest step that has any p
 are large.  Another theorem takes its place if it promises fewer rounds, and no term of its complexity is larger.
 
 Error feedback has no proof of ``1 - gamma mu`` for ``gamma <= delta/8``, but has one for ``gamma <= delta/16``.  That
-gives as many rounds as before without noise, and a third of them with much noise.
+gives as many rounds as before without noise, and a quarter of them with much noise.
 """
 
 from __future__ import annotations

@@ -24,7 +24,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 import numpy as np
-from flint import fmpq
+from flint import fmpq, fmpq_mat
 from scipy import sparse
 
 from verify_rates.theory.formulas.field import check_time
@@ -57,7 +57,6 @@ from verify_rates.theory.lyapunov._prove_theorem.pieces import MatrixPiece
 from verify_rates.theory.lyapunov._prove_theorem.scalars import (
     Exponents,
     Laurent,
-    bernstein_coefficient,
     bernstein_share,
     bernstein_shares,
     indices,
@@ -382,10 +381,14 @@ def _kernel(old: np.ndarray, new: np.ndarray) -> dict[int, list[fmpq]]:
 def _is_semidefinite(matrix: Scaled, numbers: Mapping[Unknown, fmpq]) -> bool:
     """Whether all its Bernstein coefficients are, in fractions."""
     polynomials = {place: as_laurent(entry, numbers) for place, entry in matrix.entries.items()}
-    if not all(divides(exponents, matrix.degrees) for one in polynomials.values() for exponents in one):
+    monomials = list({exponents for one in polynomials.values() for exponents in one})
+    if not all(divides(exponents, matrix.degrees) for exponents in monomials):
         return False
+    table = [one.get(exponents, 0) for exponents in monomials for one in polynomials.values()]
+    powers = fmpq_mat(len(monomials), len(polynomials), table)
     for place in indices(matrix.degrees):
-        upper = {where: bernstein_coefficient(one, matrix.degrees, place) for where, one in polynomials.items()}
+        shares = fmpq_mat(1, len(monomials), [bernstein_share(one, matrix.degrees, place) for one in monomials])
+        upper = dict(zip(polynomials, (shares * powers).entries(), strict=True))
         if not _semidefinite(from_triangle(upper, matrix.piece.alive)):
             return False
     return True

@@ -3,7 +3,8 @@
     for each form: V reads the fields or gradients too; its weights depend on n or not; one function or two
         for the limit of the step, and then a half, a quarter and an eighth of it
             solve at the corners, learn the scales, and seek polynomials
-            if there are none, cut the box along a diagonal, and do the same on both halves
+            if there are none, try other scales, and vectors of V that vanish nowhere
+            if there are still none, cut the box along a diagonal, and do the same on both halves
 
 For example, error feedback is proved on the first rung, with ``V = a (f(z) - inf f) + b |e|^2`` at its virtual model z.
 """
@@ -87,7 +88,7 @@ def proved_like(proof: LetterProof, statement: RateStatement) -> LetterProof:
     for one in proof.charts:
         families.append(Family(System(replace(one.chart, statement=statement), one.form)))
         families[-1].try_corners(NEARLY_LONGEST)
-    return joined([chart for family in families for chart in _covered(family, cuts_left=0)], proof.excluded)
+    return joined(_covered(families, cuts_left=0), proof.excluded)
 
 
 def _furthest(reasons: Sequence[NoProof]) -> NoProof:
@@ -174,7 +175,7 @@ def _attempt(statement: RateStatement, shortest: Sequence[Family], divisors: Seq
         families: list[Family] = []
         try:
             families = _at_divisor(statement, shortest, divisors, k)
-            return [proof for family in families for proof in _covered(family, MAX_FURTHER_CUTS)]
+            return _covered(families, MAX_FURTHER_CUTS)
         except NoProof as why:
             _log.debug("the step over %d: %s", divisor, why)
             reasons.append(why)
@@ -184,25 +185,33 @@ def _attempt(statement: RateStatement, shortest: Sequence[Family], divisors: Seq
     raise _furthest(reasons)
 
 
-def _covered(family: Family, cuts_left: int) -> list[ChartProof]:
-    """Proofs on charts that cover the family's."""
-    system = family.system
-    if system.chart.binding:
+def _scales(family: Family) -> Scales:
+    if family.system.chart.binding:
         with suppress(NoProof):  # doubles may fail there
             family.straighten_on_axes()
-    scales = family.scales()
+    return family.scales()
+
+
+def _covered(families: Sequence[Family], cuts_left: int) -> list[ChartProof]:
+    """Proofs on charts that cover theirs.  All solves at points come first: they are quick, and may end the search."""
+    measured = [(family, _scales(family)) for family in families]
+    return [proof for family, scales in measured for proof in _proofs(family, scales, cuts_left)]
+
+
+def _proofs(family: Family, scales: Scales, cuts_left: int) -> list[ChartProof]:
+    """On the family's chart, or else on parts of it."""
+    system = family.system
     try:
         return [_proof(family, scales)]
     except NoProof:
         if system.chart.has_fading_features:
             with suppress(NoProof):
-                return _covered(Family(System(replace(system.chart, lasting=True), system.form)), cuts_left=0)
+                return _covered([Family(System(replace(system.chart, lasting=True), system.form))], cuts_left=0)
         cut = _telling_cut(scales)
         if cut is None or not cuts_left:
             raise
     _log.debug("cut %s after %s", cut, system.chart.cuts)
-    halves = (Family(System(half, system.form)) for half in system.chart.cut(cut))
-    return [proof for half in halves for proof in _covered(half, cuts_left - 1)]
+    return _covered([Family(System(half, system.form)) for half in system.chart.cut(cut)], cuts_left - 1)
 
 
 def _telling_cut(scales: Scales) -> Cut | None:
