@@ -80,7 +80,7 @@ def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
     For runs, it is the median over the seeds at the last step, and the bounds are their range.
     A refused point gets NaN and the reason.
     For a rate, it is the floor; with ``rounds`` the bound there, and with ``target`` the steps to it.
-    The bound's numbers follow.
+    The bound's numbers follow.  Its D is the one that :func:`verify_rates.rate` names, which may differ by method.
     """
     return optional("pandas", "tables").DataFrame(rows_of(method, grid, **options))
 

@@ -81,6 +81,7 @@ def test_a_guarantee_counts_the_norm_of_the_start():
     assert promised.ok, promised.why
     assert promised.start == pytest.approx(2 + (FAR + 1) @ (FAR + 1))
     assert np.all(promised.mean <= promised.bound)
+    assert promised.rate.bound(2) == promised.bound[2]
 
 
 @pytest.mark.parametrize(

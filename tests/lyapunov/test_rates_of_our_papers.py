@@ -106,3 +106,22 @@ def merged(merge):
 def test_a_mask_is_refused_where_its_mean_would_count(method, problem, why):
     with pytest.raises((vr.Unsupported, vr.UsageError), match=why):
         vr.rate(method, {"gamma": 0.01}, **CONVEX, **problem)
+
+
+def test_a_mask_is_refused_where_its_mean_cancels_at_one_step_size_alone():
+    def step(s, w, h, t):
+        x = s.x - h.gamma * vr.grad(w, s.x)
+        y = vr.masked(w, x)
+        return State(x=x + h.gamma * vr.spread(w, vr.mean(w, y)) - y, y=s.y)
+
+    with pytest.raises(vr.Unsupported, match="reaches the model"):
+        vr.rate(Method("leaking", step, State, Hyper), {}, L=20, mu=2, n=4, sigma2=1, mask=0.5, rounds=100)
+
+
+@pytest.mark.parametrize("problem", [{"measure": "residual", "take": "mean"}, {"functions": "cocoercive"}])
+def test_a_residual_may_not_count_a_masked_model(problem):
+    """At x* = 1 that field keeps jumping between 0 and 1."""
+    with pytest.raises(vr.Unsupported, match="whose move the residual counts"):
+        vr.rate("loscar", {"gamma": 0.001, "H": 2, "Q": 1}, L=20, n=4, mask=0.5, **problem)
+    at_once = vr.rate("loscar", {"gamma": 0.001, "H": 2}, L=20, n=4, mask=0.5, **problem)
+    assert "the residual is the squared move of x in a round" in at_once.assumptions

@@ -76,6 +76,24 @@ def test_a_long_run_has_a_lower_floor_and_a_short_one_a_lower_offset(usual):
         assert "for every k >= 1" in confirm_rate(certificate_of(answer))
 
 
+def test_without_a_goal_the_offset_stays_small():
+    plain = vr.rate("adam", {"gamma": 1e-3 / L}, **PROBLEM)
+    assert plain.offset < 1
+    assert "long runs" in dict(plain.facts())
+    assert "Lemma (Adam" not in str(plain.latex())
+
+
+@pytest.mark.slow
+def test_the_page_states_the_lemma_that_no_checker_sees(usual):
+    assert "Lemma (Adam in the long run), which the checker takes as given" in str(usual.latex())
+    assert "long runs" not in dict(usual.facts())
+
+
+@pytest.mark.exhaustive
+def test_a_tuned_step_size_gets_these_facts_too():
+    assert vr.rate("adam", {}, rounds=10**8, **PROBLEM).bound(10**8) < 1
+
+
 def test_a_certificate_without_these_facts_is_still_confirmed():
     question, take = checked_question(get_method("adam"), {"gamma": 1e-3}, PROBLEM | {"L": 1}, None, None)
     certificate = certificate_of(Job(question, take, None, as_claimed=True).answer({"gamma": 1e-3}))

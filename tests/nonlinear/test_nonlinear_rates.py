@@ -416,6 +416,22 @@ def test_adam_is_recognised_in_its_usual_forms(direction, floor):
     assert rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE).floor == pytest.approx(floor, rel=1e-3)
 
 
+@pytest.mark.parametrize(
+    ("one", "other", "is_corrected"),
+    [
+        (lambda w, v, b: vr.sqrt(w, v) + 0.5, lambda w, v, b: vr.sqrt(w, v + 0.25), False),
+        (lambda w, v, b: vr.sqrt(w, v / b + 0.25), lambda w, v, b: vr.sqrt(w, (v + 0.25) / b), True),
+    ],
+)
+def test_quotients_that_differ_in_the_place_of_eps_do_not_cancel(one, other, is_corrected):
+    def direction(w, m, v, a, b):
+        u, twin = (vr.divide(w, m / a if is_corrected else m, root(w, v, b)) for root in (one, other))
+        return u + 1000 * (u - twin)
+
+    with pytest.raises(vr.Unsupported, match="differ only in where eps stands"):
+        rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE)
+
+
 def quotient_in(answer):
     return next(one for one, _ in answer.proof.program.round.operators if isinstance(one, AdamQuotient))
 
@@ -489,6 +505,6 @@ def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, correcte
 )
 def test_the_floor_of_adam_falls_as_its_memories_grow(gamma, beta, corrected, floor):
     hyper = {"gamma": gamma, "beta": beta, "theta": beta, "corrected": corrected}
-    answer = rate("adam", hyper, d=1, rounds=None, **ONE)
+    answer = rate("adam", hyper, d=1, rounds=10**11, **ONE)
     assert answer.floor == pytest.approx(floor, rel=0.02)
     assert "for every k >= 1" in confirm_rate(certificate_of(answer), "adam")

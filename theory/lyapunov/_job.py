@@ -22,6 +22,7 @@ from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rate_without_noise import covers, rate_without_noise
 from verify_rates.theory.lyapunov.rounds._copies import OriginMatters, about_the_origin, copies_in
 from verify_rates.theory.lyapunov.rounds._fixed_point import RESIDUAL, CentredRound
+from verify_rates.theory.lyapunov.rounds._masks import require_means_cancel
 from verify_rates.theory.lyapunov.rounds._summed import summed_question
 from verify_rates.theory.lyapunov.rounds.round_question import rate_question, with_smooth_samples
 from verify_rates.theory.lyapunov.rounds.scripted_round import MAX_STEPS, LongRound, ScriptedRound
@@ -143,6 +144,8 @@ class Job:
             return chained
         scripted = self._round(question)
         _ = scripted.outcomes, scripted.first_outcomes, scripted.measure  # they refuse words
+        if question.setting.mask:  # the step size may be tuned, and the residual reads more than the model
+            require_means_cancel(question, scripted.moving_fields)
         if question.setting.adversary and scripted.measure_needs_a_step:
             raise Unsupported("a measure that may be infinite has no rate with any delays or coins; take the distance")
         low, high = question.setting.mixing or (ZERO, ZERO)
@@ -179,14 +182,14 @@ class Job:
             yield replace(self, item_by_item=True)
         if not (scripted.one_matrix or scripted.setting.consensus) and Word.GOSSIP in scripted.words:
             yield replace(self, one_matrix=True)
-        if scripted.gains_in_the_long_run:
-            yield replace(self, long_run=True)
         if self.ahead is None and scripted.period + scripted.tau <= SHORT_ROUND:
             yield replace(self, ahead=1)
         setting = self.asked.setting
         if setting.functions.takes_L and setting.mu > setting.L * NEARLY_L and not self.as_claimed:
             wider = self.asked.assuming(mu=setting.L * NEARLY_L)  # it holds the given class
             yield from replace(self, asked=wider).attempts(hyper)
+        if scripted.gains_in_the_long_run:
+            yield replace(self, long_run=True)
 
     def _in_fractions(self, hyper: Hyper, factor: float | None) -> Rate:
         for job in self.attempts(hyper):
@@ -195,10 +198,15 @@ class Job:
             answer = rate_of(bounds, hyper, proofs)
             if answer.status is not Status.NO_BOUND or bounds.quadratics.drift_apart:
                 break
-        if answer.ok and not self.as_claimed and bounds.round.gains_in_the_long_run:
-            lasting = replace(job, long_run=True).bounds(hyper)
-            return min(answer, rate_of(lasting, hyper, lasting.candidates()), key=self._cost)
-        return answer
+        return job._or_in_the_long_run(answer)
+
+    def _or_in_the_long_run(self, answer: Rate) -> Rate:
+        """Adam's lower floor makes the bound worse for small k, so only rounds or a target can prefer it."""
+        has_goal = self.goal != Goal() and not self.as_claimed
+        if not (has_goal and answer.proof and answer.proof.program.round.gains_in_the_long_run):
+            return answer
+        lasting = replace(self, long_run=True).bounds(answer.hyper)
+        return min(answer, rate_of(lasting, answer.hyper, lasting.candidates()), key=self._cost)
 
     def _is_numerical(self, hyper: Hyper) -> bool:
         """Whether scripts refuse the question, and the numerical searches take it."""
@@ -293,4 +301,8 @@ class Job:
         if aiming is not self or bisects:
             return self.answer(hyper)
         proofs = (bounds(gamma).at_share(share, accuracy=accuracy) for accuracy in (ACCURACY, TUNING_ACCURACY))
-        return rate_of(bounds(gamma), hyper, proofs)
+        for_short_runs = rate_of(bounds(gamma), hyper, proofs)
+        answer = self._or_in_the_long_run(for_short_runs)
+        if answer is for_short_runs:
+            return answer
+        return min(answer, replace(self, long_run=True)._tuned_in_fractions(hyper) or answer, key=self._cost)

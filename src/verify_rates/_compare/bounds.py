@@ -28,6 +28,7 @@ from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
 from verify_rates.theory.lyapunov.rate import rate
+from verify_rates.theory.symbolic.assumptions._record import Key
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
 UNDERSTOOD = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= -1 + 1/delta"}
@@ -145,6 +146,8 @@ def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float
         asked = partial(rate, measure=runner.measure, take=take, initial_value=of_run.start, **of_run.arguments)
         rounds = max(1, round(at.steps / settings.get("H", 1))) if at else None
         found = asked(runner.method, hyper | {"gamma": gamma}, rounds=rounds)
+        if Key.COPIES in found.statement:
+            raise Unsupported("copies of the model start at 0, so its D is not that of the testbed")
         if found.ok and at is None:
             found = asked(runner.method, hyper, target=eps)
         if not found.ok or "D" in found.statement:

@@ -26,6 +26,7 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rate import rate
 from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.symbolic.assumptions._record import Key
+from verify_rates.theory.symbolic.assumptions.statement import Statement
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -196,15 +197,11 @@ def _rate(history: History, setup: Setup, of_run: ClassOfRun, claim: Claim | Non
     reason = ""
     for measure, take in _forms(history, of_run, claim):
         try:
-            proved = rate(
-                setup.method,
-                setup.hyper,
-                measure=measure,
-                take=take,
-                rounds=None if take is Take.LAST else rounds,
-                initial_value=of_run.start or 1.0,
-                **of_run.arguments,
-            )
+            goal = None if take is Take.LAST else rounds
+            asked = partial(rate, setup.method, setup.hyper, measure=measure, take=take, rounds=goal)
+            proved = asked(initial_value=of_run.start or 1.0, **of_run.arguments)
+            if norm := _norm_of_start(setup, proved):
+                proved = asked(initial_value=of_run.start + norm, **of_run.arguments)
         except (Unsupported, UsageError) as why:
             reason = str(why)
             continue
@@ -220,7 +217,7 @@ def _norm_of_start(setup: Setup, proved: Rate) -> float:
     """What copies of the model add to D or F0, if they start at 0."""
     if Key.COPIES not in proved.statement:
         return 0.0
-    weight = proved.statement["L"] / 2 if proved.statement["functions"] == "smooth" else 1.0
+    weight = 1.0 if Statement(proved.statement).has_minimiser else proved.statement["L"] / 2
     return weight * float(np.sum(setup.x0**2))
 
 

@@ -55,15 +55,17 @@ def _reserve_of(field: str) -> str:
 class _StepOfMoments:
     """One step in a world."""
 
-    def __init__(self, laws: Laws, reserves: Mapping[str, Reserve], w: World, s: Mapping[str, Vec], t: int) -> None:
-        self.laws = laws
-        self.reserves = reserves
+    def __init__(self, program: _Rewritten, w: World, s: Mapping[str, Vec], t: int) -> None:
+        self.laws = program.laws
+        self.reserves = program.reserves
+        self.eps_of = program.eps_of
         self.w = w
         self.s = s
         self.t = t
-        self.before = laws.method.state(*map(s.get, laws.method.kinds))
+        self.before = self.laws.method.state(*map(s.get, self.laws.method.kinds))
         self._spreads: dict[object, Vec] = {}
         self._to_pay: dict[object, tuple[Vec, Vec]] = {}  # a quotient and its lag, by the same keys
+        self._corrected: set[object] = set()  # the operators and arguments of the quotients with a correction
 
     def fields(self) -> dict[str, Vec]:
         """After the step."""
@@ -128,10 +130,20 @@ class _StepOfMoments:
             quotient = (FadingQuotient if clock else CorrectedQuotient)(
                 self._corrected_eps(root, correction, theta), most
             )
+        self._check_one_function(quotient, root, correction, m / gain)
         u = quotient(self.w, m / gain, a, z, *clock)
         if squares.g and self._reserve_pays(numerator, momentum, root, correction):
             self._to_pay[squares.field, squares.g.key] = u, a - m / gain
         return u * (gain / root.scale)
+
+    def _check_one_function(self, quotient: AdamQuotient, root: Root, correction: Correction, m: Vec) -> None:
+        """A proof takes one operator to give equal results for equal arguments, wherever the step puts its eps."""
+        operator = (root.squares.field, quotient)
+        call = (operator, m.key, self._halves(root.squares)[0].key)
+        if self.eps_of.setdefault(operator, root.eps) != root.eps or call in self._corrected:
+            refuse("two of its quotients differ only in where eps stands; compute one, and use it twice")
+        if correction.of_quotient:
+            self._corrected.add(call)
 
     def _reserve_pays(self, numerator: Numerator, momentum: Momentum, root: Root, correction: Correction) -> bool:
         """It knows one momentum, and needs an eps in every step."""
@@ -196,9 +208,10 @@ class _Rewritten(Program):
         super().__init__(laws.method.program, state)
         self.laws = laws
         self.reserves = reserves
+        self.eps_of: dict[tuple[str, AdamQuotient], Fraction] = {}  # beside the root, by the squares and the operator
 
     def __call__(self, s: State, w: World, h: Hyper, t: int) -> State:
-        return self.state(**_StepOfMoments(self.laws, self.reserves, w, s._asdict(), t).fields())
+        return self.state(**_StepOfMoments(self, w, s._asdict(), t).fields())
 
     def exact_paths(self, h: Hyper, t: int, *, compare: bool = True) -> list[Path]:
         paths = self.laws.method.program.exact_paths(h, t, compare=compare)

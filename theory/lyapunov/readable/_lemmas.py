@@ -5,6 +5,9 @@ The checker tests their hypotheses, in ``steps/summed.py`` and ``steps/queues.py
 
 from __future__ import annotations
 
+import math
+
+from verify_rates.theory.lyapunov._adam.long_run import LARGE_ROOT, LEAST_EPS, LOGARITHM
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import Word
 from verify_rates.theory.typeset.text import Block, NewParagraph
@@ -36,6 +39,16 @@ MASK = (
     r"Lemma (masks). A shared mask $M$ gives $M v_i = M \bar v + M e_i$, where $e_i = v_i - \bar v$. "
     r"The first part cancels before it reaches a model or a gradient, so all fields below are meant without it. "
     r"The second has $\mathbb E\|M e_i - e_i\|^2 \le (1 - p_M)\,\mathbb E\|e_i\|^2$."
+)
+LONG_RUN = (
+    r"Lemma (Adam in the long run), which the checker takes as given. Let the momentum $m$ have the memory $\beta$. "
+    r"Let the squares have the memory $\theta$, and let $a$ be the running mean with their weights. "
+    r"After $t$ squares, a bias correction keeps at least the share $\sqrt{1 - \theta^t}$ of the quotient $u$. "
+    r"If $0 \le \beta < \theta$, and $u$ is $m/(\sqrt v + e)$ up to that correction, with $e \ge @least$ "
+    r"in every step, then in each entry the sum of "
+    r"$u^2 - C - \frac{1 - \beta}{1 - \theta}\,(a - m)^2/@root^2$ over any consecutive steps is at most "
+    r"$@logarithm\,C/(1 - \theta)$, where $C = (1 - \beta)/(\theta - \beta)$. "
+    r"$V$ may read $t$, and what is left of that limit."
 )
 IN_FLIGHT = (
     r"Lemma (delays). Write the message of round $k$ as $\phi_k + \xi_k + \pi_k - \pi_{k+1}$, where $\xi_k$ are "
@@ -77,10 +90,16 @@ def _of_delays(is_mean: bool, may_vary: bool) -> str:
     return text.replace("  ", " ")
 
 
+def _of_the_long_run() -> str:
+    text = LONG_RUN.replace("@least", f"10^{{{math.log10(LEAST_EPS):.0f}}}")
+    return text.replace("@root", str(LARGE_ROOT)).replace("@logarithm", str(LOGARITHM))
+
+
 def lemmas_of(scripted: ScriptedRound, is_mean: bool, storages: int = 1) -> list[Block]:
     """Those that the proof about this round uses."""
     texts = [_of_local_steps(scripted)] if scripted.setting.summed is not None else []
     if scripted.keeps_sums:
         texts.append(_of_delays(is_mean, scripted.setting.any_delays) + SECOND_STORAGE * (storages > 1))
     texts += [MASK] if scripted.setting.mask else []
+    texts += [_of_the_long_run()] if scripted.long_run else []
     return list(map(NewParagraph, texts))

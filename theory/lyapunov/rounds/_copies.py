@@ -29,6 +29,7 @@ SENDS_MODEL = (
     "send a difference of models, and count a decay in L and mu"
 )
 FROM_MINIMISER = "let the measure take distances from optimum(w)"
+NO_QUEUE_OF_MODELS = "let so long a queue hold gradients or differences, and not the model"
 MANY_COPIES = "if a field is a copy of the model, name it in start= of @vr.method"
 
 
@@ -56,7 +57,7 @@ def about_the_origin(scripted: ScriptedRound) -> str:
     if copies := copies_in(scripted):
         return f"{ORIGIN_MATTERS}; {start_them_at_the_model(method, copies)}"
     if _moves_along(scripted, method.start):
-        return f"{ORIGIN_MATTERS}; {FROM_MINIMISER}"
+        return f"{ORIGIN_MATTERS}; {FROM_MINIMISER}" + f", and {NO_QUEUE_OF_MODELS}" * scripted.keeps_sums
     if scripted.operators:
         return f"{ORIGIN_MATTERS}; {DECAY}"
     cause = SENDS_MODEL if any(v.mean for v in _misses(scripted, method.start).of_messages) else PLAIN_DECAY

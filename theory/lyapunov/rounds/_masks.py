@@ -8,7 +8,7 @@ proof leaves it out.  That is right only if it cancels, as it does in ``mean(M v
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.traced.clock import clock_of
@@ -26,7 +26,8 @@ def _refusal(why: str) -> Unsupported:
 
 
 def _require_clean(v: object, where: str) -> None:
-    if isinstance(v, Vec) and not v.is_zero:
+    items = v if isinstance(v, tuple) else (v,)
+    if any(isinstance(item, Vec) and not item.is_zero for item in items):
         raise _refusal(
             f"the workers' mean on the mask reaches {where}, and only mean(w, y) - y is covered for a masked y"
         )
@@ -62,8 +63,8 @@ class _MaskedMeans:
         raise _refusal(f"it does not go with {word!r}")
 
 
-def require_means_cancel(question: Question) -> None:
-    """Unsupported unless the model and all gradients are the same without the masked means.
+def require_means_cancel(question: Question, moving: Sequence[str] = ()) -> None:
+    """Unsupported unless the model, all gradients and the fields of a residual are the same without the masked means.
 
     These pass through a linear system with one state for each field and queued item.  So many rounds show all of it.
     """
@@ -72,7 +73,7 @@ def require_means_cancel(question: Question) -> None:
         raise Unsupported(
             "a rate with 'masked' needs the probability of each entry; give mask, which is k/d for rand-k"
         )
-    if question.measure not in QUANTITIES:
+    if question.measure not in QUANTITIES and not moving:
         raise _refusal(f"the measure must be one of {', '.join(QUANTITIES)}")
     clock = clock_of(method.program, h)
     tau = int(getattr(h, "tau", 0))
@@ -84,3 +85,5 @@ def require_means_cancel(question: Question) -> None:
     for t in range(steps):
         s = method.step(s, world, h, t)
         _require_clean(getattr(s, "x", None), "the model")
+        for name in moving if (t + 1) % question.steps == 0 else ():
+            _require_clean(getattr(s, name), f"the field {name}, whose move the residual counts")
