@@ -9,7 +9,7 @@ from published import ASKED
 
 import verify_rates as vr
 from verify_rates.proofs_check._writers.theorems import Refused, certificate_of
-from verify_rates.theory.lyapunov._find_theorem import constants
+from verify_rates.theory.lyapunov._find_theorem import constants, search
 from verify_rates.theory.lyapunov._find_theorem.order import first_sketch
 from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided
 from verify_rates.theory.lyapunov._prove_theorem.ansatz import at_the_faces, settled
@@ -71,7 +71,7 @@ def test_the_first_theorem_stays_without_time_or_without_the_checker(monkeypatch
 
     first = sgd(True, 1)
     assert constants.with_better_numbers(first, Clock(0)) is first
-    monkeypatch.setattr(constants, "certificate_of", refuse)
+    monkeypatch.setattr(search, "certificate_of", refuse)
     assert improved(first) is first
 
 

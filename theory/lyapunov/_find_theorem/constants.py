@@ -18,9 +18,8 @@ from typing import NamedTuple
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._writers.theorems import Refused, certificate_of
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
+from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, certified
 from verify_rates.theory.lyapunov._prove_theorem.complexity import LIMIT, PROGRESS, of_first_term, terms_of_rounds
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.prover import proved_like
@@ -66,8 +65,8 @@ def _better(first: Finding, progress: int, limit: int | sp.Rational, rounds: flo
         _log.debug("%s times the progress and %s times the limit: %.2f of the rounds", progress, limit, own)
         if max(logs) > math.log(ROUNDING) or own > GAIN * rounds:
             return None
-        return _Better(first._replace(statement=proof.statement, proof=proof, certificate=certificate_of(proof)), own)
-    except (NoProof, OutOfTime, Refused, Unsupported) as why:
+        return _Better(certified(first, proof), own)
+    except (NoProof, OutOfTime, Unsupported) as why:
         _log.debug("%s times the progress and %s times the limit: %r", progress, limit, why)
         return None
 

@@ -84,6 +84,19 @@ def with_roots(sketch: Sketch, limits: Sequence[sp.Expr]) -> Sketch:
     return sketch.with_roots({s.name for s in under_roots})
 
 
+def _refusal(reason: Exception) -> str:
+    return f"the independent checker does not accept a proof: {str(reason).rstrip('.')}"
+
+
+def certified(finding: Finding, proof: LetterProof) -> Finding:
+    """The theorem of this proof.  NoProof unless the checker accepts it."""
+    try:
+        certificate = certificate_of(proof)
+    except Refused as reason:
+        raise NoProof(_refusal(reason)) from None
+    return finding._replace(statement=proof.statement, why=CHECKED, proof=proof, certificate=certificate)
+
+
 def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Finding:
     """The conjecture with its proof, or with the reason why it has none.  NoProofAtPoint if it does not even fit."""
     clock.report("proving a conjecture for all parameters")
@@ -93,17 +106,15 @@ def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Fi
         with time_limit(seconds):
             proof = ladder(finding.statement, DIVISORS)
         clock.report("checking the certificate")
-        certificate = certificate_of(proof)
+        return certified(finding, proof)
     except NoProofAtPoint:
         raise
     except OutOfTime:
         why = f"the search for a proof {GAVE_UP} {seconds:.0f} s"
     except NoProof as reason:
         why = str(reason)
-    except (Refused, Unsupported) as reason:
-        why = f"the independent checker does not accept a proof: {str(reason).rstrip('.')}"
-    else:
-        return finding._replace(statement=proof.statement, why=CHECKED, proof=proof, certificate=certificate)
+    except Unsupported as reason:
+        why = _refusal(reason)
     return finding._replace(why=f"it was fitted to solves at numbers; {why}")
 
 
