@@ -28,6 +28,7 @@ from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.formats import kind_of
 from verify_rates.proofs_check._checker.steps import masks, operators, queues
+from verify_rates.proofs_check._checker.steps.known import PROJECTIONS
 from verify_rates.proofs_check._checker.steps.problem import Problem, _present
 from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, SAMPLES, WORDS, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
@@ -97,6 +98,8 @@ class Subject:
         has_proximal_steps = any(call.word in ("prox", "has_gradient") and call.function == OWN for call in calls)
         self.problem.takes_subgradients = self.problem.classes[OWN].has_corners and not has_proximal_steps
         self.problem.states_conditions = any(call.word in STATING for call in calls)
+        specs = (call.operation.spec for call in calls if call.operation)
+        self.problem.clips = any(name in PROJECTIONS for name, *_ in specs)
         self.problem.draws_samples = any(call.word in SAMPLES for call in calls)
 
     def _read_rounds(self, data: dict) -> None:

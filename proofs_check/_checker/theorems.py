@@ -47,8 +47,8 @@ from verify_rates.proofs_check._checker.rates import Rate
 from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.every_h import EveryH, Scaling, scaling_of
 from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
-from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, ERRORS, _present
-from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS, WORDS, Script
+from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, COMPRESSORS, ERRORS, _present
+from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS, COMPRESSIONS, WORDS, Script
 from verify_rates.proofs_check._checker.steps.units import OF_LENGTHS, Units
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check.checker import _keys, _list, _need
@@ -112,6 +112,7 @@ def _with_units(certificate: dict, units: Units) -> tuple[Subject, dict[str, int
     for formula in certificate["about"]["hyper"].values():
         value_of(formula, units.values)
     subject = Subject(_at(certificate, units.values), units.values)
+    _require_compressors(subject)
     for name, formula, unit in subject.problem.formulas:
         units.require(formula, unit * units.stretch.L, name)
     bound = _keys(certificate["bound"], ("factor", "start", "floor"), "bound")
@@ -123,6 +124,14 @@ def _with_units(certificate: dict, units: Units) -> tuple[Subject, dict[str, int
         _need(name in needed, "the bound has a constant that is not assumed")
         units.require(formula, needed[name], f"the bound's multiple of {name}")
     return subject, needed
+
+
+def _require_compressors(subject: Subject) -> None:
+    """One of which nothing is assumed may turn 0 into any vector, and that has no unit."""
+    words = {call.word for step in (*subject.steps, *subject.first_steps) for call in step.calls}
+    for word in words.intersection(COMPRESSIONS):
+        constants = subject.problem.of_compressor(shared=word == "compress_shared")
+        _need(constants.keys() & {*COMPRESSORS, "Delta2"}, "a theorem's compressor has delta, omega or Delta2")
 
 
 def scaled(certificate: dict) -> Scaled:

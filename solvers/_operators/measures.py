@@ -110,9 +110,10 @@ def _size(name: str, numbers: dict[str, float], c_in_text: str, c_in_latex: str)
     if name == "grad_nuclear":
         return Size("orthogonalise", (numbers["rows"], 0), f"||{g}||_nuclear", length + r"_{\mathrm{nuclear}}")
     if name == "grad_clipped_entries":
-        entry = r"\lvert \partial_l f(@) \rvert"
-        text = f"[sum_l min(d_l f(@)^2, {c_in_text} |d_l f(@)|)]"
-        return Size("clip", (c,), text, rf"\textstyle\sum_l \min\{{{entry}^2, {c_in_latex}\,{entry}\}}")
+        index = "e" if c_in_text == "l" else "l"
+        entry = rf"\lvert \partial_{index} f(@) \rvert"
+        text = f"[sum_{index} min(d_{index} f(@)^2, {c_in_text} |d_{index} f(@)|)]"
+        return Size("clip", (c,), text, rf"\textstyle\sum_{index} \min\{{{entry}^2, {c_in_latex}\,{entry}\}}")
     if low := numbers.get("low", 0):
         text = f"[||{g}|| min(max(||{g}||, {low:.10g}), {c_in_text})]"
         latex = rf"{length} \min\{{\max\{{{length}, {_decimal(low)}\}}, {c_in_latex}\}}"

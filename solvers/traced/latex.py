@@ -159,6 +159,8 @@ def parameter_symbol(name: str) -> str:
 
 def field_symbol(name: str) -> str:
     """The same for a field of the state."""
+    if name == "d":  # the dimension; a theorem with that letter has no hyper-parameter d
+        return r"\mathtt{d}"
     return name if name in USUAL_FIELDS else parameter_symbol(name)
 
 
@@ -374,8 +376,8 @@ class _Path:
             error = rf";\ \text{{relative error }} {whole[3]}" if op == "prox_of" and whole[3] != "0" else ""
             step = self.of(args[1], Binding.PRODUCT)
             return Term(rf"\operatorname{{prox}}_{{{step} {function}}}({whole[0]}{error})")
-        if op == "sqnorm":
-            return Term(rf"\|{whole[0]}\|^2", Binding.PRODUCT)
+        if op in ("sqnorm", "inner"):
+            return self._product(op, args[0], whole)
         if op == "require":
             relation = {"<=": r"\le", ">=": r"\ge", "==": "="}[self.graph.nodes[args[1]].value]
             return Term(f"{whole[0]} {relation} {whole[2]}", Binding.SUM)
@@ -387,6 +389,12 @@ class _Path:
             pairs = (f"{symbol(str(key))}: {text}" for key, text in zip(node.value, whole, strict=True))
             return Term(rf"\{{{', '.join(pairs)}\}}")
         return Term(f"{_upright(getattr(node.value, '__name__', op))}({', '.join(whole)})")
+
+    def _product(self, op: str, vector: int, whole: list[str]) -> Term:
+        """Of the workers' vectors, it is the mean over all workers."""
+        text = rf"\|{whole[0]}\|^2" if op == "sqnorm" else rf"\langle {', '.join(whole)} \rangle"
+        mean = rf"\tfrac1{self.names.symbol_of('n', 'n')} \textstyle\sum_i "
+        return Term(mean * (self.graph.nodes[vector].type in PER_WORKER) + text, Binding.PRODUCT)
 
     def _function(self, name: str, node: Node) -> str:
         """A worker asks its own function.  Without the index, the name stands for the workers' mean."""

@@ -17,6 +17,8 @@ import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rates import confirm_rate
+from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers.traced.latex import field_symbol
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
 from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial
 from verify_rates.theory.lyapunov._state_theorem.read_back import value_of
@@ -143,6 +145,28 @@ def test_the_checker_states_the_weight_and_the_threshold():
     assert r"c\,\|\nabla f" in theorem("clipped").latex()
 
 
+def test_the_checker_bounds_the_variance_of_clipped_noise_given_the_past():
+    assert "variance holds given the past" in check_rate(stored("clipped"))
+
+
+def _near_all(w, g, h):
+    u = vr.free(w, vr.mean(w, g))
+    vr.require(w, vr.sqnorm(w, g - vr.spread(w, u)), "<=", h.beta * vr.inner(w, u, u))
+    return u
+
+
+def test_a_condition_says_that_it_reads_all_workers():
+    """One drawn worker always meets this condition, and the bound has no floor."""
+    rate = vr.rate(steps.of_gradients(_near_all), {"gamma": 0.01, "beta": 0.1}, functions="smooth", n=8, sampled=1)
+    assert rate.floor == 0 and "its conditions are over all workers, drawn or not" in str(rate)
+    assert r"\tfrac1n \textstyle\sum_i \|g_i - p\|^2 \le \beta\,\langle p, p \rangle" in rate.latex()
+
+
+def test_the_dimension_and_the_index_of_entries_keep_their_letters():
+    assert field_symbol("d") == r"\mathtt{d}" and r"$1 \le d$" in theorem("signum").latex()
+    assert size_of("grad_clipped_entries.l").text == "[sum_e min(d_e f(@)^2, l |d_e f(@)|)]"
+
+
 def test_a_theorem_with_a_second_scale_is_not_put_into_seconds():
     from verify_rates.theory._seconds.proved import law_of_theorem
 
@@ -237,7 +261,12 @@ def replaced(old, new):
 
 GAMMA = ("parameters", -1)
 FLOOR = ("bound", "floor")
+ANY_VECTOR = [
+    ("steps", 0, "calls", lambda calls: [*calls, ["compress", [[], []]]]),
+    ("steps", 0, "vectors", 0, 0, lambda means: [*means, [5, "1 - L"]]),
+]
 WRONG = {
+    "any vector that L = 1 hides": ("clipped", ANY_VECTOR, "compressor has delta"),
     "no dimension in the bound": ("signum", [(*FLOOR, "d", None), (*FLOOR, "1", "4*r")], "not assumed"),
     "no dimension at all": ("signum", [("problem", "d", None), (*FLOOR, "d", None), (*FLOOR, "1", "4*r")], "dimension"),
     "a larger fixed dimension": ("scion", [("problem", "d", "800"), ("steps", replaced('"2"]', '"20"]'))], "."),

@@ -160,6 +160,7 @@ class Problem:
         self.one_matrix = False
         self.draws_samples = False
         self.states_conditions = False
+        self.clips = False
         self.takes_subgradients = False  # the workers' functions have one at every point
 
     def _number(self, name: str, text: object, unit: int) -> Fraction:
@@ -305,6 +306,8 @@ class Problem:
     def _of_draws(self) -> Iterator[str]:
         if self.draws_samples and not self.sampled:
             yield "each worker joins a sample independently of the others and of the past"
+        if self.clips and self.constants.get("sigma2"):  # the bias of clipping is not linear in the variance
+            yield "the bound on the variance holds given the past"
         if self.constants.get("sigma2") or "omega" in self.constants or "omega" in (self.downlink or ()):
             yield "workers draw independently, from distributions that depend only on their own points and draws"
 

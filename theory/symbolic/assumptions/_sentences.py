@@ -326,9 +326,13 @@ def smooth_samples(record: Record) -> Iterator[Sentence]:
 
 def stated_conditions(record: Record) -> Iterator[Sentence]:
     """The freedom of inexact steps, line searches and free vectors."""
-    if record.data.get(Key.STATED):
+    if not record.data.get(Key.STATED):
+        return
+    yield Sentence("what the step leaves open may depend on all earlier draws, and its conditions hold in every run")
+    if record.data.get("sampled") and not record.data.get(Key.OWN_SAMPLE):
         yield Sentence(
-            "what the step leaves open may depend on all earlier draws, and its conditions hold in every run"
+            "the norms, products and values in its conditions are over all workers, drawn or not, "
+            "and what it leaves open knows the step's sample only through the means before it"
         )
 
 
