@@ -106,3 +106,30 @@ def test_letters_and_a_failed_search_name_the_remedy(nonconvex):
     with pytest.raises(vr.Unsupported, match="name them in start="):
         nonconvex.formula()
     assert "previous should start at x_0" in vr.rate(kicked, {"gamma": 2.9}, functions="smooth", n=1).why
+
+
+@pytest.mark.exhaustive
+def test_a_comparison_takes_no_promise_with_another_start():
+    result = vr.compare(kicked, problem="hard(d=10, mu=0.5, sigma2=0.01)", latency="10ms,1s")
+    assert "copies of the model start at 0" in " ".join(str(result).split())
+
+
+class Stale(NamedTuple):
+    x: vr.Shared
+    q: vr.SharedQueue
+
+
+class Delay(NamedTuple):
+    gamma: float
+    tau: int = 1
+
+
+@vr.method(state=Stale, hyper=Delay, start=("x",))
+def asks_at_old_models(s, w, h, t):
+    q, old = vr.delay(w, s.q, s.x)
+    return Stale(x=s.x - h.gamma * vr.mean(w, vr.grad(w, old)), q=q)
+
+
+def test_a_long_queue_of_models_is_named():
+    with pytest.raises(vr.Unsupported, match="and not the model"):
+        vr.rate(asks_at_old_models, {"gamma": 1e-4, "tau": 70}, L=L, mu=1, n=1, sigma2=1)
