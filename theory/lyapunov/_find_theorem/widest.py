@@ -159,8 +159,12 @@ class Attempts:
         crude = None if plain else self._crude(clock.share_of_rest(SHARE_OF_SKETCH))
         narrow = None
         for variant, freed in itertools.product(_variants(self.first), freedoms(self.first)):
-            if theorem := self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(SHARE_OF_SKETCH)):
+            theorem = self._theorem(variant, freed, MOST_AT_FIRST, clock.share_of_rest(SHARE_OF_SKETCH))
+            if theorem and theorem.sketch.own:
                 return theorem
+            if theorem:
+                plain = theorem
+                break
             if not narrow and clock.left < SHARE_IN_RESERVE * clock.seconds:
                 narrow = self._first_of_variants(MOST_AT_FIRST - 1, clock)
         narrow = narrow or self._first_of_variants(MOST_AT_FIRST - 1, clock)
@@ -187,7 +191,9 @@ class Attempts:
         if finding.certificate and self._proved and TOO_MANY in finding.sketch.kept.values():
             for failed in (sketch for sketch in self.tried if len(sketch.own) > len(finding.sketch.own)):
                 self._viability.reject(failed, self.reasons.get(failed.own[-1].name, self.last_failure))
-            return self._theorem(*self._proved, min(len(finding.sketch.own) + 1, MAX_OWN), clock)
+            count = len(finding.sketch.own)
+            theorem = self._theorem(*self._proved, min(count + 1, MAX_OWN), clock)
+            return theorem if theorem and len(theorem.sketch.own) > count else None
         return None
 
     def kept(self, finding: Finding) -> dict[str, str]:
