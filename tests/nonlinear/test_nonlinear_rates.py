@@ -432,6 +432,18 @@ def test_quotients_that_differ_in_the_place_of_eps_do_not_cancel(one, other, is_
         rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE)
 
 
+def test_quotients_before_and_after_a_first_number_do_not_cancel():
+    def step(s, w, h, t):
+        g = vr.mean(w, vr.grad(w, s.x))
+        m, without = 0.9 * s.m + 0.1 * g, 0.95 * s.v + 0.05 * vr.times(w, g, g)
+        v = without + 0.25 if t == 0 else without
+        u, twin = (plain(w, m, squares, 1, 1) for squares in (v, without))
+        return Moments(x=s.x - h.gamma * (u + 1000 * (u - twin)), m=m, v=v)
+
+    with pytest.raises(vr.Unsupported, match="differ only in where eps stands"):
+        rate(Method("first_number", step, Moments, steps.Hyper), {"gamma": 1e-3}, d=1, **ONE)
+
+
 def quotient_in(answer):
     return next(one for one, _ in answer.proof.program.round.operators if isinstance(one, AdamQuotient))
 

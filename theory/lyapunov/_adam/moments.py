@@ -66,6 +66,7 @@ class _StepOfMoments:
         self._spreads: dict[object, Vec] = {}
         self._to_pay: dict[object, tuple[Vec, Vec]] = {}  # a quotient and its lag, by the same keys
         self._corrected: set[object] = set()  # the operators and arguments of the quotients with a correction
+        self._constants: dict[object, Fraction] = {}  # under the root, by the operator and its arguments
 
     def fields(self) -> dict[str, Vec]:
         """After the step."""
@@ -140,7 +141,9 @@ class _StepOfMoments:
         """A proof takes one operator to give equal results for equal arguments, wherever the step puts its eps."""
         operator = (root.squares.field, quotient)
         call = (operator, m.key, self._halves(root.squares)[0].key)
-        if self.eps_of.setdefault(operator, root.eps) != root.eps or call in self._corrected:
+        has_other_eps = self.eps_of.setdefault(operator, root.eps) != root.eps
+        has_other_constant = self._constants.setdefault(call, root.squares.constant) != root.squares.constant
+        if has_other_eps or has_other_constant or call in self._corrected:
             refuse("two of its quotients differ only in where eps stands; compute one, and use it twice")
         if correction.of_quotient:
             self._corrected.add(call)
