@@ -66,10 +66,12 @@ It counts the rounds to the accuracy $\epsilon$ with the best step size. A paper
 `verify-rates check-certificate FILE` checks an entry's certificate, and prints the bound with its constants.
 `make complexities` writes this page.
 
-There are $n$ workers with $L$-smooth functions, and gradients have the variance $\sigma^2$. A compressor is contractive
-($\delta$) or unbiased ($\omega$). The mixing matrix has its other eigenvalues in $[-s, s]$. $\beta$ is a momentum, and
-$p$ the method's probability of a sample or a coin. A round has $H$ local steps, and an average is $\tau$ rounds late.
-A sample has $m$ workers, and $\alpha \ge 1$ is a server's step size.
+There are $n$ workers with $L$-smooth functions. They start at one point and draw independently, and gradients have the
+variance $\sigma^2$. A compressor is contractive ($\delta$) or unbiased ($\omega$).
+All steps mix by one symmetric matrix, whose other eigenvalues lie in $[-s, s]$.
+$\beta$ is a momentum, and $p$ the method's probability of a sample or a coin.
+A round has $H$ local steps, and an average is $\tau \ge 1$ rounds late.
+A sample has $m < n$ workers, and $\alpha \ge 1$ is a server's step size.
 The package holds these certificates, and checks each one before it uses it.
 """
 HEADINGS = {
@@ -80,7 +82,7 @@ $F_0$ is the first gap, and $\zeta^2$ bounds the heterogeneity everywhere.
 """,
     "strong": r"""## Strongly convex functions
 
-$\mathbb E\|x - x^\star\|^2$ is at most $\epsilon$.
+Every worker's function is $\mu$-strongly convex, and $\mathbb E\|x - x^\star\|^2$ is at most $\epsilon$.
 $D$ is its first value, and $\zeta_\star^2$ bounds the heterogeneity at $x^\star$.
 """,
 }
@@ -107,7 +109,10 @@ def _remarks(name: str, theorem: Theorem) -> str:
     remarks += ["bounds the gap"] * (theorem.measure == "function_gap")
     remarks += [rf"for $\epsilon \ge {theorem.bound.least_accuracy(latex=True)}$"] * bool(theorem.bound.lasting)
     if condition := theorem.bound.large_enough(theorem.server_step, latex=True):
-        remarks.append(rf"the terms in ${in_latex(theorem.server_step)}$ drop out for ${condition}$")
+        of_start = theorem.bound.start_over_eps
+        is_in_logarithm = theorem.bound.progress and any(term.power(theorem.server_step) for term in of_start)
+        terms = f"the terms in ${in_latex(theorem.server_step)}$" + " before the logarithm" * bool(is_in_logarithm)
+        remarks.append(f"{terms} drop out for ${condition}$")
     return "; ".join(filter(None, remarks))
 
 

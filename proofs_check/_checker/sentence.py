@@ -13,6 +13,7 @@ import copy
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from verify_rates.proofs_check._checker.algebra.formulas import names_in
 from verify_rates.proofs_check._checker.algebra.region import Parameter
 from verify_rates.proofs_check._checker.steps.every_h import EveryH
 from verify_rates.proofs_check._checker.steps.problem import bracketed, equation, in_one_phrase
@@ -89,7 +90,9 @@ class Accepted(NamedTuple):
         parts += [f"D = {self.D}", f"for {in_one_phrase(self.assumptions)}"]
         if self.every_H:
             count, share, fade, _ = self.every_H
-            changes = f"the method has gamma/{count} in place of gamma, and the variance of its noise is {count} sigma2"
+            tied = [name for name, value in self.hyper.items() if name != "gamma" and "gamma" in names_in(value)]
+            changes = f"the method has gamma/{count} in place of gamma" + f", also in {' and '.join(tied)}" * bool(tied)
+            changes += f", and the variance of its noise is {count} sigma2"
             parts.append(f"for every whole H >= 1 with 1 - 1/H <= {share}, if {changes}")
             parts += [f"W = 1 + r + ... + r^(H-1), where r = {fade}"] * (count == "W")
         return "; ".join(parts)

@@ -128,6 +128,6 @@ LIMIT, OF_NOISE, OF_HETEROGENEITY = delta / 4, 2 * gamma / n + 3 * gamma**2 / de
 def test_a_worse_order_is_named_and_a_worse_constant_is_not(error_feedback, limit, noise, heterogeneity, said):
     floor = {Letter.SIGMA2: noise, Letter.ZETA2_SUP: heterogeneity}
     statement = error_feedback.statement((limit,), {Letter.D: 3 / gamma}, floor)
-    lines = list(better_orders(Finding(error_feedback, None, [], statement, "")))
+    lines = list(better_orders(Finding(error_feedback, None, [], statement, ""), {}))
     assert len(lines) == bool(said)
     assert all(said in line for line in lines)

@@ -1,5 +1,6 @@
 """A second step size, a penalty, or a step size of another name follows gamma."""
 
+from fractions import Fraction
 from typing import NamedTuple
 
 import pytest
@@ -8,6 +9,13 @@ import verify_rates as vr
 from verify_rates.proofs_check._writers.theorems import confirm_theorem
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov._find_theorem.at_numbers import Place
+from verify_rates.theory.lyapunov._find_theorem.order import first_sketch
+from verify_rates.theory.lyapunov._find_theorem.search import Finding
+from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, symbol
+from verify_rates.theory.lyapunov._state_theorem.tightness import _at
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rounds.round_question import rate_question
 
 NOISY = {"functions": "smooth", "sigma2": 1, "n": 4}
 
@@ -86,3 +94,51 @@ def test_the_certificate_is_not_one_of_a_longer_step():
 def test_a_step_size_that_cannot_follow_gamma_is_refused(method, hyper):
     with pytest.raises(vr.Unsupported, match="name every step size among the hyper-parameters"):
         vr.rate(method, hyper, **NOISY).formula()
+
+
+class Proximal(NamedTuple):
+    gamma: float
+    pull: float
+    H: int
+
+
+class Local(NamedTuple):
+    x: vr.PerWorker
+    y: vr.Shared
+
+
+@vr.method(state=Local, hyper=Proximal, start=("x", "y"))
+def proximal_rounds(s, w, h, t):
+    x, y = s.x - h.gamma * (vr.grad(w, s.x) + h.pull * (s.x - vr.spread(w, s.y))), s.y
+    if (t + 1) % h.H == 0:
+        y = vr.mean(w, x)
+        x = vr.spread(w, y)
+    return Local(x=x, y=y)
+
+
+@pytest.mark.parametrize("L", [Fraction(1, 50), 50])
+def test_the_search_begins_with_the_same_numbers_at_any_smoothness(L):
+    def sketch_at(L):
+        hyper = {"gamma": Fraction(1, 100) / L, "pull": Fraction(10) * L, "H": 3}
+        return first_sketch(rate_question(proximal_rounds, hyper, {"L": L, **NOISY}), Take.MEAN, False)
+
+    assert sketch_at(L).question.hyper == sketch_at(1).question.hyper
+    assert sketch_at(L).values == sketch_at(1).values
+
+
+@pytest.mark.slow
+def test_a_penalty_follows_the_step_size_of_a_local_step():
+    hyper = {"gamma": 0.0002, "pull": 500, "H": 3}
+    formula = vr.rate(proximal_rounds, hyper, L=50, zeta2_sup=1, **NOISY).formula(600)
+    assert formula.standing == "proved" and "1 <= H" in formula.region
+    assert "with pull = 1/(10 gamma)" in str(formula)
+    assert "gamma/W in place of gamma, also in pull, and" in confirm_theorem(formula.certificate, proximal_rounds)
+
+
+def test_a_point_with_a_better_order_is_named_for_every_smoothness():
+    question = rate_question(looks_ahead_by_its_own_step, {"gamma": 0.01, "ahead": 0.03}, {"mu": 0.1, "n": 4})
+    sketch = first_sketch(question, Take.LAST, False).with_parameter(Parameter("ahead"), {"ahead": symbol("ahead")})
+    finding = Finding(sketch, None, [], sketch.unbounded, "")
+    place = Place(dict.fromkeys(("ahead", "mu", "n"), Fraction(1, 4)), Fraction(64))
+    said = _at(finding, place, {"ahead": -1, "mu": 1, "n": 0})
+    assert said == "at L ahead = 1/4, mu/L = 1/4, n = 4 and 64 times the longest step"

@@ -11,6 +11,8 @@ from verify_rates.guaranteed._laws import law_for
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.theory.lyapunov._prove_theorem.statement import substituted
+from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
+from verify_rates.theory.lyapunov._state_theorem.monomials import factor
 from verify_rates.theory.lyapunov._stored import CLASSES, stored_theorem
 
 pytestmark = pytest.mark.slow
@@ -88,3 +90,13 @@ def test_a_server_step_is_known_by_what_it_does():
         formula
     )
     assert formula.in_seconds(compute=1, latency=1, bandwidth=1, size=1).law.numbers["outer"] == 3
+
+
+def test_the_logarithm_of_a_start_that_grows_for_short_steps_takes_every_step_size():
+    gamma, L, mu = map(factor, ("gamma", "L", "mu"))
+    bound = LetterBound([L**-1], gamma * mu, 0, [factor("D") / gamma], [gamma * factor("sigma2")])
+    assert bound.complexity() == "O((L/mu + sigma2/(mu eps)) log(L D/eps + sigma2 D/eps^2))"
+
+
+def test_a_letter_under_a_root_in_the_limit_is_plain_in_the_assumptions():
+    assert "E||C(v) - v||^2 <= omega ||v||^2" in str(stored_theorem("marina.nonconvex"))

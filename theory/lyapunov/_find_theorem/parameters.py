@@ -122,7 +122,8 @@ def _of_sample(sketch: Sketch) -> Iterator[Constant]:
         yield Constant(share, values, number)
         return
     hypers = {name: value for name, value in question.hyper._asdict().items() if not isinstance(value, int)}
-    for name in (name for name, value in hypers.items() if name not in RESERVED and math.isclose(value, number)):
+    taken = {*RESERVED, *sketch.values}
+    for name in (name for name, value in hypers.items() if name not in taken and math.isclose(value, number)):
         own = {**values, name: share.symbol}
         with suppress(Unsupported, UsageError):
             if sketch.with_parameter(share, own).round.participation != 1:

@@ -48,12 +48,12 @@ def with_scales(sketch: Sketch, asked: Question) -> Sketch:
         sketch = replace(sketch, question=sketch.question.assuming(d=_dimension(sketch, operators)))
     clips = any(isinstance(operator, OnBall) for operator in operators)
     if not any(map(has_fixed_length, operators)):
-        return _with_threshold(sketch, asked) if clips else with_step_sizes(sketch, numbers)
+        return _with_threshold(sketch, asked) if clips else with_step_sizes(sketch, numbers, asked.setting.L)
     if clips or sketch.take is Take.LAST:
         raise RateKind.LETTERS.refusal("a step of a fixed length together with clipping, or for the last state")
     rank = max((operator.rank for operator in operators if isinstance(operator, Polar)), default=1)
     weighted = replace(sketch, scale=sketch.unused(WEIGHTS), of_operators=sp.Integer(OF_WEIGHT * rank))
-    return with_step_sizes(weighted, numbers)
+    return with_step_sizes(weighted, numbers, asked.setting.L)
 
 
 def _dimension(sketch: Sketch, operators: Sequence[Operator]) -> int | None:
@@ -70,7 +70,7 @@ def _with_threshold(sketch: Sketch, asked: Question) -> Sketch:
     for candidate in _with_thresholds(sketch):
         others = {name: value for name, value in asked.hyper._asdict().items() if name != candidate.scale}
         with suppress(Unsupported):
-            own = with_step_sizes(candidate, others)
+            own = with_step_sizes(candidate, others, asked.setting.L)
             if not 0 < RoundInLetters(sketch.question).bias * asked.setting.sigma2**2 < BIAS:
                 return own
             return replace(own, of_operators=OF_BIAS * own.in_parameters(own.round.bias))

@@ -40,14 +40,21 @@ def _ties(numbers: Mapping[str, Fraction]) -> Iterator[dict[str, sp.Expr]]:
             yield {name: sizes[name] * (GAMMA / gamma) ** power for name, power in zip(names, powers, strict=True)}
 
 
-def with_step_sizes(sketch: Sketch, numbers: Mapping[str, Fraction]) -> Sketch:
-    """One that scales with L, for the hyper-parameters that were asked about.  Otherwise Unsupported."""
+def _tied(sketch: Sketch, ties: Mapping[str, sp.Expr], numbers: Mapping[str, Fraction], L: Fraction) -> Sketch:
+    """Its question has L = 1, so the tied numbers are scaled as gamma was."""
+    scaled = {name: numbers[name] * L ** int(tie.as_coeff_exponent(GAMMA)[1]) for name, tie in ties.items()}
+    question = replace(sketch.question, hyper=sketch.question.hyper._replace(**scaled))
+    return replace(sketch, question=question, values={**sketch.values, **ties})
+
+
+def with_step_sizes(sketch: Sketch, numbers: Mapping[str, Fraction], L: Fraction) -> Sketch:
+    """One that scales with L, for the hyper-parameters and the L that were asked about.  Otherwise Unsupported."""
     with suppress(Unscaled):
         sketch.require_readable()
         if STEP_SIZE in numbers:
             return sketch
     for ties in _ties(numbers):
-        tied = replace(sketch, values={**sketch.values, **ties})
+        tied = _tied(sketch, ties, numbers, L)
         with suppress(Unsupported):
             tied.require_readable()
             return tied

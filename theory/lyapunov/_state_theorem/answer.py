@@ -135,7 +135,7 @@ class RateFormula:
             notes += remarks(found.finding.statement, stated.bound)
         if stated.certificate and is_linear and self.statement:  # not again for each value of H or tau
             with one_thread():
-                notes += better_orders(found.finding)
+                notes += better_orders(found.finding, {name: one.unit for name, one in stated.parameters.items()})
         notes += _kept_numbers(found, stated)
         if len(found.several) > 1:
             values = listed(list(map(str, found.several)))

@@ -98,11 +98,19 @@ class LetterBound:
         """
         if any(term.power(STEP_SIZE) < 0 for term in self.floor):
             return []
+        return self._at_best_step([self.progress**-1]) if self.progress else self.start_over_eps
+
+    @property
+    def start_over_eps(self) -> list[Monomial]:
+        """At that step size: the rounds of a mean, or the argument of a linear rate's logarithm."""
+        return self._at_best_step([term / factor("eps") for term in self.start])
+
+    def _at_best_step(self, needs: Iterable[Monomial]) -> list[Monomial]:
+        """Terms whose sum is at least that of these.  One that grows with the step size takes any of its limits."""
         steps = list(map(self._bare, self.limits))
         for term, power in ((term, term.power(STEP_SIZE)) for term in self.floor if term not in self.lasting):
             rest = self._bare(term) / factor(STEP_SIZE, power)
             steps.append((factor("eps") / rest) ** (1 / Fraction(power)))
-        needs = [self.progress**-1] if self.progress else [term / factor("eps") for term in self.start]
         terms = []
         for need in map(self._bare, needs):
             terms += [_at(need, step) for step in (steps if need.power(STEP_SIZE) < 0 else steps[:1])]
@@ -116,8 +124,7 @@ class LetterBound:
         if not total:
             return ""
         if self.progress:
-            first = [_at(self._bare(term), self._bare(self.limits[0])) / factor("eps") for term in self.start]
-            argument = " + ".join(written(term, False) for term in first)
+            argument = " + ".join(written(term, False) for term in self.start_over_eps)
             left, right, log = (r"\bigl(", r"\bigr)", r"\log") if latex else ("(", ")", "log")
             total = f"{left}{total}{right}" if len(rounds) > 1 else total
             total += f" {log}{left}{argument}{right}"

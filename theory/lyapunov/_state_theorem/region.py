@@ -128,7 +128,9 @@ class Region:
 
     def _without_roots(self, value: sp.Expr) -> sp.Expr:
         replaced = {root: own for letter in self._letters for root, own in letter.replaces.items()}
-        return substituted(value, replaced)
+        own = substituted(value, replaced)
+        shortest = own if own == value else sp.cancel(sp.expand(own))
+        return shortest if shortest.is_Symbol else own
 
     def _name(self, value: sp.Expr | None) -> str | None:
         """Of the letter that a formula is."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from fractions import Fraction
 from itertools import product
 
@@ -29,7 +29,7 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
     RateStatement,
 )
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, monomials_of
+from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor, monomials_of
 from verify_rates.theory.lyapunov.proof.rate_on_quadratics import MEASURES, Quadratics
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.random_round import NOTHING, Letter
@@ -138,17 +138,22 @@ def remarks(statement: RateStatement, bound: LetterBound) -> Iterator[str]:
             yield f"{subject} cannot be improved: quadratics have such a floor, as seen at numbers"
 
 
-def _at(finding: Finding, place: Place) -> str:
-    names = {SHARE: f"{finding.sketch.workers.name}/n", "mu": "mu/L"}
+def _at(finding: Finding, place: Place, units: Mapping[str, int]) -> str:
+    names = {name: (factor(name) / factor("L", unit)).text() for name, unit in units.items()}
+    names[SHARE] = f"{finding.sketch.workers.name}/n"
     values = values_at(finding.statement, place.shares)
     numbers = [f"{names.get(name, name)} = {value}" for name, value in values.items() if name != SHARE_OF_STEPS]
     return f"at {listed([*numbers, f'{place.step} times the longest step'])}"
 
 
-def better_orders(finding: Finding) -> Iterator[str]:
-    """One line for the step size and one for the floor, if a rate at numbers is of a better order."""
+def better_orders(finding: Finding, units: Mapping[str, int]) -> Iterator[str]:
+    """One line for the step size and one for the floor, if a rate at numbers is of a better order.
+
+    The rates have L = 1.  ``units`` has the power of L with which each parameter grows.
+    """
     if gap := gap_of_step(finding):
-        yield f"the limit is not of the best order: a rate at numbers has such a bound {_at(finding, gap.place)}"
+        place = _at(finding, gap.place, units)
+        yield f"the limit is not of the best order: a rate at numbers has such a bound {place}"
     if gap := gap_of_floor(finding):
         lower = f"a rate at numbers has at most 1/{WIDE_GAP} of its {gap.letter}"
-        yield f"the floor is not of the best order: {lower} {_at(finding, gap.place)}"
+        yield f"the floor is not of the best order: {lower} {_at(finding, gap.place, units)}"
