@@ -89,7 +89,8 @@ class Attempts:
     def _failed(self, sketch: Sketch, why: str) -> None:
         _log.debug("%s", why)
         self.last_failure = why
-        self.reasons |= dict.fromkeys((one.name for one in sketch.own), why)
+        tied = [name for name in sketch.question.hyper._fields if name in sketch.values]
+        self.reasons |= dict.fromkeys((*(one.name for one in sketch.own), *tied), why)
         self.reasons = {**sketch.kept, **self.reasons}
 
     def _known(self, sketch: Sketch) -> Finding | None:
