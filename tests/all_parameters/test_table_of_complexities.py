@@ -44,3 +44,11 @@ def test_another_step_under_the_same_name_has_no_stored_theorem():
 def test_a_stored_theorem_is_not_used_outside_its_region(method, hyper):
     with pytest.raises(vr.Unsupported):
         law_for(method, "nonconvex", hyper, seconds=0)
+
+
+def test_a_stored_theorem_sets_no_switch_that_was_not_asked_for():
+    late = {"adam": 0, "tau": 1}
+    assert law_for("diloco", "nonconvex", late | {"compressed": 2}, seconds=0).settings == ("delta", "H")
+    for hyper in (late, {}):
+        with pytest.raises(vr.Unsupported, match="no theorem in letters is stored"):
+            law_for("diloco", "nonconvex", hyper, seconds=0)

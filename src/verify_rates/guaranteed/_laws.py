@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, get_type_hints
 
 from verify_rates.errors import Unsupported, found
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._seconds.claimed import law_of_claim
-from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._seconds.law import COUNTS, Law
 from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.claims import Claim, claims
 from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
@@ -43,11 +43,18 @@ def law_for(
         return _of_claim(method, kind, fixed, claim)
     for theorem in stored_theorems(method, kind):
         is_plain = OF_VARIANTS.isdisjoint(theorem.problem) and bool(theorem.problem.get("sigma2"))
-        if is_plain and (law := law_of_theorem(theorem).with_hyper(fixed)):
+        if is_plain and (law := law_of_theorem(theorem).with_hyper(_switches(method) | fixed)):
             return law
     if seconds == 0:
         raise Unsupported(f"no theorem in letters is stored for {method.name} here")
     return _searched(method, kind, fixed, seconds)
+
+
+def _switches(method: Method) -> dict[str, float]:
+    """The defaults of whole numbers such as ``compressed``.  With another value, a theorem is about another step."""
+    kinds = get_type_hints(method.hyper)
+    defaults = method.hyper._field_defaults
+    return {name: value for name, value in defaults.items() if kinds[name] is int and name not in COUNTS}
 
 
 def _of_claim(method: Method, kind: str, fixed: Mapping[str, float], claim: str | Claim) -> Law:
