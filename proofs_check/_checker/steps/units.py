@@ -33,7 +33,7 @@ from verify_rates.proofs_check._checker.steps.stated import STATING
 from verify_rates.proofs_check.checker import Number, Refused, _need
 
 
-class Scaling(NamedTuple):
+class Rescaling(NamedTuple):
     """A way to scale a problem: the powers by which L and a point grow."""
 
     name: str
@@ -49,7 +49,7 @@ class Scaling(NamedTuple):
         return self.L + 2 * self.point
 
 
-OF_FUNCTIONS, OF_LENGTHS = Scaling("L", 1, 0), Scaling("length", 0, 1)
+OF_FUNCTIONS, OF_LENGTHS = Rescaling("L", 1, 0), Rescaling("length", 0, 1)
 
 
 class _Anywhere(Box):
@@ -62,7 +62,7 @@ class _Anywhere(Box):
 class Units:
     """The units of formulas, and those of the places of a state."""
 
-    def __init__(self, of_parameters: Mapping[str, int], stretch: Scaling = OF_FUNCTIONS) -> None:
+    def __init__(self, of_parameters: Mapping[str, int], stretch: Rescaling = OF_FUNCTIONS) -> None:
         self.stretch = stretch
         self.unscaled = f"the step or the measure does not scale with {stretch.name} as the units say"
         self.of_names = {**of_parameters, "L": stretch.L}
