@@ -108,7 +108,7 @@ def test_the_theorem_of_loscar_lies_above_a_hard_run():
         return np.maximum(L * x, -0.05)
 
     own = {"grad": lambda i, x, gen: slope(x) + pulls[i], "constants": {"L": L, "mu": 0, "f_star": 0}}
-    problem = vr.make_problem("kinked", 4, 4, lambda x: slope(x) @ (x - slope(x) / (2 * L)), **own)
+    problem = vr.make_problem("masked_kinks", 4, 4, lambda x: slope(x) @ (x - slope(x) / (2 * L)), **own)
     options = {"steps": 2000, "every": 2, "compressor": "randk:1", "engine": "numpy", "x0": np.zeros(4)}
     run = vr.simulate("loscar", problem, {"gamma": gamma, "H": 2, "Q": 1}, measures=["grad_norm"], **options)
     assert 0.01 < run.values["grad_norm"].mean() / (26 * (L * gamma / p) ** 2) < 1
