@@ -84,15 +84,15 @@ class Hyper(NamedTuple):
 
 
 @vr.method(state=State, hyper=Hyper, start=("x",))
-def late_gossip(s, w, h, t):
+def late_masked_gossip(s, w, h, t):
     """The masked model stays in the state, and is mixed one step later."""
     x = s.x - h.gamma * vr.grad(w, s.x) + (vr.gossip(w, s.y) - s.y) / 8
     return State(x=x, y=vr.masked(w, s.x))
 
 
 def test_a_masked_mean_may_stay_in_the_state():
-    certificate = vr.certify_rate(late_gossip, {"gamma": 0.01 / L}, **PROBLEM | {"mask": 0.9, "mixing": 0.5})
-    assert "the workers share each mask" in confirm_rate(certificate, late_gossip)
+    certificate = vr.certify_rate(late_masked_gossip, {"gamma": 0.01 / L}, **PROBLEM | {"mask": 0.9, "mixing": 0.5})
+    assert "the workers share each mask" in confirm_rate(certificate, late_masked_gossip)
 
 
 @pytest.mark.slow
