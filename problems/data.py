@@ -1,4 +1,4 @@
-"""Data sets: two embedded ones, arrays, and LIBSVM or CSV files whose faults are named by line number."""
+"""Data sets: embedded ones, arrays, and LIBSVM or CSV files whose faults are named by line number."""
 
 from __future__ import annotations
 
@@ -41,6 +41,10 @@ EMBEDDED = {  # the copies in scikit-learn; no column for an intercept is added
     ),
     "digits": "UCI handwritten digits, 1797 x 64; pixels divided by 16; odd against even digits",
     "digits10": "UCI handwritten digits, 1797 x 64; pixels divided by 16; the label is the digit",
+    "digits_squares": (
+        "UCI handwritten digits, 1797 x 128; the pixels and their squares, centred, and scaled so that a row has the "
+        "mean squared length 1; odd against even digits"
+    ),
 }
 
 
@@ -173,6 +177,11 @@ def _embedded(name: str) -> Dataset:
         return dataset(name, A / 16.0, y, EMBEDDED[name])
     if name == "digits":
         return dataset(name, _embedded("digits10").A, _embedded("digits10").y % 2, EMBEDDED[name])
+    if name == "digits_squares":
+        digits = _embedded("digits")
+        A = np.hstack([digits.A, digits.A**2])
+        A -= A.mean(axis=0)
+        return dataset(name, A / math.sqrt(np.mean(np.sum(A**2, axis=1))), digits.y, EMBEDDED[name])
     A, y = datasets.load_breast_cancer(return_X_y=True)
     A = (A - A.mean(axis=0)) / A.std(axis=0) / math.sqrt(A.shape[1])
     return dataset(name, A, y, EMBEDDED[name])

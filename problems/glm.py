@@ -1,5 +1,5 @@
-"""Ridge regression, logistic regression and its nonconvex variant, the squared-hinge support vector machine,
-on data dealt to workers.
+"""Ridge regression, logistic regression and its nonconvex variant, the squared-hinge support vector machine and the
+sigmoid loss, on data dealt to workers.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
-from verify_rates.problems.base import Kernels, host
+from verify_rates.problems.base import Kernels, host, number
 from verify_rates.problems.data import Dataset
 from verify_rates.problems.minimise import newton
 from verify_rates.problems.rounding import U, down, gamma, gram, gram_norm, smallest_eigenvalue, up
@@ -27,6 +27,7 @@ with later():
     from scipy import linalg
     from scipy.optimize import minimize
     from scipy.sparse.linalg import LinearOperator, cg
+    from scipy.special import expit
 
     from verify_rates.problems import kernels
     from verify_rates.solvers.kernels import bit_rows, lanes
@@ -52,6 +53,7 @@ class Loss(NamedTuple):
 LOGISTIC = Loss(code=0.0, curvature=0.25, steepest=1.0)
 SQUARES = Loss(code=1.0, curvature=1.0, steepest=math.inf)
 SQUARED_HINGE = Loss(code=2.0, curvature=1.0, steepest=math.inf)
+_SIGMOID = Loss(code=3.0, curvature=up(1 / (6 * math.sqrt(3)), 4), steepest=0.25)  # its curvature has both signs
 
 
 @dataclass(kw_only=True, eq=False)
@@ -73,17 +75,24 @@ class DataProblem(Sharded):
     def _losses(self, z: np.ndarray) -> np.ndarray:
         if self.loss is LOGISTIC:
             return np.logaddexp(0.0, -self.y * z)
+        if self.loss is _SIGMOID:
+            return expit(-self.y * z)
         return (np.maximum(1 - self.y * z, 0.0) if self.loss is SQUARED_HINGE else z - self.y) ** 2 / 2
 
     def _slopes(self, z: np.ndarray, y: np.ndarray, xp: ModuleType) -> np.ndarray:
         if self.loss is LOGISTIC:
             return -y / (1.0 + xp.exp(xp.clip(y * z, None, 700.0)))
+        if self.loss is _SIGMOID:
+            small = xp.exp(-xp.abs(z))
+            return -y * small / (1.0 + small) ** 2
         return -y * xp.clip(1 - y * z, 0.0, None) if self.loss is SQUARED_HINGE else z - y
 
     def _curves(self, z: np.ndarray) -> np.ndarray:
         s = self._slopes(z, self.y, np)
         if self.loss is LOGISTIC:
             return np.abs(s) * (1 - np.abs(s))
+        if self.loss is _SIGMOID:
+            return np.abs(s) * np.tanh(self.y * z / 2)
         return (s != 0).astype(float) if self.loss is SQUARED_HINGE else np.ones_like(z)
 
     def _penalty(self, x: np.ndarray) -> float:
@@ -201,23 +210,26 @@ class DataProblem(Sharded):
 
         L is ``curvature * lambda_max(sum_r w_r a_r a_r')`` plus the regulariser's (lam, or 2 lam for the bounded one,
         whose second derivative ``2 lam (1-3x^2)/(1+x^2)^3`` lies in [-lam/2, 2 lam]); mu is the regulariser's, plus for
-        squares the smallest eigenvalue.
+        squares the smallest eigenvalue.  The sigmoid loss bends down as much as it bends up.
         """
         own = [_normalised(A) for A, _ in self._parts]
         norms = [gram_norm(A, w) for A, w in own]
         L_max = self._smoothness(max(norms))
+        norm = min(max(norms), gram_norm(self.A, self._weights))
+        mu = self._convexity(self.A, self._weights, norm)
+        mu_min = min(self._convexity(A, w, own_norm) for (A, w), own_norm in zip(own, norms, strict=True))
         constants = Constants(
-            L=min(L_max, self._smoothness(gram_norm(self.A, self._weights))),
+            L=self._smoothness(norm),
             L_max=L_max,
-            mu=self._convexity(self.A, self._weights),
-            mu_min=min(self._convexity(A, w) for A, w in own),
+            mu=mu,
+            mu_min=mu_min,
             sigma2_star=None,
             sigma2_sup=self._noise_sup(),
             zeta2_star=0.0 if self._alike else None,
             zeta2_sup=self._spread_sup(norms),
             f_star=(0.0, math.inf),
             x_star=None,
-            convex=not self.bounded or self.lam == 0,
+            convex=mu_min >= 0,
         )
         return self._at_minimum(constants)
 
@@ -229,9 +241,11 @@ class DataProblem(Sharded):
     def _smoothness(self, norm: float) -> float:
         return up(self.loss.curvature * norm + (2 if self.bounded else 1) * self.lam) if norm or self.lam else 0.0
 
-    def _convexity(self, A: Any, weights: np.ndarray) -> float:
+    def _convexity(self, A: Any, weights: np.ndarray, norm: float) -> float:
         if self.bounded:
             return -self.lam / 2
+        if self.loss is _SIGMOID:
+            return down(self.lam - up(self.loss.curvature * norm))
         if self.loss is not SQUARES or self.d > DENSE_HESSIAN:
             return self.lam
         G, error = gram(A, weights)
@@ -248,10 +262,10 @@ class DataProblem(Sharded):
         if math.isinf(self.loss.steepest):
             return math.inf
         largest = max(float(self._row_norms2[self._own(i)].mean()) for i in range(self.n))
-        return up(largest * (1 + gamma(int(self._sizes.max()) + 2)) / self.batch)
+        return up(self.loss.steepest**2 * largest * (1 + gamma(int(self._sizes.max()) + 2)) / self.batch)
 
     def _spread_sup(self, norms: list[float]) -> float:
-        """``mean_i ||grad f_i - grad f||^2 <= mean_i ||A_i's/m_i||^2`` with slopes s in [-1, 1].
+        """``mean_i ||grad f_i - grad f||^2 <= mean_i ||A_i's/m_i||^2`` with the slopes s, in units of the steepest.
 
         Each is at most ``(mean ||a||)^2``, and at most the norm of ``A_i'A_i/m_i`` because ``||s||^2 <= m_i``.
         """
@@ -264,7 +278,7 @@ class DataProblem(Sharded):
             min(length**2 * (1 + gamma(int(m) + 4)), norm)
             for length, m, norm in zip(lengths, self._sizes, norms, strict=True)
         ]
-        return up(math.fsum(bounds) / self.n * (1 + 4 * U))
+        return up(self.loss.steepest**2 * math.fsum(bounds) / self.n * (1 + 4 * U))
 
     def _at_minimum(self, c: Constants) -> Constants:
         if c.mu <= 0:
@@ -436,3 +450,35 @@ class SupportVectorMachine(DataProblem):
 
     name: ClassVar[str] = "svm"
     loss: ClassVar[Loss] = SQUARED_HINGE
+
+
+@dataclass(kw_only=True, eq=False)
+class _Sigmoid(DataProblem):
+    """The sigmoid loss, ``mean 1/(1 + exp(y a'x)) + lam/2 ||x||^2``: a smooth version of the share of wrong answers.
+
+    With ``c = 1/(6 sqrt 3)``, ``L <= c lambda_max + lam`` and ``mu >= lam - c lambda_max`` are proved.  Unless that
+    mu is positive, f* is the interval [0, best value found] and x* is unknown.
+    The smaller of the two labels becomes -1, the other +1.
+
+    Parameters
+    ----------
+    margin : runs start at the shortest x with this mean of ``y a'x``.  The default is a wrong classifier, near the
+        margin at which the loss is most concave.
+
+    >>> f = _Sigmoid(data=([[1.0], [-3.0]], [1, 0]), n=2, lam=0.01)
+    >>> f.start, f.constants.convex
+    (array([-0.65]), False)
+    """
+
+    name: ClassVar[str] = "sigmoid"
+    loss: ClassVar[Loss] = _SIGMOID
+    margin: float = -1.3
+
+    def _prepare(self) -> None:
+        self.margin = number("margin", self.margin)
+
+    def _start(self) -> np.ndarray:
+        pull = (self._weights * self.y) @ self.A
+        size = self._weights @ self._row_norms2
+        is_balanced = pull @ pull <= gamma(len(self.y)) ** 2 * size  # then every x has the mean margin 0
+        return np.zeros(self.d) if is_balanced else self.margin * pull / (pull @ pull)

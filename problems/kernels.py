@@ -31,6 +31,7 @@ from verify_rates.solvers.kernels.draws import random_rows
 from verify_rates.solvers.kernels.kept import kept
 
 LOGISTIC, SQUARES, SQUARED_HINGE = 0.0, 1.0, 2.0  # params[5]
+_SIGMOID = 3.0
 RIDGE, BOUNDED = 0.0, 1.0  # params[6]; params[7] is lam
 
 
@@ -129,6 +130,12 @@ def _slopes(data, rows, size, count, z):
     elif data.params[5] == SQUARES:
         for k in range(size):
             z[k] = (z[k] - y[k]) / count
+    elif data.params[5] == _SIGMOID:
+        for k in range(size):
+            scale, rest = reduced(max(-abs(z[k]), -700.0))
+            p, q = pade(rest)
+            total = fma(scale, p, q)
+            z[k] = -y[k] * scale * p * q / (total * total * count)
     else:
         for k in range(size):
             z[k] = -y[k] * max(1.0 - y[k] * z[k], 0.0) / count
@@ -165,6 +172,9 @@ def _losses(data, first, size, z):
     elif data.params[5] == SQUARES:
         for k in range(size):
             z[k] = (z[k] - data.y[first + k]) * (z[k] - data.y[first + k]) / 2.0
+    elif data.params[5] == _SIGMOID:
+        for k in range(size):
+            z[k] = 1.0 / (1.0 + math.exp(min(data.y[first + k] * z[k], 700.0)))
     else:
         for k in range(size):
             short = max(1.0 - data.y[first + k] * z[k], 0.0)

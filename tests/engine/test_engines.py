@@ -84,6 +84,10 @@ WITH_FEW_METHODS = {
     "phase_retrieval": [{"n": 3, "d": 4, "batch": 3}],
     "pl": [{"n": 3, "d": 5, "rank": 3, "waves": 3.0, "zeta2_star": 0.5, "sigma2": 0.01}],
     "ridge_dual": [{"data": (DENSE, LABELS), "n": 3, "lam": 0.1}],
+    "sigmoid": [
+        {"data": (BINARY, LABELS), "n": 3, "lam": 0.1, "batch": 4},
+        {"data": (DENSE, LABELS), "n": 3, "lam": 0.1},
+    ],
     "svm": [{"data": (BINARY, LABELS), "n": 3, "lam": 0.1, "batch": 4}, {"data": (DENSE, LABELS), "n": 3, "lam": 0.1}],
 }
 FEW = {"gd": None, "ef_sgd": "topk(k=2)", "gossip_sgd": None}
@@ -355,7 +359,7 @@ def test_binary_rows_of_an_unrolled_width():
 @pytest.mark.parametrize(
     "as_bits", [False, pytest.param(True, marks=pytest.mark.skipif(not lanes.available(), reason="needs AVX-512"))]
 )
-@pytest.mark.parametrize("family", ["logistic", "ridge", "svm", "nonconvex_logistic"])
+@pytest.mark.parametrize("family", ["logistic", "ridge", "svm", "nonconvex_logistic", "sigmoid"])
 def test_narrow_binary_rows_as_lists_and_as_bits(monkeypatch, family, as_bits):
     monkeypatch.setattr(lanes, "available", lambda: as_bits)
     rng = np.random.default_rng(2)
