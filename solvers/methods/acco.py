@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), paper="acco")
+@method(state=State, hyper=Hyper, start=("x", "y"), paper="acco", title="ACCO")
 def acco(s, w, h, t):
     """ACCO with SGD: half of each gradient is taken at the model,
     half at an estimate made while the model was under way.
@@ -47,7 +47,7 @@ def adam_step(s, w, h, t, g):
     return s.x - h.gamma * direction, m, v
 
 
-@method(state=AdamState, hyper=AdamHyper, start=("x", "y"), paper="acco")
+@method(state=AdamState, hyper=AdamHyper, start=("x", "y"), paper="acco", title="ACCO with Adam")
 def acco_adam(s, w, h, t):
     """ACCO with Adam, without weight decay: the estimate is a trial step on the first half, whose means are dropped."""
     first = mean(w, grad(w, s.y))

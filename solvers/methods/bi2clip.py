@@ -34,7 +34,7 @@ def biclip_norm(w, v, low, high):
     return rescale(w, v, low, high) if low > 0 or high < NONE else v
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="tailopt")
+@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="tailopt", title="Bi2Clip")
 def bi2clip(s, w, h, t):
     """Bi2Clip, by coordinates: local steps along clipped gradients,
     an outer step along the clipped average progress.

@@ -12,7 +12,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="rates")
+@method(state=State, hyper=Hyper, paper="rates", title="Compressed SGD", compressor="randk(scaled=true)")
 def cgd(s, w, h, t):
     """Compressed gradient descent: every worker sends C(g) and keeps no error memory."""
     return State(x=s.x - h.gamma * mean(w, compress(w, grad(w, s.x))))

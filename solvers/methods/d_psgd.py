@@ -12,7 +12,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="matcha")
+@method(state=State, hyper=Hyper, paper="matcha", title="D-PSGD")
 def d_psgd(s, w, h, t):
     """D-PSGD (Lian et al. 2017): mixing with the neighbours beside the gradient step, so that both can run at once."""
     return State(x=gossip(w, s.x) - h.gamma * grad(w, s.x))

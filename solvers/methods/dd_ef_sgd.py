@@ -15,7 +15,7 @@ class Hyper(NamedTuple):
     tau: int = 0  # staleness: an average is applied tau steps after its gradients
 
 
-@method(state=State, hyper=Hyper, paper="deco")
+@method(state=State, hyper=Hyper, paper="deco", title="Delayed EF-SGD")
 def dd_ef_sgd(s, w, h, t):
     """Error feedback with delayed aggregation (DD-EF-SGD): the average arrives tau steps late."""
     p = s.e + grad(w, s.x)

@@ -14,7 +14,7 @@ class Hyper(NamedTuple):
     tau: int = 1  # steps by which a gradient is late
 
 
-@method(state=State, hyper=Hyper)
+@method(state=State, hyper=Hyper, title="Delayed SGD")
 def delayed_sgd(s, w, h, t):
     """SGD whose mean gradient arrives tau steps late."""
     q, arrived = delay(w, s.q, h.gamma * mean(w, grad(w, s.x)))

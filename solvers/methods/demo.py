@@ -58,7 +58,7 @@ def exchanged(s, w, h):
     return mean(w, c), m - h.alpha * c
 
 
-@method(state=State, hyper=Hyper, paper="demo")
+@method(state=State, hyper=Hyper, paper="demo", title="DeMo", compressor="dct_topk", usual={"beta": 0.9})
 def demo(s, w, h, t):
     """DeMo (second version) with SGD: the fast components of local momenta are exchanged, the slow ones stay;
     use dct_topk.
@@ -67,21 +67,21 @@ def demo(s, w, h, t):
     return State(x=s.x - h.gamma * (q + h.wd * s.x), m=m)
 
 
-@method(state=State, hyper=Hyper, paper="demo")
+@method(state=State, hyper=Hyper, paper="demo", title="DeMo with signs", compressor="dct_topk", usual={"beta": 0.9})
 def demo_sign(s, w, h, t):
     """DeMo (second version) with Signum: the sign of the average message."""
     q, m = exchanged(s, w, h)
     return State(x=s.x - h.gamma * (sign(w, q) + h.wd * s.x), m=m)
 
 
-@method(state=State, hyper=Orthogonal, paper="demo")
+@method(state=State, hyper=Orthogonal, paper="demo", title="DeMo with Muon", compressor="dct_topk", usual={"beta": 0.9})
 def demo_muon(s, w, h, t):
     """DeMo (second version) with Muon: the average message as a matrix M is replaced by M (M'M + eps I)^(-1/2)."""
     q, m = exchanged(s, w, h)
     return State(x=s.x - h.gamma * (orthogonalise(w, q, h.rows, h.eps) + h.wd * s.x), m=m)
 
 
-@method(state=State, hyper=Released, paper="demo")
+@method(state=State, hyper=Released, paper="demo", title="DeMo v1", compressor="block_topk", usual={"beta": 0.9})
 def demo_v1(s, w, h, t):
     """DeMo as released (first version): cosine coefficients are averaged over the workers that sent them,
     then the sign; use block_topk.

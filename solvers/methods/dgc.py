@@ -34,7 +34,7 @@ def accumulated(s, w, h):
     return u, v
 
 
-@method(state=State, hyper=Hyper, paper="dgc")
+@method(state=State, hyper=Hyper, paper="dgc", title="DGC", usual={"beta": 0.9})
 def dgc(s, w, h, t):
     """Deep gradient compression: workers send part of their accumulated momentum and clear those
     entries from both memories.
@@ -44,7 +44,7 @@ def dgc(s, w, h, t):
     return State(x=s.x - h.gamma * mean(w, m), u=outside(w, m, u), v=outside(w, m, v))
 
 
-@method(state=State, hyper=Hyper, paper="dgc")
+@method(state=State, hyper=Hyper, paper="dgc", title="DGC without masking", usual={"beta": 0.9})
 def dgc_unmasked(s, w, h, t):
     """Deep gradient compression without factor masking: sent entries are cleared only from the accumulated momentum."""
     u, v = accumulated(s, w, h)

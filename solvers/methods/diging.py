@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="nedic_2017")
+@method(state=State, hyper=Hyper, paper="nedic_2017", title="DIGing")
 def diging(s, w, h, t):
     """DIGing (Nedic, Olshevsky, Shi 2017): x_{k+1} = W x_k - gamma y_k, y_{k+1} = W y_k + g_{k+1} - g_k,
     from y_0 = g_0.

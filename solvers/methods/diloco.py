@@ -51,7 +51,7 @@ def inner_step(s, w, h, t):
     return s.x - h.gamma * g, m, v
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="slow_links")
+@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="slow_links", title="DiLoCo")
 def diloco(s, w, h, t):
     """DiLoCo (Douillard et al. 2023): H local steps of AdamW or SGD, then a Nesterov step along the mean progress."""
     x, m, v = inner_step(s, w, h, t)
@@ -98,7 +98,14 @@ class StreamingHyper(NamedTuple):
     wd: float = 0.0  # weight decay of AdamW
 
 
-@method(state=StreamingState, hyper=StreamingHyper, start=("x", "y"), rounds=lambda h: h.H, paper="slow_links")
+@method(
+    state=StreamingState,
+    hyper=StreamingHyper,
+    start=("x", "y"),
+    rounds=lambda h: h.H,
+    paper="slow_links",
+    title="Streaming DiLoCo",
+)
 def streaming_diloco(s, w, h, t):
     """Streaming DiLoCo (Douillard et al. 2025): the parts of the model are averaged in turn,
     while the workers go on computing.
@@ -140,7 +147,14 @@ class HierarchicalHyper(NamedTuple):
     wd: float = 0.0  # weight decay of AdamW
 
 
-@method(state=HierarchicalState, hyper=HierarchicalHyper, start=("x", "y"), rounds=lambda h: h.H, paper="slow_links")
+@method(
+    state=HierarchicalState,
+    hyper=HierarchicalHyper,
+    start=("x", "y"),
+    rounds=lambda h: h.H,
+    paper="slow_links",
+    title="Hierarchical DiLoCo",
+)
 def hierarchical_diloco(s, w, h, t):
     """Hierarchical DiLoCo: every group of workers averages its models every K steps,
     and all take an outer step every H steps.

@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="rates")
+@method(state=State, hyper=Hyper, paper="rates", title="EF21")
 def ef21(s, w, h, t):
     """EF21: step along the estimates, then send the compressed difference C(g - v) at the new point."""
     x = s.x - h.gamma * mean(w, s.v)

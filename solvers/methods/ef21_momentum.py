@@ -15,7 +15,7 @@ class Hyper(NamedTuple):
     eta: float = 0.1  # weight of the new gradient; 1 gives EF21
 
 
-@method(state=State, hyper=Hyper, paper="slow_links")
+@method(state=State, hyper=Hyper, paper="slow_links", title="EF21-SGDM")
 def ef21_momentum(s, w, h, t):
     """EF21 with momentum (Fatkhullin et al. 2023, EF21-SGDM): workers send the compressed change of their momentum."""
     x = s.x - h.gamma * mean(w, s.v)

@@ -16,7 +16,7 @@ class Hyper(NamedTuple):
     alpha: float = 1.0  # share of a message that the step takes (the paper's nu)
 
 
-@method(state=State, hyper=Hyper, paper="condat_2022")
+@method(state=State, hyper=Hyper, paper="condat_2022", title="EF-BV")
 def ef_bv(s, w, h, t):
     """EF-BV (Condat, Yi, Richtarik 2022): send C(g - v). It is EF21 for alpha = beta and DIANA for alpha = 1."""
     m = compress(w, grad(w, s.x) - s.v)

@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="rates")
+@method(state=State, hyper=Hyper, paper="rates", title="EF-SGD")
 def ef_sgd(s, w, h, t):
     """Error feedback: send C(e + gamma g), keep what was not sent."""
     p = s.e + h.gamma * grad(w, s.x)

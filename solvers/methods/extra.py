@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="cold")
+@method(state=State, hyper=Hyper, paper="cold", title="EXTRA")
 def extra(s, w, h, t):
     """EXTRA (Shi, Ling, Wu, Yin 2015): x_{k+2} = (I+W) x_{k+1} - (I+W)/2 x_k - gamma (g_{k+1} - g_k),
     from x_1 = W x_0 - gamma g_0.

@@ -30,7 +30,7 @@ def server_step(w, h, t, y, m, v):
     return y + eta * divide(w, m, sqrt(w, v) + h.eps)
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H)
+@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, title="FedAdam")
 def fedadam(s, w, h, t):
     """FedAdam: local SGD, and Adam on the average progress of a round (Reddi et al. 2021, Algorithm 2)."""
     x, y, m, v = s.x - h.gamma * grad(w, s.x), s.y, s.m, s.v
@@ -46,7 +46,7 @@ def fedadam(s, w, h, t):
     return State(x=x, y=y, m=m, v=v)
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H)
+@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, title="FedYogi")
 def fedyogi(s, w, h, t):
     """FedYogi: FedAdam whose v moves towards the squared progress by a share of that square (Reddi et al.
     2021, Algorithm 2).

@@ -12,7 +12,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size of the proximal steps: 1 over the paper's penalty
 
 
-@method(state=State, hyper=Hyper, paper="li_2020b")
+@method(state=State, hyper=Hyper, paper="li_2020b", title="FedProx")
 def fedprox(s, w, h, t):
     """FedProx (Li et al. 2020) with all workers and exact local solutions:
     the server averages the workers' proximal steps.

@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size of the proximal steps
 
 
-@method(state=State, hyper=Hyper, paper="pathak_2020")
+@method(state=State, hyper=Hyper, paper="pathak_2020", title="FedSplit")
 def fedsplit(s, w, h, t):
     """FedSplit (Pathak, Wainwright 2020): Peaceman-Rachford splitting.
     Every worker takes one proximal step in a round.

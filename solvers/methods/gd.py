@@ -12,7 +12,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="rates")
+@method(state=State, hyper=Hyper, paper="rates", title="SGD")
 def gd(s, w, h, t):
     """Gradient descent on the average; with stochastic gradients, synchronous SGD."""
     return State(x=s.x - h.gamma * mean(w, grad(w, s.x)))

@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     H: int = 2  # steps between two global averages
 
 
-@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="slow_links")
+@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="slow_links", title="Gossip-PGA")
 def gossip_pga(s, w, h, t):
     """Gossip-PGA (Chen et al. 2021): gossip SGD with a global average in every H-th step."""
     x = s.x - h.gamma * grad(w, s.x)

@@ -12,7 +12,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="matcha")
+@method(state=State, hyper=Hyper, paper="matcha", title="Gossip SGD")
 def gossip_sgd(s, w, h, t):
     """Decentralised SGD: a gradient step at the own model, then mixing with the neighbours."""
     return State(x=gossip(w, s.x - h.gamma * grad(w, s.x)))

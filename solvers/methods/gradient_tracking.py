@@ -14,7 +14,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="cold")
+@method(state=State, hyper=Hyper, paper="cold", title="Gradient tracking")
 def gradient_tracking(s, w, h, t):
     """Gradient tracking, adapt then combine: y_k = W y_{k-1} + g_k - g_{k-1} (y_0 = g_0),
     x_{k+1} = W (x_k - gamma y_k).

@@ -14,7 +14,7 @@ class Hyper(NamedTuple):
     H: int = 1  # local steps while one average is under way
 
 
-@method(state=Background, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="lasgd")
+@method(state=Background, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="lasgd", title="LASGD")
 def lasgd(s, w, h, t):
     """Local SGD that averages snapshots in the background (reading A).
     Each worker adds its later steps to the average.

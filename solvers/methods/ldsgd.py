@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     H: int = 1  # local steps between two mixings
 
 
-@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="oldsgd")
+@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="oldsgd", title="LD-SGD")
 def ldsgd(s, w, h, t):
     """Local decentralised SGD: every worker steps alone, the models are mixed with the neighbours' every H steps."""
     y = s.x - h.gamma * grad(w, s.x)

@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     H: int = 1  # local steps between two averagings
 
 
-@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="lupa")
+@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="lupa", title="Local SGD")
 def local_sgd(s, w, h, t):
     """Local SGD: every worker steps alone, the models are averaged every H steps."""
     y = s.x - h.gamma * grad(w, s.x)

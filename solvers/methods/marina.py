@@ -15,7 +15,7 @@ class Hyper(NamedTuple):
     warm: int = 0  # 1: the estimate starts at the whole gradient at x0, as in the paper; 0: at zero
 
 
-@method(state=State, hyper=Hyper, paper="gorbunov_2021")
+@method(state=State, hyper=Hyper, paper="gorbunov_2021", title="MARINA", compressor="randk(scaled=true)")
 def marina(s, w, h, t):
     """MARINA (Gorbunov et al. 2021): send the compressed change of the gradient,
     or with probability p the whole gradient.

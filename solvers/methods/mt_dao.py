@@ -34,7 +34,13 @@ class Hyper(NamedTuple):
     eps: float = 1e-8  # added to the root
 
 
-@method(state=State, hyper=Hyper, rounds=lambda h: math.lcm(*map(int, (h.K_x, h.K_1, h.K_2, h.K_v))), paper="mt_dao")
+@method(
+    state=State,
+    hyper=Hyper,
+    rounds=lambda h: math.lcm(*map(int, (h.K_x, h.K_1, h.K_2, h.K_v))),
+    paper="mt_dao",
+    title="MT-DAO",
+)
 def mt_dao(s, w, h, t):
     """MT-DAO with two momenta: Adam-like steps along momenta of several time scales,
     each averaged with a period of its own.

@@ -21,7 +21,7 @@ class Hyper(NamedTuple):
     p_2: float = 1.0
 
 
-@method(state=State, hyper=Hyper, paper="mt_dao")
+@method(state=State, hyper=Hyper, paper="mt_dao", title="MT-DAO-SGDM", usual={"beta_1": 0.9, "omega_1": 0.5})
 def mt_dao_sgdm(s, w, h, t):
     """MT-DAO-SGDM with two momenta, the analysed form:
     quasi-hyperbolic momentum, and one coin for the average of each field.

@@ -23,7 +23,7 @@ class Hyper(NamedTuple):
     theta: float = 0.9  # memory of the error
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="slow_links")
+@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="slow_links", title="MuLoCo")
 def muloco(s, w, h, t):
     """MuLoCo (Therien et al. 2025): DiLoCo with Muon inside, which steps along the orthogonalised momentum."""
     m = h.beta_1 * s.m + grad(w, s.x)

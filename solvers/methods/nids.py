@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="cold")
+@method(state=State, hyper=Hyper, paper="cold", title="NIDS")
 def nids(s, w, h, t):
     """NIDS (Li, Shi, Yan 2019): x_{k+2} = (I+W)/2 (2 x_{k+1} - x_k - gamma (g_{k+1} - g_k)),
     from x_1 = (I+W)/2 (x_0 - gamma g_0).

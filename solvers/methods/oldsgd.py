@@ -15,7 +15,7 @@ class Hyper(NamedTuple):
     H: int = 1  # local steps of a round
 
 
-@method(state=State, hyper=Hyper, start=("x", "b"), rounds=lambda h: h.H, paper="oldsgd")
+@method(state=State, hyper=Hyper, start=("x", "b"), rounds=lambda h: h.H, paper="oldsgd", title="OLDSGD")
 def oldsgd(s, w, h, t):
     """Overlapping local decentralised SGD: the models of the round's start are mixed while its H steps are computed."""
     g = grad(w, s.x)

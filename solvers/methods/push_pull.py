@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper)
+@method(state=State, hyper=Hyper, title="Push-Pull")
 def push_pull(s, w, h, t):
     """Push-Pull (Pu et al. 2021): on a directed graph, workers pull the models and push a tracker of the gradient."""
     g = grad(w, s.x)

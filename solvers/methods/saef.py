@@ -31,7 +31,7 @@ def sent(s, w, h, t):
     return c, p - c, m
 
 
-@method(state=State, hyper=Hyper, paper="saef")
+@method(state=State, hyper=Hyper, paper="saef", title="SAEF")
 def saef(s, w, h, t):
     """Step-ahead error feedback: gradients at x minus the own residual;
     the server compresses the average with a residual of its own.

@@ -26,7 +26,7 @@ def inside(w, k, v):
     return v - outside(w, spread(w, k), v)
 
 
-@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="salientgrads")
+@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="salientgrads", title="SalientGrads")
 def salientgrads(s, w, h, t):
     """FedAvg on a mask found before the first step: the largest mean saliencies |g*x|,
     by the compressor (topk) at the server.

@@ -49,14 +49,14 @@ class Defended(NamedTuple):
     eps: float = 1e-5  # added to both probabilities
 
 
-@method(state=Model, hyper=Attacked, paper="signsgd_fd")
+@method(state=Model, hyper=Attacked, paper="signsgd_fd", title="signSGD", compressor="sign")
 def signsgd_mv(s, w, h, t):
     """SignSGD by majority vote; use the compressor sign."""
     u = flip(w, compress(w, grad(w, s.x)), h.attackers, h.p)
     return Model(x=s.x - h.gamma * sign(w, mean(w, u)))
 
 
-@method(state=Counted, hyper=Defended, paper="signsgd_fd")
+@method(state=Counted, hyper=Defended, paper="signsgd_fd", title="signSGD-FD", compressor="sign")
 def signsgd_fd(s, w, h, t):
     """SignSGD with federated defence: votes are weighted by the log-likelihood ratio of counted errors;
     use the compressor sign.

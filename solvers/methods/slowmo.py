@@ -17,7 +17,15 @@ class Hyper(NamedTuple):
     beta: float = 0.0  # outer momentum
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="slowmo")
+@method(
+    state=State,
+    hyper=Hyper,
+    start=("x", "y"),
+    rounds=lambda h: h.H,
+    paper="slowmo",
+    title="SlowMo",
+    usual={"beta": 0.7},
+)
 def slowmo(s, w, h, t):
     """SlowMo: local SGD whose round is one gradient step of an outer optimiser with momentum."""
     x, y, u = s.x - h.gamma * grad(w, s.x), s.y, s.u

@@ -29,7 +29,7 @@ class Hyper(NamedTuple):
     eps: float = 1e-3  # added to the root
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="tailopt")
+@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="tailopt", title="TailOPT")
 def tailopt(s, w, h, t):
     """TailOPT: clipped local steps inside, an adaptive optimiser on their average progress outside;
     no preconditioner is sent.

@@ -17,7 +17,7 @@ class Hyper(NamedTuple):
     eta: float = 0.25  # step of the control variates
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: 1 / h.q if h.q else 1)
+@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: 1 / h.q if h.q else 1, title="TAMUNA")
 def tamuna(s, w, h, t):
     """TAMUNA (Condat et al. 2023) without compression.  It is meant for a sample of a fixed size."""
     x, y, c = s.x - h.gamma * (grad(w, s.x) - s.c), s.y, s.c

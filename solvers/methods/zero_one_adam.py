@@ -29,7 +29,15 @@ class Hyper(NamedTuple):
     new: int = 1  # x and u move with the momentum after its update (released code); 0: before it, as printed
 
 
-@method(state=State, hyper=Hyper, start=("x", "a"), paper="zero_one_adam")
+@method(
+    state=State,
+    hyper=Hyper,
+    start=("x", "a"),
+    paper="zero_one_adam",
+    title="0/1 Adam",
+    compressor="norm_sign",
+    usual={"beta": 0.9},
+)
 def zero_one_adam(s, w, h, t):
     """0/1 Adam: local steps with a frozen root, synchronised by an all-reduce that is compressed both ways;
     use norm_sign.

@@ -121,3 +121,16 @@ def test_natural_compression(problem):
 
 def test_the_published_lemniscate_table():
     assert [round(number("1/rho_lemniscate(N, N)", {"N": N}), 4) for N in (1, 2, 7)] == [2.4142, 4.1628, 17.8578]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("d", "rank", "rows"), [(12, 1, 3), (11, 2, 4), (3, 1, 8)])
+def test_low_rank_keeps_the_largest_singular_values(d, rank, rows):
+    v = np.random.default_rng(d).normal(size=d)
+    compressor = get_compressor(f"low_rank(rank={rank}, rows={rows})")
+    height = min(rows, d)
+    matrix = np.append(v, np.zeros(-d % height)).reshape(height, -1)
+    left, values, right = np.linalg.svd(matrix, full_matrices=False)
+    best = (left[:, :rank] * values[:rank]) @ right[:rank]
+    assert compressor(v[None], [np.random.default_rng(0)])[0] == pytest.approx(best.ravel()[:d])
+    assert not vr.check_compressor(compressor, d)
