@@ -219,35 +219,35 @@ def rounded(v: np.ndarray, gen: np.random.Generator, width: int = 8) -> np.ndarr
     return out
 
 
-def _matrix_shape(d: int, rank: int, rows: int) -> tuple[int, int]:
-    if rank < 1 or rows < 1:
-        raise UsageError(f"low_rank needs a rank and a number of rows of at least 1, not {rank} and {rows}.")
-    return min(rows, d), math.ceil(d / min(rows, d))
+def _matrix_shape(d: int, rank: int, height: int) -> tuple[int, int]:
+    if rank < 1 or height < 1:
+        raise UsageError(f"low_rank needs a rank and a height of at least 1, not {rank} and {height}.")
+    return min(height, d), math.ceil(d / min(height, d))
 
 
-def _share_of_rank(d: int, rank: int, rows: int) -> float:
+def _share_of_rank(d: int, rank: int, height: int) -> float:
     """The largest singular values hold at least their share of the squared norm."""
-    return min(1.0, rank / min(_matrix_shape(d, rank, rows)))
+    return min(1.0, rank / min(_matrix_shape(d, rank, height)))
 
 
-def _bits_of_factors(d: int, rank: int, rows: int) -> float:
+def _bits_of_factors(d: int, rank: int, height: int) -> float:
     """Two factors, or the whole vector if that is shorter."""
-    return 32.0 * min(d, rank * sum(_matrix_shape(d, rank, rows)))
+    return 32.0 * min(d, rank * sum(_matrix_shape(d, rank, height)))
 
 
 @compressor(delta=_share_of_rank, bits=_bits_of_factors)
-def low_rank(v: np.ndarray, gen: np.random.Generator, rank: int = 1, rows: int = 8) -> np.ndarray:
-    """The best approximation of this rank.  The vector is read as a matrix with so many rows, and filled with zeros."""
+def low_rank(v: np.ndarray, gen: np.random.Generator, rank: int = 1, height: int = 8) -> np.ndarray:
+    """The best approximation of this rank.  The vector is read as a matrix of this height, and filled with zeros."""
     largest = np.abs(v).max()
     if not 0 < largest < math.inf:
         return v.copy()
-    height = min(rows, v.size)
-    width = (v.size + height - 1) // height
-    entries = np.zeros(height * width)
+    rows = min(height, v.size)
+    width = (v.size + rows - 1) // rows
+    entries = np.zeros(rows * width)
     entries[: v.size] = v / largest
-    matrix = entries.reshape(height, width)
+    matrix = entries.reshape(rows, width)
     directions = np.linalg.eigh(matrix @ matrix.T)[1]
-    leading = directions[:, max(0, height - rank) :].copy()
+    leading = directions[:, max(0, rows - rank) :].copy()
     return largest * (leading @ (leading.T @ matrix)).ravel()[: v.size]
 
 

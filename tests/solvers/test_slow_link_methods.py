@@ -127,7 +127,7 @@ def test_the_published_lemniscate_table():
 @pytest.mark.parametrize(("d", "rank", "rows"), [(12, 1, 3), (11, 2, 4), (3, 1, 8)])
 def test_low_rank_keeps_the_largest_singular_values(d, rank, rows):
     v = np.random.default_rng(d).normal(size=d)
-    compressor = get_compressor(f"low_rank(rank={rank}, rows={rows})")
+    compressor = get_compressor(f"low_rank(rank={rank}, height={rows})")
     height = min(rows, d)
     matrix = np.append(v, np.zeros(-d % height)).reshape(height, -1)
     left, values, right = np.linalg.svd(matrix, full_matrices=False)
