@@ -33,6 +33,7 @@ with later():
 Kernels = tuple[Callable[..., None], Callable[..., float]]  # of the gradient, and of the value
 
 FAMILIES: dict[str, Any] = {}  # classes, and the problems made by a user's file
+_LATER_NAMES = {"sigmoid"}  # an earlier release left these to users, whose problems and terms still take precedence
 ADDITIVE = ("none", "gaussian", "two_point")  # noise that does not depend on x
 HEAVY = ("student", "pareto")  # neither does this one; its variance may be infinite
 CODES = {"gaussian": 1.0, "two_point": 2.0, "student": 3.0, "pareto": 4.0}  # of the kernels

@@ -13,7 +13,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError, nearest, real
 from verify_rates.problems import problems
-from verify_rates.problems.base import ADDITIVE, FAMILIES, Problem, filled, host, number
+from verify_rates.problems.base import _LATER_NAMES, ADDITIVE, FAMILIES, Problem, filled, host, number
 from verify_rates.problems.checks import check_constants
 from verify_rates.solvers.engine.arrays import to_host
 from verify_rates.solvers.method import home
@@ -219,6 +219,8 @@ def make_problem(
 
 def _free(name: str, file: str) -> None:
     known = problems().get(name)
+    if inspect.isclass(known) and name in _LATER_NAMES:
+        return
     if inspect.isclass(known):
         raise UsageError(f"a problem family named {name!r} exists already; choose another name.")
     if known is not None and known.home != file:

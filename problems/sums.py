@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, found, nearest
-from verify_rates.problems.base import number
+from verify_rates.problems.base import _LATER_NAMES, number
 from verify_rates.problems.members import CLASSES, member, tilted
 from verify_rates.problems.terms import TERMS, Term, affine, root
 from verify_rates.problems.zeros import zero_of
@@ -83,7 +83,8 @@ class Sum:
         if not isinstance(w.kind, str):
             return w.kind if isinstance(w.kind, (Term, list)) else get_problem(w.kind)
         kind = found(w.kind, {*families, *TERMS, *CLASSES}, "problem, term or class")
-        if kind in families and (w.name == self.first or kind not in CLASSES):
+        is_users_term = kind in _LATER_NAMES and kind in TERMS
+        if kind in families and not is_users_term and (w.name == self.first or kind not in CLASSES):
             more = {k: v for k, v in self.options.items() if k not in ("objective", "seed") and w.name == self.first}
             return get_problem(str(w._replace(kind=kind)).partition(": ")[2], **more)
         if isinstance(TERMS.get(kind), Term):

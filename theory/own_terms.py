@@ -10,6 +10,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError, whole
 from verify_rates.problems import problems
+from verify_rates.problems.base import _LATER_NAMES
 from verify_rates.problems.terms import TERMS, Map, Term, indicator
 from verify_rates.solvers.own import called, shown, vectors
 from verify_rates.theory.letters.numbers import number
@@ -47,7 +48,11 @@ def make_term(
     >>> make_term("at_most_one", "indicator", prox=lambda v, gamma: np.minimum(v, 1.0)).value(np.array([2.0]))
     inf
     """
-    taken = {*problems(), *class_names(), *(k for k, term in TERMS.items() if not isinstance(term, Term))}
+    taken = {
+        *problems().keys() - _LATER_NAMES,
+        *class_names(),
+        *(k for k, term in TERMS.items() if not isinstance(term, Term)),
+    }
     if not isinstance(name, str) or not name.isidentifier() or name in taken:
         raise UsageError(
             f"a term needs a name of letters, digits and _ that no problem, term or class has, not {name!r}."
