@@ -30,6 +30,7 @@ from verify_rates.solvers.method import methods as known_methods
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.support._progress import shown
 from verify_rates.theory.claims import Claim
+from verify_rates.theory.inputs.bends import at_own_size
 from verify_rates.theory.letters import units
 
 MOST_SEEDS = 1000
@@ -134,6 +135,8 @@ def _network_in_words(plan: Plan, entries: list[Entry], beds: list[Testbed]) -> 
     parts.append(f"{value_in_words('latency', units.seconds(network['compute'], 'compute'))} a gradient")
     parts.append(f"{units.with_prefix(units.size_bytes(network['size'], 'size'), 'B')} a vector")
     parts += [f"averages by {network['collective']}"] if network["collective"] else []
+    link = plan.link_at(plan.axis.values[0])
+    parts += ["transfers timed by the measured rows"] if at_own_size(**link, transfer_bytes=lambda: 1.0) else []
     return ", ".join(parts)
 
 

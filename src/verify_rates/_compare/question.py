@@ -21,6 +21,7 @@ from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import split_spec
 from verify_rates.solvers.sums import is_sum
 from verify_rates.theory.claims import Claim, claims
+from verify_rates.theory.inputs.bends import BentBandwidth
 from verify_rates.theory.letters import units
 
 PROBLEMS = {True: "logistic(lam=0.02, batch=16)", False: "nonconvex_logistic(lam=0.02, batch=16)"}  # by convexity
@@ -209,7 +210,8 @@ def axis_of(latency: Range | None, bandwidth: Range | None, delta: Range | None)
         raise UsageError(f"{ranges[0]} and {ranges[1]} are both ranges; give one of them a single value.")
     if not ranges and "latency" not in values:
         values["latency"] = _values("latency", LATENCIES)
-    name = ranges[0] if ranges else "latency"
+    has_no_latency = values.get("latency") == [0]  # as the line that is fitted to a shaped link
+    name = ranges[0] if ranges else "bandwidth" if has_no_latency else "latency"
     values = {"latency": _values("latency", LATENCY), "bandwidth": _values("bandwidth", BANDWIDTH)} | values
     if values[name][0] == 0:
         raise UsageError(f"{name} lies on a logarithmic axis here, so it must be above 0.")
@@ -232,6 +234,8 @@ _READERS: dict[str, Callable[[Amount, str], float]] = {
 
 
 def _values(name: str, given: Range) -> list[float]:
+    if name == "bandwidth" and isinstance(given, BentBandwidth):  # it carries the measured rows to the time line
+        return [given]
     read = _READERS[name]
     if isinstance(given, str) and ":" in given:
         return _spaced(name, given)

@@ -205,7 +205,7 @@ class Studying:
 
     def _line(self, points: list[Point]) -> list[tuple[float, float, str]]:
         axis = self.plan.axis
-        if self.law is None or axis.name == "delta":
+        if self.law is None or axis.name == "delta" or len(points) == 1:
             return [(point.value, point.bound, point.regime) for point in points]
         between = np.geomspace(axis.values[0], axis.values[-1], LINE_POINTS)
         values = sorted({*axis.values, *(float(f"{value:.12g}") for value in between)})

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from verify_rates.arguments.userfile import load_all
-from verify_rates.cli.common.measured import Measured, link
+from verify_rates.cli.common.measured import Measured, _rest_of_network
 from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NATURAL, NUMBER, OUTPUT, PICTURE, Value
 from verify_rates.cli.common.output import print_json, say
 from verify_rates.cli.front import main
-from verify_rates.errors import Unsupported, UsageError
+from verify_rates.errors import Unsupported
 from verify_rates.support.later import later
 
 if TYPE_CHECKING:
@@ -82,12 +82,10 @@ def compare(
     """
     load_all(files)
     given = {name: value for name, value in options.items() if value not in (None, ())}
-    of_files = {name: value for file in measured for name, value in link(file).items()}
-    if measured and of_files.keys() <= given.keys():
-        raise UsageError("--network has no effect, since the options give all that it measures; leave one out.")
+    given |= _rest_of_network(measured, given)
     if plot:
         figures.style(venue)  # refuses an unknown one before the work
-    result = call.compare(list(methods), **of_files | given)
+    result = call.compare(list(methods), **given)
     if as_json:
         print_json(result.to_dict())
     else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 import click
@@ -149,10 +149,25 @@ def network(files: Sequence[str], tables: str | None, **given: float | str | Non
         sources.append(("--links", found.tables(places.split(",") if places else None)))
         if found.note:
             _tell(f"note: {name}: {found.note}.")
+    joined = _joined(sources)
     for key in given:
+        if key not in joined:
+            raise UsageError(f"give --{key}, or --network with a file that has it.")
+    return joined
+
+
+def _rest_of_network(files: Sequence[str], given: Collection[str]) -> dict[str, Any]:
+    """What ``--network`` adds to the given options, which may be ranges and so take precedence."""
+    rest = _joined([(name, {k: v for k, v in link(name).items() if k not in given}) for name in files])
+    if files and not rest:
+        raise UsageError("--network has no effect, since the options give all that it measures; leave one out.")
+    return rest
+
+
+def _joined(sources: Sequence[tuple[str, Mapping[str, object]]]) -> dict[str, Any]:
+    """The values of all sources.  No two may give the same one."""
+    for key in ("latency", "bandwidth"):
         who = [name for name, values in sources if key in values]
         if len(who) > 1:
             raise UsageError(f"{who[0]} and {who[1]} both say the {key}; give one of them.")
-        if not who:
-            raise UsageError(f"give --{key}, or --network with a file that has it.")
     return {k: v for _, values in sources for k, v in values.items()}
