@@ -1,0 +1,11 @@
+"""The expected error of a method on a problem's quadratic model.  The method is never run, and nothing is fitted.
+
+``model`` measures the problem near its minimiser, and ``modes`` picks the eigenvalues on which a step is read.
+``reading`` reads the step there, and ``maps`` turns the readings into maps of second moments.  ``heterogeneity`` adds
+what unequal Hessians do, ``curve`` follows the error in time, and ``forecast`` is the door.
+"""
+
+from verify_rates.theory.quadratic._prediction.forecast import Forecast, Prediction
+from verify_rates.theory.quadratic._prediction.model import QuadraticModel, quadratic_model
+
+__all__ = ["Forecast", "Prediction", "QuadraticModel", "quadratic_model"]

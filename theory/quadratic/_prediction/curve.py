@@ -1,0 +1,90 @@
+"""The expected error over time, from the map of a round.
+
+The map is squared again and again, which gives the error at times that grow geometrically.  A channel's strength in
+a round is the size of its input, which earlier rounds have raised.  That is a renewal equation, solved on these times.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+import numpy as np
+
+from verify_rates.theory.quadratic._prediction.maps import Map
+
+RECORDS = 8  # times between a number of rounds and its double
+STAYS = 1.5  # an accuracy is reached at time t if the error's mean from t to STAYS t is below it too
+DIVERGED = 1e12  # multiple of the first error
+_TINY = 1e-300
+
+
+def responses(round_: Map, start: np.ndarray, rows: np.ndarray) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+    """Times in rounds, and what the rows read then, (1 + sources, times, rows).  Each item doubles the time.
+
+    The first response is that to the start.  The others are those to each source, at the strength 1 in every round.
+    """
+    count = rows.shape[-2]
+    times, span = np.zeros(1), 1
+    sums = np.zeros((len(round_.added), 1, count))
+    yield times, np.vstack([round_.read(rows, start).reshape(1, 1, count), sums])
+    while True:
+        later_rows = rows @ round_.step
+        later_sums = sums + round_.read(rows, round_.added).reshape(sums.shape)
+        yield span + times, np.vstack([round_.read(later_rows, start).reshape(1, -1, count), later_sums])
+        kept = np.arange(0, 2 * len(times), 1 if len(times) < RECORDS else 2)
+        times = np.append(times, span + times)[kept]
+        sums = np.hstack([sums, later_sums])[:, kept]
+        rows = np.concatenate([rows, later_rows], axis=-2).take((kept[:, None] * count + np.arange(count)).ravel(), -2)
+        round_, span = round_.then(round_), 2 * span
+
+
+def with_channels(times: np.ndarray, values: np.ndarray) -> np.ndarray:
+    """The first row's value if every channel has the strength that its own row reads.  ``values`` are responses."""
+    free, sums = (values[0] + values[1])[1:], values[2:]
+    channels, count = len(sums), len(free)
+    if not channels:
+        return values[0, :, 0] + values[1, :, 0]
+    ages = times[1:, None] - (times[1:] + times[:-1] - 1) / 2  # of the middle of each interval
+    since = np.array([[np.interp(ages, times, row) for row in channel.T] for channel in sums])
+    weights = -np.diff(since, append=0.0).transpose(2, 1, 3, 0)  # by time and row, then by earlier time and channel
+    loop = weights[:, 1:].reshape(count * channels, -1)
+    strengths = np.linalg.solve(np.eye(len(loop)) - loop, free[:, 1:].ravel())
+    errors = free[:, 0] + weights[:, 0].reshape(count, -1) @ strengths
+    own_gains = np.abs(np.linalg.eigvals(weights[np.arange(count), 1:, np.arange(count)])).max(axis=1)
+    return np.append(values[0, 0, 0], np.where(own_gains < 1, errors, np.inf))
+
+
+def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
+    """The first time at which the error is accurate and stays so; inf if these times show none.
+
+    >>> round(arrival(np.arange(8.0), np.array([8, 0.5, 9, 4, 0.25, 0.2, 0.1, 0.1]), 1.0), 2)
+    3.5
+    """
+    ends = np.searchsorted(times, STAYS * times)
+    for place in np.flatnonzero((errors <= eps) & (times > 0) & (ends < len(times))):
+        if errors[place : ends[place] + 1].mean() <= eps:
+            around = slice(place - 1, place + 1)
+            return float(np.interp(-math.log(eps), -np.log(np.maximum(errors[around], _TINY)), times[around]))
+    return math.inf
+
+
+def needed_rounds(parts: list[Iterator[tuple[np.ndarray, np.ndarray]]], eps: float, most: float) -> float:
+    """The arrival of the error whose parts have these responses; inf if it takes more than about ``most`` rounds."""
+    all_times, all_values = [], []
+    for items in zip(*parts, strict=True):
+        all_times.append(items[0][0])
+        all_values.append(sum(values for _, values in items))
+        times, values = np.concatenate(all_times), np.hstack(all_values)
+        is_bounded = np.isfinite(values).all(axis=(0, 2)) & (values[0, :, 0] <= DIVERGED * max(values[0, 0, 0], eps))
+        count = int(np.logical_and.accumulate(is_bounded).sum())
+        times, values = times[:count], values[:, :count]
+        is_lost = not is_bounded.all() or values[1, -1, 0] > eps or times[-1] > STAYS * most
+        if arrival(times, values[0, :, 0] + values[1, :, 0], eps) < math.inf:  # the channels can only add to it
+            errors = with_channels(times, values)
+            if (found := arrival(times, errors, eps)) < math.inf:
+                return found
+            is_lost = is_lost or not errors[-1] < errors[-1 - min(RECORDS, count - 1)]
+        if is_lost:
+            break
+    return math.inf
