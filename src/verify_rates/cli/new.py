@@ -100,9 +100,11 @@ CLAIMS = [
 NEXT = (
     "check",
     "worst-case {name} gamma=1/L --steps 4",
+    "rate {name} gamma=0.1/L --mu 0.1 --sigma2 1 --workers 4 --formula",
     "tune {name} --mu 0.1",
     "simulate {name} gamma=1/L --data digits --workers 4 --steps 200",
     "timeline {name} H=20 --compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB",
+    "compare {name} gd --latency 1ms:1s:3",
     "figures --out figures --method '{name}(H=4)' --method gd",
 )
 TAKEN = {
