@@ -30,6 +30,34 @@ def test_bits_are_counted_as_the_axis_says(bits, label):
     assert figures.fig_methods(frame, figures.style()).axes[1].get_xlabel() == f"bits {label} by a worker"
 
 
+def test_the_line_of_the_target_has_a_label():
+    frame = frame_of(rounds=3)
+    (label,) = figures.fig_methods(frame, figures.style()).axes[0].texts
+    assert (label.get_text(), label.xy[1]) == ("target", frame.parameters["target_gap"])
+
+
+@pytest.mark.parametrize(
+    ("method", "n", "warning"),
+    [
+        ("ef_sgd(compressor=topk:10%", 8, "cancels the gain of compression"),
+        ("ef_sgd(compressor=topk:10%", 6, "cancels most of the gain of compression"),
+        ("ef_sgd(compressor=topk:10%", 2, ""),
+        ("ef_sgd(compressor=identity", 8, ""),
+        ("saef(compressor=topk:10%", 8, ""),
+        ("choco_sgd(compressor=topk:10%, topology=ring", 8, ""),
+    ],
+)
+def test_a_download_that_cancels_compression_has_a_warning(method, n, warning):
+    """Top-10 % of 11 million numbers takes 17.5 % of their bits, so six such messages are more than one vector."""
+    compared = [comparison.compared(f"{method}, gamma=0.01)")]
+    network = {"size": "44MB", "bandwidth": "100Mbit/s", "compute": "10ms"}
+    problem = f"quadratic(n={n}, d=10)"
+    _, second, *_ = comparison.data_methods(
+        compared=compared, problem=problem, rounds=2, engine="numpy", **network
+    ).notes
+    assert second.startswith(f"warning: the download {warning}" if warning else "Problem:")
+
+
 @pytest.mark.slow
 def test_short_curves_are_not_squeezed_and_noisy_ones_are_smoothed():
     frame = frame_of(rounds=600)

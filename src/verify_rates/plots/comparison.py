@@ -41,6 +41,7 @@ COUNTED = {
     "down": "what a worker receives",
     "both": "what a worker sends and gets",
 }
+HARDLY_LESS = 0.8  # of a cost without compression; above this share, compression has saved next to nothing
 MAX_LABEL = 40  # characters of a label in the first line
 
 
@@ -106,6 +107,8 @@ class _Costs(NamedTuple):
 
     bits: float
     seconds: float
+    sent: float
+    received: float
 
 
 def data_methods(
@@ -189,7 +192,12 @@ def data_methods(
         "methods": [_described(winner) for winner in winners],
         "link": "fifo",
     }
-    notes = [contest.headline(winners), *_setting(contest, network, bits)]
+    notes = [contest.headline(winners)]
+    for winner, cost in zip(winners, costs, strict=True):
+        if "compressor" in winner.entry:
+            uncompressed = _costs(oracle, winner.entry | {"compressor": "identity"}, network, size)
+            notes += _cancelled_gain(winner.entry, cost, uncompressed, oracle.n)
+    notes += _setting(contest, network, bits)
     if bits != "up":
         parameters["bits"] = bits
     if any(winner.search.runs > 1 for winner in winners):
@@ -335,7 +343,8 @@ def _costs(problem: Oracle, entry: Entry, network: Mapping[str, float], size: ob
     }
     timed: Callable[..., _Pace] = expected_time if "chance" in words else timeline
     pace = timed(method, hyper, n=problem.n, compressor=compressor, topology=topology, **link).seconds_per_step
-    return _Costs(pieces * sum(filter(None, counted[bits])) * steps_per_round, pace * steps_per_round)
+    of_a_round = {name: pieces * sum(filter(None, parts)) * steps_per_round for name, parts in counted.items()}
+    return _Costs(of_a_round[bits], pace * steps_per_round, sent=of_a_round["up"], received=of_a_round["down"])
 
 
 def _resized(compressor: Compressor, d: int, entries: int) -> tuple[Compressor, int]:
@@ -515,6 +524,26 @@ def _setting(contest: _Contest, network: Mapping[str, float], bits: str) -> list
         f"  or else for the least mean gap in the last quarter of the {contest.rounds} rounds.",
         "It fits this problem only, and may be far above a step size with a guarantee.",
     ]
+
+
+def _cancelled_gain(entry: Entry, costs: _Costs, uncompressed: _Costs, n: int) -> Iterator[str]:
+    """A warning if compression shortens a worker's upload, but neither its download nor the round."""
+    sends_less = costs.sent < HARDLY_LESS * uncompressed.sent
+    receives_as_much = costs.received >= HARDLY_LESS * uncompressed.received > 0
+    takes_as_long = costs.seconds >= HARDLY_LESS * uncompressed.seconds
+    if not (sends_less and receives_as_much and takes_as_long):
+        return
+    sent, dense, received = (with_prefix(bits, "bit") for bits in (costs.sent, uncompressed.sent, costs.received))
+    is_dense = costs.received >= uncompressed.received
+    yield (
+        f"warning: the download cancels {'' if is_dense else 'most of '}the gain of compression for {entry['label']}. "
+        f"A round takes {costs.seconds:.4g} s, and {uncompressed.seconds:.4g} s without compression."
+    )
+    download = "the dense average" if is_dense else f"the messages of the other {n - 1} workers"
+    yield (
+        f"  A worker sends {sent} in place of {dense}, but it receives {download} ({received}). "
+        "Compress more, or let the server compress too, as saef does."
+    )
 
 
 def _choice(contest: _Contest, tuned: _Tuned, costs: _Costs) -> Iterator[str]:

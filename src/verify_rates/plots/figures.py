@@ -139,6 +139,21 @@ def label_ends(axes: Axes, ends: Sequence[tuple[float, float, str, str]]) -> Non
         note.xy = (1.015, place)
 
 
+def _label_level(axes: Axes, height: float, text: str, side: str) -> None:
+    """Write under a grey horizontal line what it marks."""
+    axes.annotate(
+        text,
+        ({"left": 0.02, "right": 0.98}[side], height),
+        xycoords=("axes fraction", "data"),
+        xytext=(0, -2),
+        textcoords="offset points",
+        color="#777777",
+        fontsize=mpl.rcParams["legend.fontsize"],
+        ha=side,
+        va="top",
+    )
+
+
 # --- bound, worst case and runs of error feedback ---------------------------------------------------------------------
 
 
@@ -207,17 +222,7 @@ def fig_time_per_step(frame: Frame, settings: Mapping[str, object]) -> Figure:
                 title=titles[axis],
                 xlim=(c[axis][0], c[axis][-1]),
             )
-            axes.annotate(
-                "compute alone",
-                (0.98, p["compute"]),
-                xycoords=("axes fraction", "data"),
-                xytext=(0, -2),
-                textcoords="offset points",
-                color="#777777",
-                fontsize=mpl.rcParams["legend.fontsize"],
-                ha="right",
-                va="top",
-            )
+            _label_level(axes, p["compute"], "compute alone", side="right")
         figure.axes[0].set_ylabel("time per step (s)")
         figure.axes[0].set_ylim(bottom=0.35 * p["compute"])
         handles, _ = figure.axes[0].get_legend_handles_labels()
@@ -344,6 +349,8 @@ def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
             if 0 < ends[0] < ends[1]:
                 axes.set_xlim(*ends)
             _scale_x(axes, scale)
+        if "target_gap" in p:
+            _label_level(figure.axes[0], p["target_gap"], "target", side="left")
         figure.axes[0].set_ylabel(r"$f(x)-f^\star$")
         labels = [entry["label"] for entry in p["methods"]]
         figure.legend(figure.axes[0].lines[: len(labels)], labels, loc="outside upper center", ncols=4)
