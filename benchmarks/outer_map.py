@@ -25,10 +25,12 @@ PAGE = Path(__file__).parents[1] / "docs" / "outer.md"
 Pair = tuple[float, float]  # outer rate and momentum
 NAMED = [(0.7, 0.9), (1.0, 0.0), (0.7, 0.5)]
 LONG_GRID = [(rate / 5, momentum / 10) for rate in range(1, 16) for momentum in range(10)]
-RUNS = {
-    "logistic regression": "logistic(data=breast_cancer, n=4, lam=0.001)",
-    "the same, batches of 8": "logistic(data=breast_cancer, n=4, lam=0.001, batch=8)",
-    "small neural network, batches of 8": "network(data=digits, n=4, hidden=8, batch=8)",
+NETWORK = "network(data=digits, n=4, hidden=8, batch=8)"
+RUNS = {  # the problem, and the delay in rounds
+    "logistic regression": ("logistic(data=breast_cancer, n=4, lam=0.001)", 0),
+    "the same, batches of 8": ("logistic(data=breast_cancer, n=4, lam=0.001, batch=8)", 0),
+    "small neural network, batches of 8": (NETWORK, 0),
+    "the same, with one round of delay": (NETWORK, 1),
 }
 
 
@@ -103,7 +105,7 @@ def heterogeneity_row(zeta2: float) -> list[Any]:
 
 
 def run_rows() -> Iterator[list[Any]]:
-    for (name, spec), H in product(RUNS.items(), (4, 32)):
+    for (name, (spec, tau)), H in product(RUNS.items(), (4, 32)):
         problem = vr.get_problem(spec)
         inner = {"gamma": 0.5 / problem.constants.L_max} if problem.constants.convex else {"gamma": 0.003, "adam": 1}
         asked = {
@@ -115,7 +117,7 @@ def run_rows() -> Iterator[list[Any]]:
         left = {}
         for pair in product((0.4, 0.7, 1.0, 1.4, 2.0), (0.0, 0.3, 0.5, 0.7, 0.9)):
             gaps = (
-                vr.simulate("diloco", problem, hyper(pair, H) | inner, engine="numba", **asked)
+                vr.simulate("diloco", problem, hyper(pair, H, tau) | inner, engine="numba", **asked)
                 .values["function_gap"]
                 .mean(axis=0)
             )

@@ -1,10 +1,10 @@
 """The comparison of methods on a network, and its guarantees."""
 
+import html
 import json
 import math
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -17,9 +17,9 @@ from verify_rates.cli import main
 from verify_rates.plots.decision import decision_figure
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.theory.choose import decision, rows
-from verify_rates.theory.choose._utilisation import utilisation
+from verify_rates.theory.choose._utilisation import Exchange, Utilisation, utilisation
 from verify_rates.theory.choose.decision import Task
-from verify_rates.theory.choose.options import COLUMNS, Decision, Option
+from verify_rates.theory.choose.options import COLUMNS, Decision, Option, _Setting
 from verify_rates.theory.choose.pace import Network
 from verify_rates.theory.choose.rows import Compression, baseline, built_in, joining
 
@@ -77,7 +77,7 @@ def test_half_of_the_guaranteed_steps_are_too_few(noisy):
 
 def test_every_row_has_a_guarantee_or_a_reason(noisy):
     assert all(option.guarantee or option.why for option in noisy.options)
-    assert all(option.guarantee or option.why in str(noisy) for option in noisy.recommended)
+    assert all(option.guarantee or html.escape(option.why) in noisy._repr_html_() for option in noisy.recommended)
 
 
 def test_the_text_opens_with_the_one_answer(noisy):
@@ -92,6 +92,75 @@ def test_the_text_opens_with_the_one_answer(noisy):
     assert noisy._repr_html_().count(f"<td>{answer.method} *</td>") == 2
     assert json.loads(noisy.to_json())["answer"]["H"] == answer.H
     assert noisy.to_try[0].option == answer
+
+
+def test_the_text_fits_on_one_screen(noisy):
+    lines = str(noisy).splitlines()
+    assert len(lines) <= 35
+    assert max(map(len, lines)) <= 120
+    assert all(any(line.startswith(option.method) for line in lines) for option in noisy.options)
+
+
+def with_harder_case(decision, *ratios):
+    """The answer and a rival, with these ratios on the harder problem."""
+    rival = next(option for option in decision.options if option.method == "scaffold")
+    settings = (_Setting(one, (1, 1, ratio)) for one, ratio in zip((decision.answer, rival), ratios, strict=True))
+    return str(replace(decision, to_try=tuple(settings)))
+
+
+def test_an_answer_without_a_guarantee_on_the_harder_problem_has_a_warning(noisy):
+    assert "Warning" not in with_harder_case(noisy, 3, 1)
+    assert "harder problem below. If yours may be that hard,\n    use scaffold with" in with_harder_case(noisy, None, 1)
+    assert "harder problem below, nor for its rivals." in with_harder_case(noisy, None, None)
+
+
+@pytest.mark.parametrize(
+    ("step", "tau", "advice"),
+    [
+        ("local_sgd", 0, "rate/momentum 1/0, 0.7/0.9.\n"),
+        ("diloco", 1, "rate/momentum 1/0, 0.4/0.7, 0.2/0.9. With overlap, the usual 0.7/0.9 can diverge."),
+        ("scaffold", 0, "so check by a short run."),
+    ],
+)
+def test_the_answer_names_outer_settings_for_a_neural_network(noisy, step, tau, advice):
+    only = replace(noisy.safest, step=step, tau=tau, alpha=1, beta=0)
+    assert advice in str(replace(noisy, options=(only,), to_try=()))
+
+
+def lengths_by_kind(network, methods=(), taus=(0, 1), chooses_lengths=True):
+    lengths = {}
+    for row in decision._rows(methods, {"H": [1, 4, 16, 64, 256], "tau": list(taus)}, network, chooses_lengths):
+        lengths.setdefault((row.name, str(row.compression), row.kind[2]), set()).add(row.H)
+    return {kind: sorted(values) for kind, values in lengths.items()}
+
+
+@pytest.mark.slow
+def test_the_length_that_hides_the_link_is_tried():
+    """The averages take 24.3 s, 12.85 s and 6.85 s, as in the test of the shares."""
+    network = Network(compute=1, latency="50ms", bandwidth="1Gbit/s", size="1B:bf16", n=4)
+    tried = lengths_by_kind(network, ["diloco(tau=1, adam=0)"])
+    assert tried["diloco", "none", 1] == tried["diloco(tau=1, adam=0)", "none", 1] == [1, 4, 25, 64, 256]
+    assert tried["diloco", "8 bits", 1] == [1, 13, 16, 64, 256]
+    assert tried["diloco", "4 bits", 1] == [1, 7, 16, 64, 256]
+    assert tried["diloco", "8 bits", 0] == [1, 4, 16, 64, 256]
+    assert lengths_by_kind(network, chooses_lengths=False)["diloco", "8 bits", 1] == [1, 4, 16, 64, 256]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("compute", "lengths"),
+    [
+        (100, [1, 4, 16, 64, 256]),
+        (10, [1, 3, 4, 16, 64, 256]),
+        (0.1, [1, 4, 16, 243, 256]),
+        (0.05, [1, 4, 16, 64, 486]),
+        (0.001, [1, 4, 16, 64, 256]),
+        (0, [1, 4, 16, 64, 256]),
+    ],
+)
+def test_the_hiding_length_at_the_ends_of_the_grid(compute, lengths):
+    network = Network(compute=compute, latency="50ms", bandwidth="1Gbit/s", size="1B:bf16", n=4)
+    assert lengths_by_kind(network, taus=[1])["diloco", "none", 1] == lengths
 
 
 def test_the_answer_computes_most_of_the_settings_near_the_best_guarantee():
@@ -354,7 +423,7 @@ def test_bad_input_is_one_sentence(wrong):
 
 def test_a_long_name_of_the_winner_stays_inside_the_picture():
     winner = Option("my_" * 40, 256, 1.0, 0.8, "top 10%", 1, 1.0, run=600.0, guarantee=900.0, alike=None)
-    shares = SimpleNamespace(lengths=[1], exchanges=[SimpleNamespace(message="8 bits", shares=[0.5], overlaps=True)])
+    shares = Utilisation((1,), (Exchange("8 bits", True, (0.5,), 2, 2),))
     figure = decision_figure(Decision((winner,), {"compute": 1.0}, utilisation=shares))
     figure.draw_without_rendering()
     assert figure.texts[0].get_window_extent().x1 <= figure.bbox.x1

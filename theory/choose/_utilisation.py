@@ -36,11 +36,6 @@ class Exchange:
     mostly_from: int | None
     hidden_from: int | None
 
-    def cells(self) -> list[str]:
-        """Its line in the table."""
-        lengths = ["never" if H is None else f"H = {H}" for H in (self.mostly_from, self.hidden_from)]
-        return [self.message, "yes" if self.overlaps else "no", *map(percent, self.shares), *lengths]
-
 
 @dataclass(frozen=True)
 class Utilisation:
@@ -50,11 +45,20 @@ class Utilisation:
     exchanges: tuple[Exchange, ...]
 
     def blocks(self) -> Iterator[str | Table]:
-        """The table, and the lines around it."""
-        yield "Share of the time spent computing. It holds for any model of this size, and any inner optimiser."
-        header = ["message", "overlap", *(f"H = {H}" for H in self.lengths), "90 % from", "link hidden from"]
-        yield Table(header, [exchange.cells() for exchange in self.exchanges])
-        yield "H: local steps of a round. Overlap: the average is applied one round late. Compressing takes no time."
+        """The table with its heading.  It has one line for each message."""
+        yield "Time spent computing, without / with overlap, for any model of this size (H local steps in a round):"
+        waiting = [exchange for exchange in self.exchanges if not exchange.overlaps]
+        overlapping = [exchange for exchange in self.exchanges if exchange.overlaps]
+        header = ["message", *(f"H = {H}" for H in self.lengths), "90 % from H", "overlap hides the link from"]
+        yield Table(header, list(map(_cells, waiting, overlapping)))
+
+
+def _cells(waiting: Exchange, overlapping: Exchange) -> list[str]:
+    pairs = zip(waiting.shares, overlapping.shares, strict=True)
+    shares = [f"{percent(without).removesuffix(' %')} / {percent(with_overlap)}" for without, with_overlap in pairs]
+    mostly = f"{waiting.mostly_from or 'never'} / {overlapping.mostly_from or 'never'}"
+    hidden = f"H = {overlapping.hidden_from}" if overlapping.hidden_from else "never"
+    return [waiting.message, *shares, mostly, hidden]
 
 
 def percent(share: float) -> str:
@@ -97,15 +101,15 @@ def _exchange(
         return Exchange(message, overlaps, tuple(map(share, lengths)), None, None)
     steps_a_round = seconds(1) / network.compute  # the time of the shortest round, in steps
     if overlaps:
-        mostly = _least(lambda H: share(H) >= MOSTLY * ALL_THE_TIME, MOSTLY * steps_a_round)
-        hidden = _least(lambda H: share(H) >= ALL_THE_TIME, steps_a_round)
+        mostly = least_length(lambda H: share(H) >= MOSTLY * ALL_THE_TIME, MOSTLY * steps_a_round)
+        hidden = least_length(lambda H: share(H) >= ALL_THE_TIME, steps_a_round)
     else:
-        mostly = _least(lambda H: share(H) >= MOSTLY * ALL_THE_TIME, (steps_a_round - 1) * MOSTLY / (1 - MOSTLY))
+        mostly = least_length(lambda H: share(H) >= MOSTLY * ALL_THE_TIME, (steps_a_round - 1) * MOSTLY / (1 - MOSTLY))
         hidden = 1 if share(1) >= ALL_THE_TIME else None
     return Exchange(message, overlaps, tuple(map(share, lengths)), mostly, hidden)
 
 
-def _least(suffices: Callable[[int], bool], guess: float) -> int | None:
+def least_length(suffices: Callable[[int], bool], guess: float) -> int | None:
     """The least H that suffices.  A right guess takes two time lines."""
     high = max(1, math.ceil(min(guess, MAX_LENGTH) * ALL_THE_TIME))
     low = high - 1

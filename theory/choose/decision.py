@@ -19,6 +19,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import split_spec
 from verify_rates.support import _progress
+from verify_rates.theory.choose._lengths import RowsAt, with_hiding_lengths
 from verify_rates.theory.choose._problems import require_plannable
 from verify_rates.theory.choose._robust import nearness, other_cases, to_try
 from verify_rates.theory.choose._utilisation import Utilisation, utilisation
@@ -98,7 +99,8 @@ def decide(
     target : the share to which the squared distance to the minimiser must fall.
     problem : a strongly convex problem that stands for the model.  The guarantees take its constants.
     mu, sigma2, zeta2_star : these constants by hand, for L = 1 and a distance of 1 at the start.  mu is 0.1 by default.
-    over : values to try for H and for tau, the delay in rounds.
+    over : values to try for H and for tau, the delay in rounds.  By default H takes the powers of 4 up to 256, and
+        the least value at which computing hides the link.
     collective : carries out the averages, by default a ring.  Compressed messages are all-gathered if that is faster.
     methods : further methods, such as your own or "slowmo(beta=0.5)".
     progress : is called with the steps of the work that are done, their number, and the next one's name.
@@ -112,9 +114,8 @@ def decide(
         n = len(places.names) if places else None
     task = Task(_convex(problem, n), target)
     network, notes = _network(compute, latency, bandwidth, size, task.problem.n, collective or "ring", places)
-    rows = [row for row in built_in(grid["H"], grid["tau"]) if (row.compression.bits or 0) < network.bits]
-    for method in [methods] if isinstance(methods, (str, Method)) else methods:
-        rows += joining(method, grid["H"])
+    joined = [methods] if isinstance(methods, (str, Method)) else methods
+    rows = _rows(joined, grid, network, chooses_lengths="H" not in (over or {}))
     shares = utilisation(network, grid["H"])
     if early:
         early(shares)
@@ -206,6 +207,21 @@ def _network(
     if (width := units.number_bytes(size)) != units.FLOAT_BYTES:
         notes.append(f"top-k sends {8 * width}-bit values, as the model has, and not 32-bit ones.")
     return Network(units.seconds(compute, "compute"), link["latency"], link["bandwidth"], size, n, collective), notes
+
+
+def _rows(
+    joined: Sequence[str | Method], grid: Mapping[str, list[int]], network: Network, chooses_lengths: bool
+) -> list[Row]:
+    """The ways to train that are compared."""
+
+    def built_in_at(lengths: Sequence[int]) -> list[Row]:
+        return [row for row in built_in(lengths, grid["tau"]) if (row.compression.bits or 0) < network.bits]
+
+    sources: list[RowsAt] = [built_in_at, *(partial(joining, method) for method in joined)]
+    if not chooses_lengths:
+        return [row for rows_at in sources for row in rows_at(grid["H"])]
+    _, longest = RANGES["H"]
+    return [row for rows_at in sources for row in with_hiding_lengths(rows_at, grid["H"], network, longest)]
 
 
 def _caveats(rows: Sequence[Row], task: Task) -> list[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass, field
 from decimal import ROUND_CEILING, ROUND_HALF_EVEN
 from fractions import Fraction
@@ -30,12 +30,17 @@ MARK = "*"
 NOT_TRIED = f"not tried, as another H or outer step of this method is faster; {Hint.ROUND_LENGTH}"
 COLUMNS = ("method", "inner", "H", "outer step", "compression", "delay", "a step", "guarantee", "step size", "run")
 SETTING = COLUMNS[:6]
+SHOWN = ("method", "H", "outer step", "compression", "delay", "computing", "guarantee", "step size", "run")
 CASES = ("easier", "as given", "harder")
 # In these methods alpha and beta, with 1 and 0 if they are missing, are the outer rate and momentum.
 KNOWN_OUTER_STEPS = frozenset(
     {"gd", "local_sgd", "scaffold", "fedavg", "slowmo", "co2", "outer_nesterov", "muloco"}
     | {"diloco", "streaming_diloco", "hierarchical_diloco"}
 )
+WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
+# Outer rates and momenta for neural networks.  docs/outer.md has the runs from which they come.
+USUAL_OUTER = (0.7, 0.9)
+OUTER_IF_LATE = ((0.4, 0.7), (0.2, 0.9))
 
 Inputs = TypedDict(
     "Inputs",
@@ -193,10 +198,10 @@ class _Setting:
     option: Option
     nearness: tuple[float | None, ...]
 
-    def cells(self, compute: float) -> list[str]:
-        share = percent(min(1.0, compute / self.option.seconds_per_step))
-        ratios = ["none" if ratio is None else f"{_rounded(ratio, ROUND_CEILING, 2)}x" for ratio in self.nearness]
-        return [*self.option.cells()[: len(SETTING)], share, *ratios]
+    def ratios(self) -> list[str]:
+        """In the easier and in the harder case."""
+        easier, _, harder = self.nearness
+        return ["none" if ratio is None else f"{_rounded(ratio, ROUND_CEILING, 2)}x" for ratio in (easier, harder)]
 
 
 @dataclass(frozen=True)
@@ -241,7 +246,7 @@ class Decision(Told):
 
     @property
     def recommended(self) -> list[Option]:
-        """The rows of the table: the answer, and of each kind the best guarantee and the fastest run."""
+        """The answer, and of each kind the best guarantee and the fastest run."""
         tried = [o for o in self.options if o.why != NOT_TRIED]
         by_guarantee = sorted(tried, key=lambda o: o.guarantee or math.inf)
         best_guarantees = {o.kind: o for o in reversed(by_guarantee)}
@@ -263,33 +268,38 @@ class Decision(Told):
     _repr_pretty_ = Told._repr_pretty_  # IPython would take this class's own repr before an inherited method
 
     def _repr_html_(self) -> str:
-        return as_html(self._blocks())
+        more = [Table(COLUMNS, [self._marked(option, option.cells()) for option in self.recommended])]
+        folded = f"<summary>The best rows of each kind</summary>{as_html([*more, *_reasons(self.recommended)])}"
+        return f"{as_html(self._blocks())}<details>{folded}</details>"
 
     def _blocks(self) -> Iterator[str | Table]:
         yield from self._advice()
         if self.utilisation:
             yield ""
             yield from self.utilisation.blocks()
-        yield from self._other_cases()
         yield ""
-        yield f"The best rows of each kind; {MARK} marks the answer:"
-        yield Table(COLUMNS, [self._marked(option, option.cells()) for option in self.recommended])
-        yield from self._reasons()
+        yield from self._rivals()
         yield ""
         yield from self._assumptions()
-        yield from self._legend()
 
     @property
     def _message(self) -> str:
-        return self.answer._message(self.inputs.get("bits", 8 * FLOAT_BYTES))
+        return self.answer._message(self._bits)
+
+    @property
+    def _bits(self) -> int:
+        return self.inputs.get("bits", 8 * FLOAT_BYTES)
 
     @property
     def _headline(self) -> str:
         return f"Use {self.answer._advice(self._message)}."
 
+    def _computing(self, option: Option) -> str:
+        return percent(min(1.0, self.inputs["compute"] / option.seconds_per_step) if option.seconds_per_step else 1.0)
+
     def _advice(self) -> Iterator[str]:
         answer, safest = self.answer, self.safest
-        share = percent(min(1.0, self.inputs["compute"] / answer.seconds_per_step))
+        share = self._computing(answer)
         yield self._headline
         if answer.guarantee is None or safest is None or safest.guarantee is None:
             yield f"  No option has a guarantee here. This one has the fastest run, and computes {share} of the time."
@@ -300,56 +310,78 @@ class Decision(Told):
             gd = next((o.guarantee for o in self.options if o.method == "gd" and o != answer), None)
             against_gd = f"; that of gd is {float(f'{gd / answer.guarantee:.3g}'):g} times as long" if gd else ""
             yield f"  Its guaranteed time is {'the best one' if answer == safest else ratio}{against_gd}."
-            if answer.inner == "SGD":
-                yield "  The guarantees are for SGD inside. DiLoCo as published has AdamW; its steps take as long."
-        yield "  A neural network needs other steps than these convex problems: check it by a short run on your model."
+        yield from self._warning()
+        yield from self._on_neural_networks()
+
+    def _warning(self) -> Iterator[str]:
+        """If the answer has no guarantee on the harder problem."""
+        if_harder = {setting.option: setting.nearness[-1] for setting in self.to_try}
+        if self.answer not in if_harder or if_harder[self.answer]:
+            return
+        proved = {option: ratio for option, ratio in if_harder.items() if ratio}
+        safer = min(proved, key=proved.__getitem__, default=None)
+        warning = "  Warning: no guarantee was found for it on the harder problem below"
+        if safer is None:
+            yield f"{warning}, nor for its rivals."
+        else:
+            yield f"{warning}. If yours may be that hard,"
+            yield f"    use {safer._advice(safer._message(self._bits))}."
+
+    def _on_neural_networks(self) -> Iterator[str]:
+        answer = self.answer
+        caveat = "  These times are for convex problems. A neural network needs other numbers of steps"
+        if answer.step not in WITH_OUTER_OPTIMISER:
+            yield f"{caveat}, so check by a short run."
+            return
+        is_late = answer.tau and not answer._is_streamed
+        pairs = dict.fromkeys([(answer.alpha, answer.beta), *(OUTER_IF_LATE if is_late else [USUAL_OUTER])])
+        listed = ", ".join(f"{rate:g}/{momentum:g}" for rate, momentum in pairs)
+        risk = " With overlap, the usual {:g}/{:g} can diverge.".format(*USUAL_OUTER) if is_late else ""
+        yield f"{caveat}, and may like more momentum."
+        yield f"  On yours, try the outer rate/momentum {listed}.{risk}"
 
     def _marked(self, option: Option, cells: list[str]) -> list[str]:
         return [f"{cells[0]} {MARK}", *cells[1:]] if option == self.answer else cells
 
-    def _other_cases(self) -> Iterator[str | Table]:
-        if not self.to_try:
-            return
-        yield ""
-        yield f"If the problem is easier or harder: the guaranteed time of the answer ({MARK}) over the best one."
-        rows = [self._marked(setting.option, setting.cells(self.inputs["compute"])) for setting in self.to_try]
-        yield Table([*SETTING, "computing", *CASES], rows)
-        easier, _, harder = (f"mu = {case['mu']:g}, sigma2 = {case['sigma2']:g}" for case in self.cases)
-        yield f"  Easier: {easier}. Harder: {harder}. There, {self.compared} promising rows were proved."
-        yield "  A large ratio may be the fault of the proof, which is loose for long rounds of very short steps."
+    def _rivals(self) -> Iterator[str | Table]:
+        """The answer, the settings to try, and the best row of each other method."""
+        ratios = {setting.option: setting.ratios() for setting in self.to_try}
+        shown = list(dict.fromkeys([self.answer, *ratios, *filter(None, [self.safest])]))
+        for option in self.recommended:
+            if all(option.method != other.method for other in shown):
+                shown.append(option)
+        rows = []
+        for option in shown:
+            cells = dict(zip(COLUMNS, option.cells(), strict=True)) | {"computing": self._computing(option)}
+            rows.append(self._marked(option, [*map(cells.__getitem__, SHOWN), *ratios.get(option, ["", ""])]))
+        yield f"The answer ({MARK}) and its rivals. The outer step is rate/momentum, and a delay of 1 round is overlap:"
+        yield Table([*SHOWN, CASES[0], CASES[-1]], rows)
+        if self.to_try:
+            easier, _, harder = (f"mu = {case['mu']:g}, sigma2 = {case['sigma2']:g}" for case in self.cases)
+            yield f"  Easier ({easier}), harder ({harder}): the guarantee over the best of {self.compared} rows there."
+        yield from _reasons(shown)
 
     def _assumptions(self) -> Iterator[str]:
-        inputs = self.inputs
-        if max(inputs["H"]) in (self.answer.H, (self.safest or self.answer).H):
-            yield f"  H = {max(inputs['H'])} is the largest that was tried; a larger one may be faster."
-        yield "  Times are the steps that a small convex problem needs, each as long as a step of your model."
-        places = f" in {', '.join(inputs['places'])}, each with its own links" if "places" in inputs else ""
-        yield f"  Network: {inputs['n']} workers{places}; averages by {inputs['collective']}."
-        yield f"  Target: the squared distance of the mean model to x* falls to {inputs['target']:g} of its start."
+        inputs, answer = self.inputs, self.answer
         constants = {name: inputs.get(name) for name in ("L", "mu", "sigma2", "zeta2_star", "D")}
         values = ", ".join(
             f"{name} = {_rounded(value, ROUND_CEILING, CONSTANT_DIGITS)}"  # a larger D only helps
             for name, value in constants.items()
             if isinstance(value, (int, float))
         )
-        yield f"  Guarantee: in the mean, for all problems with {values}."
-        yield "  Every worker's own function must have its curvature between mu and L."
-        yield f"  Run: one seed on {inputs['problem']}, with a step size of its own."
-        yield from (f"  Note: {note}" for note in self.notes)
+        target = f"the expected squared distance of the mean model to x* is at most {inputs['target']:g} of its start D"
+        yield f"Guarantee: after this time, {target},"
+        yield f"  on all problems with {values}."
+        inner = " The local steps are SGD." * (answer.inner == "SGD")
+        yield f"  Every worker's own function must have its curvature between mu and L.{inner}"
+        yield f"Run: one seed on {inputs['problem']}."
+        places = f" in {', '.join(inputs['places'])}" if "places" in inputs else ""
+        yield f"Network: {inputs['n']} workers{places}; averages by {inputs['collective']}. Compressing takes no time."
+        longest = max(*inputs["H"], *(option.H for option in self.options if option.kind == answer.kind))
+        if longest in (answer.H, (self.safest or answer).H):
+            yield f"Note: H = {longest} is the largest that was tried; a larger one may be faster."
+        yield from (f"Note: {note}" for note in self.notes)
 
-    def _reasons(self) -> Iterator[str]:
-        without: dict[str, list[str]] = {}
-        for option in self.recommended:
-            if option.guarantee is None:
-                without.setdefault(option.why, []).append(option.label)
-        for why, labels in without.items():
-            yield from (f"No guarantee for {label}:" for label in labels)
-            yield f"  {why}."
 
-    def _legend(self) -> Iterator[str]:
-        yield "Inner: the local optimiser. Outer step: rate/momentum. Delay: rounds until an average is applied."
-        yield "Step size: that of the guarantee, from a local search. D: the squared distance at the start."
-        yield "8 and 4 bits: rounded without bias before and after a direct sum, with a scale for every 32 numbers."
-        if any(option.compression == Compression.NATURAL for option in self.recommended):
-            yield "Natural compression rounds to powers of two, with 9 bits a number."
-        yield "A run with '-' did not reach the target, or was stopped as too slow."
+def _reasons(options: Iterable[Option]) -> Iterator[str]:
+    return (f"  No guarantee for {option.kind}: {option.why}." for option in options if option.guarantee is None)

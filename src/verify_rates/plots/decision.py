@@ -23,6 +23,7 @@ SHOWN_RANGE = 8  # times the least time; slower rows would squeeze the good ones
 TITLE_WIDTH = 90  # characters that fit above the panels
 MARGIN = 1.15  # above and below the times
 MULTIPLES = (1, 1.2, 1.5, 2, 3, 4, 6, 8)  # the ticks
+TICKS_APART = 2  # the least ratio of two labelled values of H
 MESSAGE_COLOURS = ("0.1", "#8c510a", "#01665e", "#762a83", "#c51b7d")
 
 Seconds = Callable[[Option], float | None]
@@ -34,7 +35,7 @@ def decision_figure(decision: Decision, path: str | Path | None = None) -> Figur
     figure = new_figure(10, 4.2)
     panels = figure.subplots(1, 3 if decision.utilisation else 2)
     if decision.utilisation:
-        _shares(panels[0], decision.utilisation, decision._message)
+        _shares(panels[0], decision.utilisation, decision._message, decision.answer.H)
         _star(panels[0], decision.answer.H, 100 * min(1, decision.inputs["compute"] / decision.answer.seconds_per_step))
     _panel(panels[-2], decision, named, lambda option: option.guarantee, "Guarantee")
     _panel(panels[-1], decision, named, lambda option: option.run, "Run on the small problem")
@@ -54,13 +55,16 @@ def _leading_kinds(decision: Decision) -> list[str]:
     return list(dict.fromkeys([*to_try, *(kind for pair in pairs for kind in pair)]))[:MAX_NAMED]
 
 
-def _shares(axes: Axes, utilisation: Utilisation, chosen: str) -> None:
+def _shares(axes: Axes, utilisation: Utilisation, chosen: str, answer: int) -> None:
     """Lines meet at 100 %, where that of the chosen message lies on top."""
     colours = dict(zip(dict.fromkeys(e.message for e in utilisation.exchanges), MESSAGE_COLOURS, strict=False))
     for exchange in utilisation.exchanges:
+        shares = dict(zip(utilisation.lengths, exchange.shares, strict=True))
+        if exchange.hidden_from and min(shares) < exchange.hidden_from <= max(*shares, answer):
+            shares[exchange.hidden_from] = 1.0
         axes.plot(
-            utilisation.lengths,
-            [100 * share for share in exchange.shares],
+            sorted(shares),
+            [100 * shares[H] for H in sorted(shares)],
             ".-" if exchange.overlaps else ".--",
             color=colours[exchange.message],
             label=exchange.message if exchange.overlaps else None,
@@ -69,12 +73,17 @@ def _shares(axes: Axes, utilisation: Utilisation, chosen: str) -> None:
     axes.set(ylim=(0, 107), ylabel="% of the time")
     axes.set_title("Time spent computing:\nsolid with overlap, dashed without", fontsize=10)
     axes.legend(fontsize=9, frameon=False)
-    _over_lengths(axes, utilisation.lengths)
+    _over_lengths(axes, [answer, *utilisation.lengths])
 
 
 def _over_lengths(axes: Axes, lengths: Sequence[int]) -> None:
+    """A length gets a tick unless it lies close to an earlier one of the list."""
+    ticks: list[int] = []
+    for H in lengths:
+        if all(max(H, other) >= TICKS_APART * min(H, other) for other in ticks):
+            ticks.append(H)
     axes.set(xscale="log", xlabel="local steps H")
-    axes.set_xticks(lengths, [str(H) for H in lengths])
+    axes.set_xticks(ticks, [str(H) for H in ticks])
     axes.set_xticks([], minor=True)
 
 
@@ -102,7 +111,9 @@ def _panel(axes: Axes, decision: Decision, named: Sequence[str], seconds: Second
             axes.annotate("gd", (1, seconds(option) or 0), xytext=(5, 3), textcoords="offset points", fontsize=9)
     if of_answer:
         _star(axes, decision.answer.H, of_answer)
-    _over_lengths(axes, sorted({option.H for option in shown}))
+    drawn = sorted({option.H for option in shown})
+    first = [H for H in (decision.answer.H, *decision.inputs.get("H", ())) if H in drawn]
+    _over_lengths(axes, [*first, *drawn])
     axes.set(yscale="log", ylim=(least / MARGIN, MARGIN * (seconds(shown[-1]) or 0)), ylabel="time over the least one")
     axes.set_yticks([multiple * least for multiple in MULTIPLES if multiple * least < axes.get_ylim()[1]])
     axes.yaxis.set_major_formatter(lambda time, _: f"{time / least:.3g}x")
