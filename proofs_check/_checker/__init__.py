@@ -4,9 +4,10 @@ Read it in this order:
 
     check.py          the door: accepted(certificate)
     formats.py        the fields, and the migration of older formats
-    subject.py        what a certificate is about; sentence.py says it
+    subject.py        what a certificate is about; sentence.py says it, in the words of clauses.py
     rates.py          the three inequalities of every proof
     theorems.py       the same for all parameters; schedules.py for steps that change, long_rounds.py for many steps
-    steps/            the problem, the scripts, and the conditions that they give
+    steps/            the problem, the scripts, what they do to unknown vectors, and the lemmas
+    conditions/       the inequalities that a proof may add up, each with its hypotheses
     algebra/          exact arithmetic on vectors, formulas and matrices
 """

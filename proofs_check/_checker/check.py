@@ -18,13 +18,11 @@ from verify_rates.proofs_check._checker.formats import kind_of, migrated, opened
 from verify_rates.proofs_check._checker.long_rounds import LongRate
 from verify_rates.proofs_check._checker.rates import Rate, check_at_numbers
 from verify_rates.proofs_check._checker.schedules import check_schedule
-from verify_rates.proofs_check._checker.sentence import Accepted, described
+from verify_rates.proofs_check._checker.sentence import LABEL, Accepted, described
 from verify_rates.proofs_check._checker.steps.problem import ERRORS
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check._checker.theorems import check_pieces, scaled
 from verify_rates.proofs_check.checker import Expected, Refused, _keys, _need, _reading
-
-LABEL = r"[\w.<>-]{1,100}|grad_nuclear\(rows=[0-9]{1,20}\)"
 
 
 def accepted(certificate: object, expected: Expected = None) -> Accepted:

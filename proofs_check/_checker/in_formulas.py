@@ -16,7 +16,7 @@ from verify_rates.proofs_check._checker.algebra.formulas import Values, value_of
 from verify_rates.proofs_check._checker.algebra.matrices import is_shown_semidefinite, matrix_of
 from verify_rates.proofs_check._checker.algebra.region import Piece
 from verify_rates.proofs_check._checker.algebra.vectors import Number
-from verify_rates.proofs_check._checker.steps.conditions import Run
+from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
 from verify_rates.proofs_check._checker.steps.problem import ERRORS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS

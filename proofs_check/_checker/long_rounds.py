@@ -42,8 +42,8 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     added,
     combined,
 )
+from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.rates import Rate
-from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.problem import SMOOTH
 from verify_rates.proofs_check._checker.steps.scripts import GRADIENTS
 from verify_rates.proofs_check._checker.subject import MAX_RUN, MAX_STEPS
@@ -89,11 +89,6 @@ def _mixed(storage: Storage, factors: dict[int, int]) -> list[Number]:
     """A combination of the coefficients."""
     scaled = [[factor * c for c in storage[k]] for k, factor in factors.items() if factor]
     return list(map(sum, zip(*scaled, strict=True)))
-
-
-def _joined(run: Run, vectors: Sequence[Vector]) -> Past:
-    pasts = [run.past(v) for v in vectors]
-    return set[int]().union(*(own for own, _ in pasts)), set[int]().union(*(others for _, others in pasts))
 
 
 class LongRate(Rate):
@@ -185,7 +180,7 @@ class LongRate(Rate):
         first = places
         self._asked(run, first)
         draws = [run.draw(ZERO)] if self.noisy else []
-        last = self._freed(run, first, _joined(run, [*first, *draws]))
+        last = self._freed(run, first, run.joint_past([*first, *draws]))
         self._asked(run, last)
         places = last
         for step in self.steps[self.first + 1 :]:
@@ -196,7 +191,7 @@ class LongRate(Rate):
             pins.points.append(self._asked(run, places))
         self._store(run, _mixed(storage, {0: -1}), first, pins)
         self._store(run, storage[-1], last, pins)
-        start_draws, _ = _joined(run, pins.start)
+        start_draws, _ = run.joint_past(pins.start)
         return run.settle(multipliers, "closing")[1], bool(start_draws)
 
     def _link(self, piece: Storage, length: int, j: int, multipliers: object, random_start: bool) -> Number:

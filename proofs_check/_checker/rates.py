@@ -2,7 +2,7 @@
 
 V is a quadratic form in the "features" of the state, plus function values.  It has the factor q.  A second function U
 with a smaller factor r is optional.  The checker runs the scripts on unknown random vectors, and sees that a round
-keeps the state inside the stated "spans".  Then it adds multipliers of conditions (``steps/conditions.py``) to each of
+keeps the state inside the stated "spans".  Then it adds multipliers of conditions (``conditions/``) to each of
 these, and accepts if nothing negative is left:
 
     above      V + U - measure(lag rounds later) + C  (for a mean: V + C)
@@ -39,8 +39,8 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     echelon,
     reduced,
 )
+from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.steps import queues
-from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.scripts import Script
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, combination, fraction
@@ -77,7 +77,7 @@ class Rate(Subject):
         ]
         words = ("full_grad", "value", "prox", *self.operate, *["gossip"] * self.problem.one_matrix)
         self.features = Script(data["features"], self.places, words)
-        self._note_calls([*self.steps, *self.first_steps, self.features])
+        self.problem.note_calls([self.features])
         _need(("potentials" in data) == bool(self.problem.tau), "potentials go with calls of delay")
         self.potentials = Script(data["potentials"], self.places, ()) if self.problem.tau else None
         self.functions = [self._function(function) for function in _list(data["functions"], "functions")]

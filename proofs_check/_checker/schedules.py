@@ -29,6 +29,7 @@ from verify_rates.proofs_check._checker.algebra.formulas import value_of
 from verify_rates.proofs_check._checker.algebra.region import Piece
 from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, Scalar, is_shown
 from verify_rates.proofs_check._checker.algebra.vectors import Number
+from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.in_formulas import (
     DeferredRun,
     Remainder,
@@ -37,7 +38,6 @@ from verify_rates.proofs_check._checker.in_formulas import (
     scripts_at,
 )
 from verify_rates.proofs_check._checker.rates import Function, Rate
-from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
 
 VARIABLE = "u0"

@@ -4,21 +4,29 @@ Every bound has one form here.  With start = {"D": "2", "1": "3"} and floor = {"
 
     factor^(k - skipped) (2 D + 3) + gamma sigma2,    or for a mean    (2 D + 3)/k + gamma sigma2.
 
-A schedule has a ``decay`` in place of the factor.
+A schedule has a ``decay`` in place of the factor.  A theorem for every H is proved at H = 1 (``steps/every_h.py``).
+Its data are those of the proof, and its sentence puts gamma*H and sigma2/H in the places of gamma and sigma2.
 """
 
 from __future__ import annotations
 
 import copy
-from collections.abc import Mapping
+import json
+import re
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from verify_rates.proofs_check._checker.algebra.formulas import names_in
-from verify_rates.proofs_check._checker.algebra.region import Parameter
+from verify_rates.proofs_check._checker.algebra.formulas import bracketed, names_in
+from verify_rates.proofs_check._checker.algebra.region import RESERVED, Parameter
+from verify_rates.proofs_check._checker.steps.assumed import Assumed, assumed_in, in_one_phrase
 from verify_rates.proofs_check._checker.steps.every_h import EveryH
-from verify_rates.proofs_check._checker.steps.problem import bracketed, equation, in_one_phrase
+from verify_rates.proofs_check._checker.steps.problem import ERRORS
+from verify_rates.proofs_check._checker.steps.stated import STATING
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check._checker.theorems import Scaled
+
+LABEL = r"[\w.<>-]{1,100}|grad_nuclear\(rows=[0-9]{1,20}\)"
+VALUE = r"(?!.*\w +\w)[\w.+*/^() -]*"  # a number or a formula: no two words stand side by side
 
 
 class Decay(NamedTuple):
@@ -40,12 +48,14 @@ class Accepted(NamedTuple):
     operators : the name and the numbers of each that a step or the measure calls.
     problem : the fields that assume something.  An error that may have any value is its own name.
     assumptions : the same in words, with what the steps assume.
+    clauses : these with their names in ``clauses.py``, and with their formulas.
     D : in words.
     steps : of a round; "H" with ``every_H``.
     choices : among which an adversary picks each round, or 1.
     first : the bound holds for all k from here on.
     units : the power of L in the multiple of each letter.
     lemmas : the names of those in ``steps/summed.py`` and ``steps/queues.py`` that the proof may use.
+    model : the place that a usual measure reads, if several start at x_0.
     """
 
     method: str
@@ -74,6 +84,8 @@ class Accepted(NamedTuple):
     scale: str | None = None
     operators: tuple[tuple[str, ...], ...] = ()
     states_conditions: bool = False
+    clauses: tuple[Assumed, ...] = ()
+    model: int | None = None
 
     @property
     def in_letters(self) -> bool:
@@ -82,56 +94,43 @@ class Accepted(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        """All of it."""
-        scales = [f"{name} > 0" for name in ("L", self.scale) if name]
-        region = f"for all {', '.join([*scales, *map(str, self.parameters)])}: " * self.in_letters
-        parts = [f"{region}{_inequality(self)}, for every k >= {self.first}, of {_method(self)}"]
-        parts += ["t counts steps from 0"] * bool(self.decay)
-        parts += [f"D = {self.D}", f"for {in_one_phrase(self.assumptions)}"]
-        if self.every_H:
-            count, share, fade, _ = self.every_H
-            tied = [name for name, value in self.hyper.items() if name != "gamma" and "gamma" in names_in(value)]
-            changes = f"the method has gamma/{count} in place of gamma" + f", also in {' and '.join(tied)}" * bool(tied)
-            changes += f", and the variance of its noise is {count} sigma2"
-            parts.append(f"for every whole H >= 1 with 1 - 1/H <= {share}, if {changes}")
-            parts += [f"W = 1 + r + ... + r^(H-1), where r = {fade}"] * (count == "W")
-        return "; ".join(parts)
+        """The region, the inequality, the method, the meaning of the letters, and the assumptions."""
+        claim = f"{_inequality(self)}, for every k >= {_restated(self, self.first)}, of {_method(self)}"
+        if self.in_letters:
+            claim = f"for all {', '.join(_region(self))}: {claim}"
+        assumptions = in_one_phrase([_restated(self, clause) for clause in self.assumptions])
+        return "; ".join([claim, *_definitions(self), f"for {assumptions}"])
+
+
+# --- the plain data --------------------------------------------------------------------------------------------------
 
 
 def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) -> Accepted:
-    """From the fields, and from what the checker has made of them."""
-    about, bound, lag = fields["about"], fields["bound"], fields["lag"]
-    if subject.take != "last":
-        first = str(max(1, subject.first_rounds))
-    else:
-        first = str(lag if subject.drains else subject.lag + subject.first_rounds)
-    if in_letters:
-        start, floor = dict(bound["start"]), dict(bound["floor"])
-    elif "shift" in fields:
-        start, floor = {"D": bound["constant"]}, {}
-    else:
-        start, floor = {"D": bound["constant"], "1": bound["offset"]}, {"1": bound["floor"]}
-    D = "|x_0 - x*|^2" if subject.problem.convex else "f(x_0) - inf f"
-    if subject.with_norm:
-        D += " + |x_0|^2" if subject.problem.convex else " + L/2 |x_0|^2"
-    problem = {name: copy.deepcopy(value) for name, value in fields["problem"].items() if value is not None}
+    """The statement of a certificate, from its fields and from what the checker has made of them."""
+    about, bound = fields["about"], fields["bound"]
+    first = _first_round(fields, subject)
+    start, floor = _multiples(fields)
+    clauses = assumed_in(subject.problem)
+    is_usual = subject.usual_measure is not None and subject.usual_measure == about["measure"]
     scripts = (*fields["steps"], *fields.get("first", ()), fields["measure"])
-    calls = (call for script in scripts for call in script["calls"])
+    specs = (call[2] for script in scripts for call in script["calls"] if call[0] == "operate")
     return Accepted(
         method=about["method"],
         hyper=dict(about["hyper"]),
         measure=about["measure"],
-        is_usual_measure=subject.usual_measure is not None and subject.usual_measure == about["measure"],
+        is_usual_measure=is_usual,
+        model=subject.model if is_usual and sum(subject.start) > 1 else None,
         parameters=tuple(in_letters.parameters.values()) if in_letters else (),
-        problem=problem,
-        assumptions=subject.problem.clauses,
-        D="the sum of squares written in it as 'initial', at the first state" if subject.initial else D,
+        problem={name: copy.deepcopy(value) for name, value in fields["problem"].items() if value is not None},
+        assumptions=[clause.text for clause in clauses],
+        clauses=tuple(clauses),
+        D=_size_of_start(subject),
         one_matrix=subject.problem.one_matrix,
-        steps=str(fields["summed"][0] if subject.summed else subject.period),
+        steps=subject.problem.steps,
         choices=len(subject.laws),
         first_rounds=subject.first_rounds,
         take=subject.take,
-        lag=lag,
+        lag=fields["lag"],
         first=first,
         factor=bound.get("factor", "1"),
         skipped=first if in_letters and subject.take == "last" else "0",
@@ -140,46 +139,146 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
         decay=Decay(fields["shift"], bound["power"], list(bound["terms"])) if "shift" in fields else None,
         units=in_letters.units if in_letters else {},
         every_H=in_letters.every_H if in_letters else None,
-        lemmas=_lemmas(subject),
+        lemmas=list(_lemmas(subject)),
         scale=in_letters.scale if in_letters else None,
-        operators=tuple(dict.fromkeys(tuple(call[2]) for call in calls if call[0] == "operate")),
-        states_conditions=subject.problem.states_conditions,
+        operators=tuple(dict.fromkeys(map(tuple, specs))),
+        states_conditions=not subject.problem.words.isdisjoint(STATING),
     )
 
 
-def _lemmas(subject: Subject) -> list[str]:
-    of_rounds = [subject.summed.lemma] if subject.summed else []
-    return of_rounds + ["inside"] * bool(subject.inside) + ["in flight"] * bool(subject.problem.tau)
+def _first_round(fields: dict, subject: Subject) -> str:
+    """The least k for which the bound holds."""
+    if subject.take != "last":
+        return str(max(1, subject.first_rounds))
+    return str(fields["lag"] if subject.drains else subject.lag + subject.first_rounds)
+
+
+def _multiples(fields: dict) -> tuple[dict[str, str], dict[str, str]]:
+    """The multiples of D and of the constants: in the part of the bound that fades, and in its floor."""
+    bound = fields["bound"]
+    if "parameters" in fields:
+        return dict(bound["start"]), dict(bound["floor"])
+    if "shift" in fields:
+        return {"D": bound["constant"]}, {}
+    return {"D": bound["constant"], "1": bound["offset"]}, {"1": bound["floor"]}
+
+
+def _size_of_start(subject: Subject) -> str:
+    """What D is."""
+    if subject.initial:
+        return "the sum of squares written in it as 'initial', at the first state"
+    if subject.problem.convex:
+        return "|x_0 - x*|^2 + |x_0|^2" if subject.with_norm else "|x_0 - x*|^2"
+    return "f(x_0) - inf f + L/2 |x_0|^2" if subject.with_norm else "f(x_0) - inf f"
+
+
+def _lemmas(subject: Subject) -> Iterator[str]:
+    if subject.summed:
+        yield subject.summed.lemma
+    if subject.inside:
+        yield "inside"
+    if subject.problem.tau:
+        yield "in flight"
+
+
+# --- the sentence ----------------------------------------------------------------------------------------------------
+
+
+def _restated(stated: Accepted, text: object) -> str:
+    """A formula of the proof, for the method's own step size.  That of a summed round is H or W times as long."""
+    if not stated.every_H:
+        return str(text)
+    return re.sub(r"\bgamma\b", f"(gamma*{stated.every_H.count})", str(text))
+
+
+def _quoted(text: object, plain: str) -> str:
+    """A name or a value that nothing has checked.  It stands in quotes unless it is plain, so it adds no claim."""
+    return str(text) if re.fullmatch(plain, str(text)) else json.dumps(text)
+
+
+def _region(stated: Accepted) -> Iterator[str]:
+    yield "L > 0"
+    if stated.scale:
+        yield f"{stated.scale} > 0"
+    for parameter in stated.parameters:
+        yield _restated(stated, parameter)
+    if stated.every_H:
+        share = _restated(stated, stated.every_H.share)
+        yield "whole H >= 1" if share == "1" else f"whole H >= 1 with 1 - 1/H <= {share}"
+
+
+def _letter_of_start(stated: Accepted) -> str:
+    """A theorem calls the first gap F0, as its page does."""
+    return "F0" if stated.in_letters and stated.problem["functions"] == "smooth" else "D"
+
+
+def _definitions(stated: Accepted) -> Iterator[str]:
+    """What the letters of the inequality mean."""
+    if stated.decay:
+        yield "t counts steps from 0"
+    yield f"{_letter_of_start(stated)} = {stated.D}"
+    if stated.model:
+        yield f"the measure reads the workers' mean of place {stated.model}"
+    if stated.every_H and stated.every_H.count == "W":
+        fade = stated.every_H.fade
+        index = "j"
+        while index in names_in(fade):
+            index += "j"
+        yield f"W = sum_{{{index}<H}} {bracketed(fade)}^{index}"
+
+
+def _hypers(stated: Accepted) -> Iterator[str]:
+    """The values of those that are not their own letter.  One that is called like a letter is written as h.name."""
+    letters = {*RESERVED, *ERRORS, stated.scale, *(parameter.name for parameter in stated.parameters)}
+    if stated.decay:
+        letters.add("t")
+    if stated.every_H:
+        letters.add(stated.every_H.count)
+    for name, value in stated.hyper.items():
+        is_own_letter = name == value or (name == "H" and stated.every_H)
+        if not is_own_letter:
+            shown = f"h.{name}" if name in letters else _quoted(name, LABEL)
+            yield f"{shown} = {_quoted(value, VALUE)}"
 
 
 def _method(stated: Accepted) -> str:
-    shown = {name: value for name, value in stated.hyper.items() if name != "H" or not stated.every_H}
-    hyper = ", ".join(equation(name, value) for name, value in shown.items() if name != value)
-    text = f"the method written in it, called {stated.method}" + (hyper and f", with {hyper}")
+    text = f"the method written in it, called {_quoted(stated.method, LABEL)}"
+    if hypers := ", ".join(_hypers(stated)):
+        text += f", with {hypers}"
     if stated.choices > 1:
         text += f", whichever of its {stated.choices} choices each round takes before it draws"
     return text
 
 
-def _terms(multiples: Mapping[str, str]) -> list[str]:
-    def term(name: str, formula: str) -> str:
+def _terms(stated: Accepted, multiples: Mapping[str, str]) -> Iterator[str]:
+    """Each letter with its multiple.  The noise of a summed round has the variance sigma2/H, or sigma2/W."""
+    for name, multiple in multiples.items():
+        formula = _restated(stated, multiple)
+        letter = _letter_of_start(stated) if name == "D" else name
+        if name == "sigma2" and stated.every_H:
+            letter = f"sigma2/{stated.every_H.count}"
         if name == "1":
-            return formula
-        return name if formula == "1" else f"{bracketed(formula)} {name}"
-
-    return [term(name, formula) for name, formula in multiples.items()]
+            yield formula
+        else:
+            yield letter if formula == "1" else f"{bracketed(formula)} {letter}"
 
 
 def _inequality(stated: Accepted) -> str:
-    measure = stated.measure if stated.is_usual_measure else f"[the measure written in it, called {stated.measure}]"
+    """The bound on the measure after k rounds, or on its mean over them."""
+    measure = stated.measure
+    if not stated.is_usual_measure:
+        measure = f"[the measure written in it, called {_quoted(measure, LABEL)}]"
     rounds = "k steps" if stated.steps == "1" else f"k rounds of {stated.steps} steps"
     if stated.decay:
         return f"E {measure} <= {_decaying(stated.start['D'], stated.decay)} after {rounds}"
-    start = f"({' + '.join(_terms(stated.start)) or 0})"
-    floor = "".join(f" + {term}" for term in _terms(stated.floor))
+
+    start = f"({' + '.join(_terms(stated, stated.start)) or 0})"
+    floor = "".join(f" + {term}" for term in _terms(stated, stated.floor))
     if stated.take == "last":
-        power = "k" if stated.skipped == "0" else f"(k - {bracketed(stated.skipped)})"
-        return f"E {measure} <= {bracketed(stated.factor)}^{power} {start}{floor} after {rounds}"
+        factor = bracketed(_restated(stated, stated.factor))
+        power = "k" if stated.skipped == "0" else f"(k - {bracketed(_restated(stated, stated.skipped))})"
+        return f"E {measure} <= {factor}^{power} {start}{floor} after {rounds}"
+
     if stated.take == "mean_of_steps" and stated.steps != "1":
         rounds = f"all steps in {rounds}"
     if stated.lag or stated.steps != "1":
@@ -188,8 +287,12 @@ def _inequality(stated: Accepted) -> str:
 
 
 def _decaying(constant: str, decay: Decay) -> str:
+    """The right side for a schedule."""
+
     def over(power: int) -> str:
-        return f"/(k + {decay.shift})" * (power > 0) + f"^{power}" * (power > 1)
+        if power == 0:
+            return ""
+        return f"/(k + {decay.shift})" if power == 1 else f"/(k + {decay.shift})^{power}"
 
     terms = [f"({c}){over(j)}" for j, c in enumerate(decay.terms) if c != "0"]
     return " + ".join([f"({constant}) D{over(decay.power)}", *terms])

@@ -25,12 +25,10 @@ from __future__ import annotations
 from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.formulas import Values
-from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.formats import kind_of
 from verify_rates.proofs_check._checker.steps import masks, operators, queues
-from verify_rates.proofs_check._checker.steps.known import PROJECTIONS
 from verify_rates.proofs_check._checker.steps.problem import Problem, _present
-from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, SAMPLES, WORDS, Script
+from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, WORDS, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
 from verify_rates.proofs_check._checker.steps.summed import Summed, summed_round
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
@@ -86,21 +84,19 @@ class Subject:
         _need(len(self.first_steps) <= MAX_FIRST_STEPS, f"the first rounds have at most {MAX_FIRST_STEPS} steps")
         for step in (*self.steps, *self.first_steps):
             _need(len(step.vectors) == self.places and not step.forms, "a step gives every place, and no form")
-        self._note_calls([*self.steps, *self.first_steps])
+        self.problem.note_calls([*self.steps, *self.first_steps])
+        self._check_draws_of_steps()
         self.summed: Summed | None = None
         if "summed" in data:
             self.summed = summed_round(data, self.problem, self.steps)
             self.steps = [self.summed.script]
 
-    def _note_calls(self, scripts: list[Script]) -> None:
-        """Tell the problem what these calls assume."""
-        calls = [call for script in scripts for call in script.calls]
-        has_proximal_steps = any(call.word in ("prox", "has_gradient") and call.function == OWN for call in calls)
-        self.problem.takes_subgradients = self.problem.classes[OWN].has_corners and not has_proximal_steps
-        self.problem.states_conditions = any(call.word in STATING for call in calls)
-        specs = (call.operation.spec for call in calls if call.operation)
-        self.problem.clips = any(name in PROJECTIONS for name, *_ in specs)
-        self.problem.draws_samples = any(call.word in SAMPLES for call in calls)
+    def _check_draws_of_steps(self) -> None:
+        """The sentence speaks of one matrix for each step, and of one sample of a fixed size."""
+        for step in (*self.steps, *self.first_steps):
+            words = [call.word for call in step.calls]
+            _need(words.count("new_gossip") <= 1, "a step has one mixing matrix")
+            _need(words.count("sample") <= 1 or not self.problem.sampled, "a step draws its workers once")
 
     def _read_rounds(self, data: dict) -> None:
         self.outcomes: Outcomes = [(Fraction(1), self.steps)]
@@ -120,6 +116,11 @@ class Subject:
         if "run" in data:
             run = _keys(data["run"], ("step", "count"), "the run")
             self.period += _index(run["count"], MAX_RUN, "the length of the run") - 1
+        self.problem.has_coins = len(self.outcomes) > 1 or len(self.first_outcomes) > 1
+        self.problem.has_choices = len(self.laws) > 1
+        self.problem.steps = str(self.period)
+        if self.summed:
+            self.problem.steps = "H" if self.problem.in_letters else str(data["summed"][0])
 
     def _outcomes(self, coins: list, steps: list[Script]) -> Outcomes:
         """Each has an equal part of the steps.  A formula for a probability may reach 0."""
@@ -139,6 +140,7 @@ class Subject:
     def _read_measure(self, data: dict) -> None:
         self.measure = Script(data["measure"], self.places, ("full_grad", "value", *self.operate))
         _need(len(self.measure.forms) == 1, "the measure is one form")
+        self.problem.note_calls([self.measure])
         self.of_move = "of the move" in data
         if self.of_move:
             _need(data["of the move"] is True and not self.measure.calls, "the measure of a move makes no call")
@@ -159,23 +161,35 @@ class Subject:
             masks.require_means_unnoticed((steps for _, steps in self.first_outcomes), rounds, self.measure)
 
     @property
+    def model(self) -> int | None:
+        """The place at whose mean the measure is a usual one.  It starts at x_0."""
+        models = (place for place, starts in enumerate(self.start, 1) if starts)
+        return next((place for place in models if self._measure_at(place)), None)
+
+    @property
     def usual_measure(self) -> str | None:
         """The name of a measure whose script is the distance, the gap or the squared gradient at a mean model."""
-        calls, ((values, squares),) = self.measure.calls, self.measure.forms
+        return self._measure_at(self.model) if self.model else None
+
+    def _measure_at(self, place: int) -> str | None:
+        """The name of the usual measure at the mean of this place, if the script is one of the three."""
+        calls = self.measure.calls
+        ((values, squares),) = self.measure.forms
         if self.of_move or any(call.word not in ("full_grad", "value") for call in calls):
             return None
-        results = range(1 + self.places, 1 + self.places + len(calls))
-        of_objective = [call.function for call in calls] == self.problem.objective
+        if not (calls or values) and squares == [(1, ({0: -1, place: 1}, {}))]:
+            return "distance"
+
+        asks_objective = [call.function for call in calls] == self.problem.objective
+        asks_at_mean = all(call.argument == ({place: 1}, {}) for call in calls)
+        if not (asks_objective and asks_at_mean):
+            return None
+        sum_of_results = dict.fromkeys(range(1 + self.places, 1 + self.places + len(calls)), 1)
+        if not squares and {register: c for c, register in values} == sum_of_results:
+            return "function_gap"
         are_gradients = all(call.word == "full_grad" for call in calls)
-        for place in (k for k, is_model in enumerate(self.start, 1) if is_model):
-            if not (calls or values) and squares == [(1, ({0: -1, place: 1}, {}))]:
-                return "distance"
-            if not of_objective or any(call.argument != ({place: 1}, {}) for call in calls):
-                continue
-            if not squares and {k: c for c, k in values} == dict.fromkeys(results, 1):
-                return "function_gap"
-            if are_gradients and not values and squares == [(1, (dict.fromkeys(results, 1), {}))]:
-                return "grad_norm"
+        if are_gradients and not values and squares == [(1, (sum_of_results, {}))]:
+            return "grad_norm"
         return None
 
 

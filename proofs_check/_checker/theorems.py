@@ -34,6 +34,7 @@ from verify_rates.proofs_check._checker.algebra.region import (
 )
 from verify_rates.proofs_check._checker.algebra.scalars import Scalar, is_shown
 from verify_rates.proofs_check._checker.algebra.vectors import MEAN
+from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.formats import PROOF
 from verify_rates.proofs_check._checker.in_formulas import (
     DeferredRun,
@@ -44,7 +45,6 @@ from verify_rates.proofs_check._checker.in_formulas import (
     scripts_at,
 )
 from verify_rates.proofs_check._checker.rates import Rate
-from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.every_h import EveryH, Scaling, scaling_of
 from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
 from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, COMPRESSORS, ERRORS, _present

@@ -56,7 +56,7 @@ def test_the_downlink_has_a_parameter_of_its_own():
     formula = at_the_server()
     assert formula.region == ["0 < delta_down <= 1", "0 < gamma <= delta_down/(4 L)"]
     assert "||C_down(v) - v||^2 <= (1 - delta_down) ||v||^2" in str(formula)
-    assert "contractive with delta_down" in confirm(formula.certificate, feedback_on_both_links)
+    assert "E||C_down(v) - v||^2 <= (1 - delta_down) ||v||^2" in confirm(formula.certificate, feedback_on_both_links)
     assert_prints_its_certificate(formula)
 
 
@@ -68,7 +68,7 @@ def test_a_downlink_that_the_search_does_not_bear_keeps_its_number(monkeypatch):
     assert "delta_down" not in " ".join([*formula.region, formula.inequality])
     assert "no letter for delta_down: the search had no time for so many parameters at once" in str(formula)
     assert "||C_down(v) - v||^2 <= (1 - 0.5) ||v||^2" in str(formula)
-    assert "delta_down = 1/2" in confirm(formula.certificate, feedback_on_both_links)
+    assert "E||C_down(v) - v||^2 <= (1 - (1/2)) ||v||^2" in confirm(formula.certificate, feedback_on_both_links)
 
 
 @pytest.mark.exhaustive
@@ -82,7 +82,7 @@ def test_an_unbiased_downlink_multiplies_the_noise():
     formula = on_links({"delta": 1}, {"omega": 0.25})
     assert formula.standing == "proved", formula.why
     assert "E C_down(v) = v" in str(formula)
-    assert "is unbiased with omega_down" in confirm(formula.certificate, feedback_on_both_links)
+    assert "E C_down(v) = v" in confirm(formula.certificate, feedback_on_both_links)
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ def test_changing_graphs_get_the_theorem_of_the_papers():
         "F0/(gamma k) + gamma L sigma2/n + gamma^2 L^2 sigma2/P + gamma^2 L^2 zeta2_sup/P^2"
     )
     assert "E||W v||^2 <= (1 - P) ||v||^2" in "".join(formula.to_dict()["assumptions"])
-    assert "leave at most 1 - P of squared deviations" in confirm(formula.certificate)
+    assert "E||W v||^2 <= (1 - P) ||v||^2 on deviations" in confirm(formula.certificate)
     assert_prints_its_certificate(formula)
 
 
@@ -199,10 +199,10 @@ def test_a_field_keeps_the_letter_P():
     formula = vr.rate(keeps_its_gradient, {"gamma": 0.01}, consensus=0.5, **NONCONVEX).formula()
     assert formula.region == ["0 < Q <= 1", "0 < gamma <= Q/(4 L)"]
     assert "(1 - Q) ||v||^2" in str(formula) and "(1 - Q)" in str(formula.latex())
-    assert "at most 1 - Q of" in confirm(formula.certificate, keeps_its_gradient)
+    assert "<= (1 - Q) ||v||^2" in confirm(formula.certificate, keeps_its_gradient)
 
 
 def test_matrices_that_may_change_without_consensus_follow_no_draw():
     certificate = vr.rate("gossip_sgd", {"gamma": 0.01}, mixing=(0, 0.5), **NONCONVEX).formula().certificate
     assert "one matrix" not in certificate
-    assert "mixing keeps the mean, no matrix depends on a draw," in confirm(certificate)
+    assert "keeps the mean and equal vectors, and depends on no draw" in confirm(certificate)

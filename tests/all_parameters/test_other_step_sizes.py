@@ -132,7 +132,8 @@ def test_a_penalty_follows_the_step_size_of_a_local_step():
     formula = vr.rate(proximal_rounds, hyper, L=50, zeta2_sup=1, **NOISY).formula(600)
     assert formula.standing == "proved" and "1 <= H" in formula.region
     assert "with pull = 1/(10 gamma)" in str(formula)
-    assert "gamma/W in place of gamma, also in pull, and" in confirm_theorem(formula.certificate, proximal_rounds)
+    sentence = confirm_theorem(formula.certificate, proximal_rounds)
+    assert "0 < (gamma*W) <= " in sentence and "pull = 1/(10*gamma)" in sentence
 
 
 def test_a_point_with_a_better_order_is_named_for_every_smoothness():

@@ -47,7 +47,7 @@ def test_the_theorem_speaks_of_the_drawn_workers():
     assumptions = "\n".join(formula.to_dict()["assumptions"])
     assert "at m = n all take part, and n may be 1" in assumptions
     assert "any number of workers" in assumptions and "every step draws m of the workers" in assumptions
-    assert "a sample has exactly m workers" in confirm(formula.certificate)
+    assert "every step draws m of the workers" in confirm(formula.certificate)
 
 
 def test_the_page_has_m_and_n_and_no_share(tmp_path):

@@ -193,7 +193,7 @@ def test_own_minimisers_leave_a_floor():
     """
     assert answer("own minimisers").floor > (2 / 3) ** 2
     assert "each worker's own function" in " ".join(answer("own minimisers").assumptions)
-    assert "each worker's own minimiser" in confirm(stored("own minimisers"))
+    assert "each worker's own function" in confirm(stored("own minimisers"))
 
 
 def test_no_run_of_a_splitting_passes_the_bound_in_its_distance_to_the_fixed_point():

@@ -91,9 +91,7 @@ def test_the_statement_and_the_rule_name_both(answer):
 
 
 def test_the_certificate_states_the_downlink(answer):
-    assert "a compressor of their own, which is contractive with delta_down = 3/4" in confirm_rate(
-        certificate_of(answer)
-    )
+    assert "E||C_down(v) - v||^2 <= (1 - (3/4)) ||v||^2" in confirm_rate(certificate_of(answer))
 
 
 @pytest.mark.parametrize("downlink", [{"delta": "1/2"}, {"omega": "2"}, {"Delta2": "0"}, {}, None])

@@ -69,4 +69,4 @@ def test_a_distance_to_the_fixed_point_says_if_it_leaves_out_the_heterogeneity(z
 
 def test_the_checker_says_that_changing_matrices_ignore_the_noise():
     certificate = vr.certify_rate("gossip_sgd", {"gamma": 0.2}, mu=0.3, sigma2=1, n=4, consensus=0.5)
-    assert "no matrix depends on a draw of its own round" in check_rate(certificate)
+    assert "no matrix depends on anything that is drawn in its round" in check_rate(certificate)

@@ -165,7 +165,7 @@ def test_pl_lies_between_a_quadratic_and_the_classical_factor():
     answer = vr.rate("gd", {"gamma": 1}, functions="smooth", n=1, pl=0.1)
     assert 0.81 <= answer.factor < 0.86
     assert any("2 * 0.1" in line for line in answer.assumptions)
-    assert "|grad f|^2 >= 2 (1/10) (f - inf f)" in confirm_rate(certificate_of(answer))
+    assert "||grad f||^2 >= 2 * (1/10) * (f - inf f)" in confirm_rate(certificate_of(answer))
 
 
 # --- what a bound is worth -------------------------------------------------------------------------------------------
@@ -183,7 +183,7 @@ def test_the_own_norm_lowers_a_floor_and_is_stated(method, norm):
     euclidean, own = (rate(method, hyper, n=1, d=10**4, norm=one) for one in (None, norm))
     assert own.floor < euclidean.floor / 5
     assert f"<= L ||x - y||_{norm} for all x and y" in " ".join(own.assumptions)
-    assert f"in the {norm} norm" in confirm_rate(certificate_of(own), method)
+    assert f"||x - y||_{norm} for all x and y" in confirm_rate(certificate_of(own), method)
 
 
 @pytest.mark.parametrize(("method", "norm"), [(steps.signum, "spectral"), ("gd", "max"), (steps.signum, "l1")])

@@ -146,7 +146,7 @@ def test_the_checker_states_the_weight_and_the_threshold():
 
 
 def test_the_checker_bounds_the_variance_of_clipped_noise_given_the_past():
-    assert "variance holds given the past" in check_rate(stored("clipped"))
+    assert "given the past, the noise of a gradient has mean 0 and E||noise||^2 <=" in check_rate(stored("clipped"))
 
 
 def _near_all(w, g, h):

@@ -146,7 +146,7 @@ def test_a_summed_round_for_every_H(fields, reason):
 def test_the_sentence_defines_the_sum_of_the_weights():
     stated = unproved(in_letters("r"))
     assert (stated.lemmas, stated.every_H) == (["proximal drift"], ("W", "1", "r", [0, 0]))
-    assert stated.sentence.endswith("W = 1 + r + ... + r^(H-1), where r = r")
+    assert "; W = sum_{j<H} r^j; " in stated.sentence
 
 
 # --- queues: delayed SGD, with the sum of the items in flight at place 2 ---
@@ -221,7 +221,7 @@ def test_a_queue(name):
 
 def test_varying_delays_are_said_to_be_alike_for_all_workers():
     """With a delay of its own for each worker, the gradients at x* need not cancel."""
-    assert "alike for all workers" in unproved(sealed(WITH_QUEUE, ("problem", "picked", ["delays"]))).sentence
+    assert "equal for all workers" in unproved(sealed(WITH_QUEUE, ("problem", "picked", ["delays"]))).sentence
 
 
 def test_a_delay_of_many_digits_is_checked_quickly():

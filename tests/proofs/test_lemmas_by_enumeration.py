@@ -8,8 +8,8 @@ from fractions import Fraction
 import pytest
 
 from verify_rates.proofs_check._checker.algebra.vectors import MEAN, added
+from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.steps import queues, summed
-from verify_rates.proofs_check._checker.steps.conditions import Run
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import WORDS, Script
 

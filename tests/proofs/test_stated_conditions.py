@@ -131,7 +131,7 @@ def stored(job):
 @pytest.mark.slow
 @pytest.mark.parametrize("job", JOBS)
 def test_the_rate_has_a_certificate_that_names_its_assumption(job):
-    assert "ASSUMED to hold in every outcome" in confirm_rate(stored(job), moving(JOBS[job][0]))
+    assert "its conditions hold in every run" in confirm_rate(stored(job), moving(JOBS[job][0]))
     assert "its conditions hold in every run" in " ".join(answer(job).assumptions)
     assert answer(job).factor_lower is None
     assert "conditions hold in every run" in str(answer(job).latex())

@@ -59,7 +59,7 @@ def test_a_released_file_is_confirmed_with_its_old_bound(release, name):
     assert migrated(old)["format"] == FORMAT
 
     def inequality(text):
-        return re.sub(r"[() ]|(at|over) the starts of|over", "", text.partition(", for every k")[0])
+        return re.sub(r"[() ]|(at|over) the starts of|over", "", text.partition(", for every k")[0]).replace("F0", "D")
 
     assert inequality(sentence) == inequality(stored(release)[name]["sentence"])
 

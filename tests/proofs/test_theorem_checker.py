@@ -74,8 +74,9 @@ def test_the_textbook_proof_of_sgd_is_accepted():
         "for all L > 0, 1 <= n, 0 < mu <= L, 0 < gamma <= 1/L: E distance <= (1 - gamma*mu)^k (D) + (gamma/(mu*n)) "
         "sigma2 after k steps, for every k >= 0, of the method written in it, called gd; D = |x_0 - x*|^2; "
         "for n workers with L-smooth mu-strongly convex functions, "
-        "where the noise of a gradient has the mean 0 and a variance of at most sigma2, "
-        "workers draw independently, from distributions that depend only on their own points and draws"
+        "where given the past, the noise of a gradient has mean 0 and E||noise||^2 <= sigma2; "
+        "random draws are independent across workers and calls; a worker's distribution may depend only on the step, "
+        "and on that worker's own points and earlier draws"
     )
 
 

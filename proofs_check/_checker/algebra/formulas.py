@@ -40,6 +40,11 @@ def names_in(text: str) -> set[str]:
     return set(re.findall(NAME, text))
 
 
+def bracketed(formula: object) -> str:
+    """A formula as a factor: in brackets, unless it is one name or one whole number."""
+    return str(formula) if re.fullmatch(rf"{NAME}|[0-9]+", str(formula)) else f"({formula})"
+
+
 def _short(value: Scalar) -> Scalar:
     if isinstance(value, Fraction):
         _need(value.numerator.bit_length() + value.denominator.bit_length() <= MAX_BITS, "its numbers are too long")

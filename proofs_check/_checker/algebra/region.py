@@ -34,7 +34,7 @@ RELATIONS = ("<", "<=")
 LENGTHS = {"from below": 4, "from above": 4, "reciprocal": 3, "square": 2, "flip": 2}
 LENGTHS |= {"below": 3, "above": 3, "smaller": 3, "from limit": 5}
 BINDINGS = ("from below", "from above", "reciprocal", "from limit")
-RESERVED = ("L", "k", "D")  # the statement uses these names
+RESERVED = ("L", "k", "D", "F0")  # the statement uses these names
 MAX_STEPS = 40  # of a piece
 MAX_UNIT = 4
 

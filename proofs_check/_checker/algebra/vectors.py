@@ -19,8 +19,6 @@ Number = int | Fraction
 Coefficients = dict[int, Fraction]
 Vector = tuple[Coefficients, ...]  # its mean and its deviation, over the unknowns or the registers
 Past = tuple[set[int], set[int]]  # the draws on which something depends: of its own worker, and of the others
-Summand = tuple[int, Vector, str]  # of a difference of two points: its sign, its vector, and the name of its point
-Product = tuple[Number, list[Summand], list[Summand]]
 ZERO: Vector = ({}, {})
 
 
@@ -37,6 +35,24 @@ class Point(NamedTuple):
     x: Vector
     g: Vector
     function: int = OWN
+
+
+class Made(NamedTuple):
+    """A call that a run has made: its word, its argument, and what it added, such as a noise or an error."""
+
+    word: str
+    argument: Vector
+    change: Vector
+
+
+def mean_of(v: Vector) -> Vector:
+    """The vector that gives every worker the mean of v."""
+    return v[MEAN], {}
+
+
+def deviation_of(v: Vector) -> Vector:
+    """v less its mean over the workers."""
+    return {}, v[DEVIATION]
 
 
 def combined(terms: Iterable[tuple[Number, Coefficients]]) -> Coefficients:

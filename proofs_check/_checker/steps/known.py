@@ -38,7 +38,6 @@ QUINTIC_LEAST = Fraction("0.68")
 QUINTIC_LOSS = Fraction("0.00025")
 QUINTIC_TINY = Fraction("1e-7")
 KEPT, BIAS = Fraction(1, 2), 2  # of a projection with any noise
-PROJECTIONS = ("on_ball", "on_box")
 ROOT_SCALE = 10**20  # a root is rounded up to a multiple of its inverse
 
 Number = int | Fraction

@@ -20,7 +20,6 @@ from verify_rates.proofs_check._checker.steps.known import Vector
 from verify_rates.proofs_check.checker import _list, _need, fraction
 
 STATING = ("free", "has_gradient", "require")
-CLAUSE = "the conditions that the steps state are ASSUMED to hold in every outcome, and no free vector foresees a draw"
 
 
 class Requirement(NamedTuple):
@@ -35,7 +34,7 @@ class Requirement(NamedTuple):
 def requirement_of(
     details: Sequence[object], vector_of: Callable[[object], Vector], function_of: Callable[[object], int]
 ) -> Requirement:
-    """From the end of a call."""
+    """The requirement that the last four entries of a call state."""
     squares, values, relation, bound = _list(list(details), "the details of a call of require", 4)
     _need(relation in ("<=", "=="), "the relation of a requirement is <= or ==")
     most = fraction(bound, "the bound of a requirement")

@@ -1,14 +1,16 @@
 """The sentences of the assumptions whose wording depends on the rest of the question.
 
 Each must be true when it is read literally: a problem that meets all of them must be one that the proof covers.
+What a certificate of a rate can assume takes its words from the checker's table, so that both say the same.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
+from verify_rates.proofs_check._checker.clauses import ANEW, AVERAGE, CLAUSES, DUAL_NORMS, ERROR, PARTS, Clause
 from verify_rates.solvers.words import Kind, of_each_worker
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions._numbers import as_text, as_typed
@@ -18,17 +20,14 @@ from verify_rates.theory.symbolic.assumptions.classes import get_class
 with later():
     from verify_rates.solvers.traced.latex import field_symbol, symbol
 
-AVERAGE = r"\frac1n \sum_i "
-ERROR = r"\|\mathcal C(v) - v\|^2"
 DOWNLINK = r"\mathcal C_{\mathrm{down}}"
 STARTS = {"free": "the first state is arbitrary", "reachable": "the first state has the linear relations of a run"}
+Sentence = Clause  # @ stands for the constant, and f for the workers' function
 
 
-class Sentence(NamedTuple):
-    """Plain text, and LaTeX for a paragraph if that differs.  @ stands for the constant, and f for the workers'."""
-
-    text: str
-    latex: str = ""
+def clause(name: str, **parts: str | Clause) -> Sentence:
+    """A row of the checker's table, with these parts."""
+    return CLAUSES[name].filled(**parts)
 
 
 def listed(texts: Sequence[str]) -> str:
@@ -86,7 +85,7 @@ def functions(record: Record) -> Iterator[Sentence]:
         subject = f"every ${symbol(mean)}_i$" if of_each else f"${symbol(mean)}$"
         yield Sentence(text, _smooth_in_latex(record) if is_plain else _term_in_latex(record, subject, term))
         if of_each and get_class(term["class"]).at_minimiser and not record.shares_minimiser:
-            yield Sentence("in this class, x* and f* are those of each worker's own function")
+            yield clause("own minimisers")
 
 
 def _constants(record: Record, term: Mapping[str, Any], is_own: bool) -> str:
@@ -145,13 +144,13 @@ def _of_each_worker(record: Record) -> list[str]:
     return [name for name in record.objective if name == record.own_function or of_each_worker(name)]
 
 
-def _which_subgradients(record: Record) -> str:
+def _which_subgradients(record: Record) -> Clause:
     """At a corner, other subgradients may be smaller than those that the bound speaks of."""
     kinds = [get_class(record.terms[name]["class"]) for name in _of_each_worker(record)]
     has_corners = any(
         kind.lipschitz or kind.indicator or not kind.takes_L or kind.name == "convex_quadratic_growth" for kind in kinds
     )
-    return ", for subgradients that show x* to be optimal" * has_corners
+    return PARTS["at corners"] if has_corners else Clause("")
 
 
 def _own_sum(record: Record, index: str, written: Callable[[str], str] = str) -> str:
@@ -167,7 +166,7 @@ def alike_at_minimiser(record: Record) -> str:
     if not record.is_sum:
         return "all workers share a minimiser"
     own = _own_sum(record, "_i")
-    return f"the workers' gradients {f'of {own} ' if own else ''}at x* are equal{_which_subgradients(record)}"
+    return f"the workers' gradients {f'of {own} ' if own else ''}at x* are equal{_which_subgradients(record).text}"
 
 
 def at_minimiser(record: Record) -> Iterator[Sentence]:
@@ -184,45 +183,44 @@ def at_minimiser(record: Record) -> Iterator[Sentence]:
     elif record.is_sum:
         text += " - grad f(x*)"
         latex += r" - \nabla f(x^\star)"
-    which = _which_subgradients(record)
-    yield Sentence(
-        f"mean ||{text}||^2 <= @{which}", rf"${AVERAGE}\|{latex}\|^2 \le @$" + which.replace("x*", r"$x^\star$")
-    )
+    yield clause("zeta2_star", gradient=Clause(text, latex), which=_which_subgradients(record))
 
 
 def everywhere(record: Record) -> Iterator[Sentence]:
     """The heterogeneity at all points."""
     if not record.one_worker and record.data.get("zeta2_sup") is not None:
-        yield Sentence(
-            "mean ||grad f_i(x) - grad f(x)||^2 <= @ for every x",
-            rf"${AVERAGE}\|\nabla f_i(x) - \nabla f(x)\|^2 \le @$ for every $x$",
-        )
+        yield clause("zeta2_sup")
+
+
+def _with_any_coins(record: Record) -> str:
+    """In a theorem for all parameters, the probability of an outcome may reach 0."""
+    return PARTS["with any coins"].text if record.data.get("coins") and "L" in record.letters else ""
 
 
 def gradients(record: Record) -> Iterator[Sentence]:
     """Their size.  A worst case bounds it at more points than a rate does."""
     if record.data.get("G2") is None:
         return
-    where = "wherever a run asks for gradients" if record.is_rate else "wherever a run or a measure evaluates them"
-    star = not record.is_rate and record.has_minimiser
-    yield Sentence(
-        f"mean ||grad f_i||^2 <= @ {where}" + ", and at x*" * star,
-        rf"${AVERAGE}\|\nabla f_i\|^2 \le @$ {where}" + r", and at $x^\star$" * star,
-    )
+    if record.is_rate:
+        where = Clause(PARTS["where runs ask"].text + _with_any_coins(record))
+    else:
+        text = "wherever a run or a measure evaluates them"
+        where = Clause(f"{text}, and at x*", rf"{text}, and at $x^\star$") if record.has_minimiser else Clause(text)
+    yield clause("G2", where=where)
 
 
 # --- compressors and draws -------------------------------------------------------------------------------------------
 
 
-def _error(record: Record, name: str, text: str, latex: str) -> Iterator[Sentence]:
+def _error(record: Record, name: str) -> Iterator[Sentence]:
     """A limit on the compressor's error.  A random compressor meets it only in the mean."""
     if record.constant(name) is None:
         return
-    if record.data.get(Key.RANDOM_COMPRESSOR):
-        anew = ", over draws that every call makes anew"
-        yield Sentence(f"E||C(v) - v||^2 <= {text}{anew}", rf"$\mathbb E{ERROR} \le {latex}${anew}")
-    else:
-        yield Sentence(f"||C(v) - v||^2 <= {text}", rf"${ERROR} \le {latex}$")
+    text, latex = clause(name)
+    if not record.data.get(Key.RANDOM_COMPRESSOR):
+        text = text.removeprefix("E").removesuffix(ANEW)
+        latex = latex.replace(r"\mathbb E", "").removesuffix(ANEW)
+    yield Sentence(text, latex)
 
 
 def contractive(record: Record) -> Iterator[Sentence]:
@@ -233,36 +231,32 @@ def contractive(record: Record) -> Iterator[Sentence]:
             rf"${ERROR} \le \epsilon^2 \|v\|^2$, so that $\delta = 1 - \epsilon^2$",
         )
     else:
-        yield from _error(record, "delta", "(1 - @) ||v||^2", r"(1 - @) \|v\|^2")
+        yield from _error(record, "delta")
 
 
 def absolute(record: Record) -> Iterator[Sentence]:
     """The error, whatever the vector."""
-    return _error(record, "Delta2", "@", "@")
+    return _error(record, "Delta2")
 
 
 def unbiased(record: Record) -> Iterator[Sentence]:
     """The mean and the variance."""
     if record.constant("omega") is not None:
-        yield Sentence(
-            "given the past, E C(v) = v and E||C(v) - v||^2 <= @ ||v||^2",
-            rf"given the past, $\mathbb E\,\mathcal C(v) = v$ and $\mathbb E{ERROR} \le @ \|v\|^2$",
-        )
+        yield clause("omega")
 
 
 def one_compressor(record: Record) -> Iterator[Sentence]:
     """Several constants are several properties of the same compressor."""
     names = [name for name in ("delta", "Delta2", "omega") if record.constant(name) is not None]
     if len(names) > 1:
-        yield Sentence(f"C is one compressor that has {'both' if len(names) == 2 else 'all'} of these properties")
+        yield clause("one compressor", all="both" if len(names) == 2 else "all")
 
 
 def downlink(record: Record) -> Iterator[Sentence]:
     """The server's own compressor."""
     if "downlink" not in record.data:
         return
-    text = "C compresses the workers' vectors (uplink), and C_down the shared ones, at the server (downlink)"
-    yield Sentence(text, text.replace("C_down", f"${DOWNLINK}$").replace("C ", r"$\mathcal C$ "))
+    yield clause("downlink")
     constants = record.data["downlink"]
     server = Record({"compressor": constants, Key.RANDOM_COMPRESSOR: record.data.get(Key.RANDOM_COMPRESSOR)})
     for name, says in (("delta", contractive), ("omega", unbiased), ("", one_compressor)):
@@ -278,12 +272,9 @@ def independence(record: Record) -> Iterator[Sentence]:
     """Independence given the past is not enough: a distribution that follows the others' draws can beat the bound."""
     if record.constant("sigma2") or record.unbiased or record.data.get("drawing"):
         draws = "all other random draws" if record.data.get("mask") else "random draws"
-        yield Sentence(
-            f"{draws} are independent across workers and calls; a worker's distribution may depend only on "
-            "the step, and on that worker's own points and earlier draws"
-        )
+        yield clause("independence", draws=draws)
     if record.data.get("coins"):
-        yield Sentence("the method's coins are independent of each other and of the past")
+        yield clause("coins")
 
 
 def exact_calls(record: Record) -> Iterator[Sentence]:
@@ -301,34 +292,20 @@ def sample(record: Record) -> Iterator[Sentence]:
     seen = "its means are over them"
     if record.data.get(Key.OWN_SAMPLE):
         seen = "they are the workers that all its calls of sample and each pick"
-    text = f"every step draws @ of the workers, uniformly without replacement and independently of the past; {seen}"
-    yield Sentence(text, text.replace("@", "$@$"))
+    yield clause("sampled", seen=f"; {seen}")
 
 
 def smooth_samples(record: Record) -> Iterator[Sentence]:
     """How the two gradients of one draw go together."""
-    if not record.data.get("L_sample"):
-        return
-    if record.has_minimiser:
-        text = "both gradients of a grad_pair are those of one random function, which is convex and @-smooth"
-        yield Sentence(
-            f"{text}, and has the mean f_i",
-            r"both gradients of a pair are those of one random function, which is convex and $@$-smooth, "
-            "and has the mean $f_i$",
-        )
-        return
-    yield Sentence(
-        "given the past, the two gradients of a grad_pair have E||g(x) - g(y)||^2 <= @^2 ||x - y||^2",
-        r"given the past, the two gradients of a pair have "
-        r"$\mathbb E\|\tilde\nabla f_i(x) - \tilde\nabla f_i(y)\|^2 \le {@}^2 \|x - y\|^2$",
-    )
+    if record.data.get("L_sample"):
+        yield clause("convex samples" if record.has_minimiser else "L_sample")
 
 
 def stated_conditions(record: Record) -> Iterator[Sentence]:
     """The freedom of inexact steps, line searches and free vectors."""
     if not record.data.get(Key.STATED):
         return
-    yield Sentence("what the step leaves open may depend on all earlier draws, and its conditions hold in every run")
+    yield clause("stated conditions", coins=_with_any_coins(record))
     if record.data.get("sampled") and not record.data.get(Key.OWN_SAMPLE):
         yield Sentence(
             "the norms, products and values in its conditions are over all workers, drawn or not, "
@@ -344,11 +321,8 @@ def operators(record: Record) -> Iterator[Sentence]:
 def norm(record: Record) -> Iterator[Sentence]:
     """Smoothness in the norm of the method's steps.  It implies the Euclidean one."""
     if name := record.data.get("norm"):
-        dual, of_gradients, of_points = ("1", "1", r"\infty") if name == "max" else ("nuclear", "*", r"\mathrm{op}")
-        yield Sentence(
-            f"||grad f_i(x) - grad f_i(y)||_{dual} <= L ||x - y||_{name} for all x and y",
-            rf"$\|\nabla f_i(x) - \nabla f_i(y)\|_{{{of_gradients}}} \le L \|x - y\|_{{{of_points}}}$ for all $x, y$",
-        )
+        of_points = Clause(name, r"\infty" if name == "max" else r"\mathrm{op}")
+        yield clause("norm", dual=DUAL_NORMS[name], norm=of_points)
 
 
 # --- the network -----------------------------------------------------------------------------------------------------
@@ -359,7 +333,7 @@ def mixing(record: Record) -> Iterator[Sentence]:
     ends = record.data.get("mixing")
     changes = "consensus" in record.data
     if changes and not ends:
-        yield Sentence("every step that gossips has its own mixing matrix, which is doubly stochastic")
+        yield clause("doubly stochastic")
     if not ends or record.one_worker:
         return
     if isinstance(ends[0], list):
@@ -369,12 +343,8 @@ def mixing(record: Record) -> Iterator[Sentence]:
     text, latex = (", ".join(map(written, ends)) for written in (as_text, as_typed))
     if "s" in record.letters:
         text = latex = "-s, s" if ends[0] < 0 or not ends[1] else "0, s"
-    which = "its own symmetric mixing matrix for every step" if changes else "one symmetric mixing matrix for all steps"
-    subject = "every step that gossips has its own $W$, which is" if changes else "$W$ is the same in all steps,"
-    yield Sentence(
-        f"{which}, with eigenvalues in [{text}] on deviations",
-        f"{subject} symmetric and keeps the mean; on deviations its eigenvalues lie in $[{latex}]$",
-    )
+    stated = clause("mixing", matrices=PARTS["own matrices" if changes else "one matrix"])
+    yield Sentence(stated.text.replace("@", text), stated.latex.replace("@", latex))
 
 
 def consensus(record: Record) -> Iterator[Sentence]:
@@ -382,17 +352,10 @@ def consensus(record: Record) -> Iterator[Sentence]:
     if "consensus" not in record.data:
         return
     steps = "H" if "H" in record.letters else record.steps_per_round
-    matrix = (
-        "the matrix {} of a step" if steps == 1 else f"the product {{}} of the matrices of a round of {steps} steps"
-    )
-    independent = "no matrix depends on anything that is drawn in its round"
-    letter = "$W$" if steps == 1 else r"$\mathbf W$"
-    yield Sentence(
-        f"given the earlier rounds, {matrix.format('W')} has E||W v||^2 <= (1 - @) ||v||^2 on deviations; "
-        f"{independent}",
-        rf"given the earlier rounds, {matrix.format(letter)} has $\mathbb E\|{letter[1:-1]} v\|^2 \le (1 - @) \|v\|^2$ "
-        f"on deviations; {independent}",
-    )
+    if steps == 1:
+        yield clause("consensus", matrix=PARTS["matrix of a step"], W="W")
+    else:
+        yield clause("consensus", matrix=PARTS["product of a round"].filled(steps=str(steps)), W=r"\mathbf W")
 
 
 # --- the first state -------------------------------------------------------------------------------------------------

@@ -239,10 +239,7 @@ TABLE = (
         "pl",
         Analysis.RATE,
         "For smooth nonconvex functions: their mean has ||grad f||^2 >= 2 pl (f - inf f). The gap falls linearly.",
-        says=Sentence(
-            "||grad f||^2 >= 2 * @ * (f - inf f) everywhere, for the workers' mean f",
-            r"$\|\nabla f(x)\|^2 \ge 2 @ (f(x) - \inf f)$ for every $x$",
-        ),
+        says=say.clause("pl"),
         parse=_pl,
         of_scripts=True,
         symbol=r"\mu",
@@ -302,11 +299,7 @@ TABLE = (
         "sigma2",
         Analysis.WITH_NOISE,
         "Variance of every worker's gradient (default: 0). It needs a number of workers.",
-        says=Sentence(
-            "given the past, the noise of a gradient has mean 0 and E||noise||^2 <= @",
-            r"given the past, $\tilde\nabla f_i(x)$ is unbiased, with "
-            r"$\mathbb E\|\tilde\nabla f_i(x) - \nabla f_i(x)\|^2 \le @$",
-        ),
+        says=say.clause("sigma2"),
         symbol=r"\sigma^2",
         draws=Draw.NOISE,
         unit=2,
@@ -326,10 +319,7 @@ TABLE = (
         "mask",
         Analysis.RATE,
         "For masked: the least probability with which the mask keeps an entry; k/d for rand-k.",
-        says=Sentence(
-            "the workers share each mask; given the past, it keeps every entry with a probability of at least @",
-            "the workers share each mask; given the past, it keeps every entry with a probability of at least $@$",
-        ),
+        says=say.clause("mask"),
         parse=_mask,
         of_scripts=True,
         symbol="p_M",
@@ -392,12 +382,7 @@ TABLE = (
         Analysis.RATE,
         "any: an adversary picks every delay up to tau.",
         Written.TEXT,
-        Sentence(
-            "every message arrives once, after any delay up to tau that is equal for all workers; "
-            "the delays of a round may depend on all that happened before it",
-            r"every message arrives once, after any delay up to $\tau$ that is equal for all workers; "
-            "the delays of a round may depend on all that happened before it",
-        ),
+        say.clause("delays", tau="tau"),
         _picked("delay"),
         field="any_delays",
         of_scripts=True,
@@ -407,7 +392,7 @@ TABLE = (
         Analysis.RATE,
         "any: an adversary picks how the shared coins fall.",
         Written.TEXT,
-        Sentence("the shared coins may fall in any way, which may depend on all earlier steps"),
+        say.clause("any coins"),
         _picked("chance"),
         field="any_coins",
         of_scripts=True,

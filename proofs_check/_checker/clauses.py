@@ -1,0 +1,160 @@
+r"""The wording of the assumptions, in plain text and in LaTeX.
+
+The checker's sentence is made of these clauses, and so are the answers, theorems and pages that the package prints.
+Each must be true when it is read literally: a problem that meets all clauses of a sentence is one that its proof
+covers.  ``steps/assumed.py`` says which clauses a certificate has.
+
+@ stands for the value of the constant.  A name in angle brackets stands for a part that depends on the problem.
+
+>>> CLAUSES["mixing"].filled(matrices=PARTS["one matrix"]).text
+'one symmetric mixing matrix for all steps, with eigenvalues in [@] on deviations'
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Clause(NamedTuple):
+    """Plain text, and LaTeX for a paragraph if that differs."""
+
+    text: str
+    latex: str = ""
+
+    def filled(self, **parts: str | Clause) -> Clause:
+        """The clause with these parts in the places of their names."""
+        text, latex = self
+        for name, given in parts.items():
+            part = Clause(given) if isinstance(given, str) else given
+            text = text.replace(f"<{name}>", part.text)
+            latex = latex.replace(f"<{name}>", part.latex or part.text)
+        return Clause(text, latex)
+
+
+def _in_words(text: str) -> Clause:
+    """A clause whose only formula is its constant."""
+    return Clause(text, text.replace("@", "$@$"))
+
+
+AVERAGE = r"\frac1n \sum_i "
+ERROR = r"\|\mathcal C(v) - v\|^2"
+ANEW = ", over draws that every call makes anew"
+
+CLAUSES = {
+    # The functions
+    "pl": Clause(
+        "||grad f||^2 >= 2 * @ * (f - inf f) everywhere, for the workers' mean f",
+        r"$\|\nabla f(x)\|^2 \ge 2 @ (f(x) - \inf f)$ for every $x$",
+    ),
+    "norm": Clause(
+        "||grad f_i(x) - grad f_i(y)||_<dual> <= L ||x - y||_<norm> for all x and y",
+        r"$\|\nabla f_i(x) - \nabla f_i(y)\|_{<dual>} \le L \|x - y\|_{<norm>}$ for all $x, y$",
+    ),
+    "own minimisers": Clause("in this class, x* and f* are those of each worker's own function"),
+    "G2": Clause("mean ||grad f_i||^2 <= @ <where>", rf"${AVERAGE}\|\nabla f_i\|^2 \le @$ <where>"),
+    "zeta2_sup": Clause(
+        "mean ||grad f_i(x) - grad f(x)||^2 <= @ for every x",
+        rf"${AVERAGE}\|\nabla f_i(x) - \nabla f(x)\|^2 \le @$ for every $x$",
+    ),
+    "zeta2_star": Clause("mean ||<gradient>||^2 <= @<which>", rf"${AVERAGE}\|<gradient>\|^2 \le @$<which>"),
+    # Compressors
+    "delta": Clause(
+        f"E||C(v) - v||^2 <= (1 - @) ||v||^2{ANEW}",
+        rf"$\mathbb E{ERROR} \le (1 - @) \|v\|^2${ANEW}",
+    ),
+    "Delta2": Clause(f"E||C(v) - v||^2 <= @{ANEW}", rf"$\mathbb E{ERROR} \le @${ANEW}"),
+    "omega": Clause(
+        "given the past, E C(v) = v and E||C(v) - v||^2 <= @ ||v||^2",
+        rf"given the past, $\mathbb E\,\mathcal C(v) = v$ and $\mathbb E{ERROR} \le @ \|v\|^2$",
+    ),
+    "one compressor": Clause("C is one compressor that has <all> of these properties"),
+    "downlink": Clause(
+        "C compresses the workers' vectors (uplink), and C_down the shared ones, at the server (downlink)",
+        r"$\mathcal C$ compresses the workers' vectors (uplink), and $\mathcal C_{\mathrm{down}}$ the shared ones, "
+        "at the server (downlink)",
+    ),
+    "mask": _in_words(
+        "the workers share each mask; given the past, it keeps every entry with a probability of at least @"
+    ),
+    # Draws
+    "sigma2": Clause(
+        "given the past, the noise of a gradient has mean 0 and E||noise||^2 <= @",
+        r"given the past, $\tilde\nabla f_i(x)$ is unbiased, with "
+        r"$\mathbb E\|\tilde\nabla f_i(x) - \nabla f_i(x)\|^2 \le @$",
+    ),
+    "unbiased noise": Clause("given the past, the noise of a gradient has mean 0 and a finite variance"),
+    "L_sample": Clause(
+        "given the past, the two gradients of a grad_pair have E||g(x) - g(y)||^2 <= @^2 ||x - y||^2",
+        r"given the past, the two gradients of a pair have "
+        r"$\mathbb E\|\tilde\nabla f_i(x) - \tilde\nabla f_i(y)\|^2 \le {@}^2 \|x - y\|^2$",
+    ),
+    "convex samples": Clause(
+        "both gradients of a grad_pair are those of one random function, which is convex and @-smooth, "
+        "and has the mean f_i",
+        "both gradients of a pair are those of one random function, which is convex and $@$-smooth, "
+        "and has the mean $f_i$",
+    ),
+    "independence": Clause(
+        "<draws> are independent across workers and calls; a worker's distribution may depend only on the step, "
+        "and on that worker's own points and earlier draws"
+    ),
+    "coins": Clause("the method's coins are independent of each other and of the past"),
+    "any coins": Clause("the shared coins may fall in any way, which may depend on all earlier steps"),
+    "sampled": _in_words(
+        "every step draws @ of the workers, uniformly without replacement and independently of the past<seen>"
+    ),
+    "stated conditions": Clause(
+        "what the step leaves open may depend on all earlier draws, and its conditions hold in every run<coins>"
+    ),
+    # The network
+    "mixing": Clause(
+        "<matrices>, with eigenvalues in [@] on deviations",
+        "<matrices> symmetric and keeps the mean; on deviations its eigenvalues lie in $[@]$",
+    ),
+    "doubly stochastic": Clause("every step that gossips has its own mixing matrix, which is doubly stochastic"),
+    "consensus": Clause(
+        "given the earlier rounds, <matrix> has E||W v||^2 <= (1 - @) ||v||^2 on deviations; "
+        "no matrix depends on anything that is drawn in its round",
+        r"given the earlier rounds, <matrix> has $\mathbb E\|<W> v\|^2 \le (1 - @) \|v\|^2$ on deviations; "
+        "no matrix depends on anything that is drawn in its round",
+    ),
+    "delays": Clause(
+        "every message arrives once, after any delay up to <tau> that is equal for all workers; "
+        "the delays of a round may depend on all that happened before it",
+        r"every message arrives once, after any delay up to $\tau$ that is equal for all workers; "
+        "the delays of a round may depend on all that happened before it",
+    ),
+}
+
+# What the calls of a script mean.  A printed theorem says this in its update rule and in the names of its operations.
+MEANINGS = {
+    "minimiser": Clause("x* is a solution, at which (sub)gradients of <terms> add up to 0 in the workers' mean"),
+    "class at x*": Clause("the inequalities that define the class hold for this x*"),
+    "compression": Clause("C(v) depends only on v, and on draws that every call makes anew"),
+    "gossip": Clause("gossip applies a matrix that keeps the mean and equal vectors<fixed>"),
+    "own coins": Clause("each worker joins a sample by its own coin, independently of the others and of the past"),
+    "tau": Clause("a delayed message arrives @ rounds late"),
+    "whole": Clause("@ is a whole number"),
+    "dimension": Clause("the dimension is @"),
+    "operators": Clause("the operators are <names>"),
+    "declared": Clause("<operator> is ASSUMED to obey what the certificate declares of it"),
+}
+
+PARTS = {
+    "one matrix": Clause("one symmetric mixing matrix for all steps", "$W$ is the same in all steps,"),
+    "own matrices": Clause(
+        "its own symmetric mixing matrix for every step", "every step that gossips has its own $W$, which is"
+    ),
+    "any matrices": Clause("a symmetric mixing matrix for every call of gossip"),
+    "matrix of a step": Clause("the matrix W of a step", "the matrix $W$ of a step"),
+    "product of a round": Clause(
+        "the product W of the matrices of a round of <steps> steps",
+        r"the product $\mathbf W$ of the matrices of a round of <steps> steps",
+    ),
+    "where runs ask": Clause("wherever a run asks for gradients"),
+    "with any coins": Clause(", also after a coin's outcome that has the probability 0"),
+    "at corners": Clause(
+        ", for subgradients that show x* to be optimal", r", for subgradients that show $x^\star$ to be optimal"
+    ),
+}
+DUAL_NORMS = {"max": Clause("1"), "spectral": Clause("nuclear", "*")}

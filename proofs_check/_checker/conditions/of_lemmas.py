@@ -1,0 +1,74 @@
+"""The conditions that the lemmas on local steps and on delays give, and the definition of D.
+
+``steps/summed.py`` and ``steps/queues.py`` test the hypotheses of their lemmas on the scripts.  Only then does a run
+have the calls and the records that these conditions read.  ``docs/soundness.md`` proves the lemmas.
+"""
+
+from __future__ import annotations
+
+from typing import cast
+
+from verify_rates.proofs_check._checker.algebra.vectors import Form
+from verify_rates.proofs_check._checker.conditions.declared import (
+    NUMBER,
+    Fact,
+    Hypothesis,
+    Row,
+    call_of,
+    condition,
+    fact_of,
+    square,
+)
+from verify_rates.proofs_check._checker.steps.running import Running
+from verify_rates.proofs_check._checker.steps.summed import LOOP
+
+LOCAL_STEPS = call_of("local_grad", "local_rest")
+
+
+def _has_bounded_noise(row: Row) -> bool:
+    """The local steps take exact gradients, or the sentence bounds their noise."""
+    return not row.run.drifts[row.calls[0]].drift.variance or "sigma2" in row.run.stated_clauses
+
+
+HAS_BOUNDED_NOISE = Hypothesis(_has_bounded_noise, "the certificate has no sigma2")
+IS_IN_FLIGHT = Hypothesis(
+    lambda row: tuple(row.numbers) in row.run.in_flight, "there is no such condition 'in flight' here"
+)
+IS_AT_THE_START = Hypothesis(lambda row: row.run.initial is not None, "there is no condition 'initial' here")
+
+
+@condition("local noise", LOCAL_STEPS, assumes=["sigma2"])
+def local_noise(run: Running, k: int) -> Fact:
+    """|e|^2 <= s2, where e is the mean of the noises of a round's H local steps and s2 = sigma2/H."""
+    _, drift, noise = run.drifts[k]
+    return Fact([square(1, noise)], charges={"sigma2": drift.variance})
+
+
+@condition("drift", LOCAL_STEPS, needs=[HAS_BOUNDED_NOISE], assumes=["functions"])
+def drift(run: Running, k: int) -> Fact:
+    """(1 - 8 loop^2 L^2) |u|^2 <= sum c (|v + b g(x_J)|^2 + b^2 s2), over the terms (c, b, v) that the lemma gives.
+
+    Here u is the drift x_J - x_0 at a random local step J, or a momentum after the round.
+    """
+    u, (terms, variance, loop), _ = run.drifts[k]
+    L = run.problem.L
+    products = [square(1 - LOOP * loop * loop * L * L, u)]
+    products += [square(-c, with_gradient) for c, _, with_gradient in terms]
+    if not variance:
+        return Fact(products)
+    return Fact(products, charges={"sigma2": variance * sum(c * b * b for c, b, _ in terms)})
+
+
+@condition("in flight", NUMBER, NUMBER, NUMBER, needs=[IS_IN_FLIGHT], assumes=["tau or delays"])
+def in_flight(run: Running, queue: int, side: int, number: int) -> Fact:
+    """One of the five inequalities of ``steps/queues.py``, such as |arrival|^2 <= kappa |item|^2.
+
+    It does not hold in each round, but in the weighted sum over all rounds so far.  So only a descent may use it.
+    """
+    return fact_of(Form([], run.in_flight[queue, side, number]), {})
+
+
+@condition("initial", needs=[IS_AT_THE_START], assumes=[])
+def initial(run: Running) -> Fact:
+    """|x_0 - x*|^2 <= D, or whichever form of the first state the sentence calls D."""
+    return fact_of(cast(Form, run.initial), {"D": 1})

@@ -1,0 +1,214 @@
+"""The clauses of a certificate's sentence: those of its problem, and those that the calls of its scripts rest on.
+
+A field that is null assumes nothing, but a call may.  A noisy gradient has the mean 0 and is independent of the other
+workers' even if no variance is stated, since ``running.py`` treats it so.  ``clauses.py`` has the words.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple, cast
+
+from verify_rates.proofs_check._checker.algebra.formulas import bracketed
+from verify_rates.proofs_check._checker.algebra.vectors import OWN
+from verify_rates.proofs_check._checker.clauses import CLAUSES, DUAL_NORMS, MEANINGS, PARTS, Clause
+from verify_rates.proofs_check._checker.steps.operators import name_of
+from verify_rates.proofs_check._checker.steps.problem import ERRORS, SMOOTH, Problem
+from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, MIXINGS, SAMPLES
+from verify_rates.proofs_check._checker.steps.stated import STATING
+
+OF_COMPRESSORS = ("delta", "Delta2", "omega")
+NOISY = ("grad", "same_grad")
+
+
+class Assumed(NamedTuple):
+    """One clause of a sentence.
+
+    Attributes
+    ----------
+    name : of its row in ``clauses.py``, with "_down" for the server's compressor, or "functions".
+    formulas : the value of its constant, as the certificate writes it.  A spectrum has two.
+    """
+
+    name: str
+    text: str
+    formulas: tuple[str, ...] = ()
+
+
+def _clause(name: str, *formulas: object, row: str = "", **parts: str | Clause) -> Assumed:
+    """The row of this name, or another ``row`` that words the same constant, with its formulas and parts."""
+    texts = tuple(map(str, formulas))
+    is_factor = name not in (*ERRORS, "mixing")
+    value = ", ".join(map(bracketed, texts) if is_factor else texts)
+    clause = (CLAUSES | MEANINGS)[row or name].filled(**parts)
+    return Assumed(name, clause.text.replace("@", value), texts)
+
+
+def assumed_in(problem: Problem) -> list[Assumed]:
+    """The workers with their functions, and then each further assumption."""
+    groups = (_of_functions, _of_compressors, _of_draws, _of_gradients, _of_mixing, _of_delays, _of_operators)
+    return [clause for group in groups for clause in group(problem)] + list(_whole_numbers(problem))
+
+
+def in_one_phrase(clauses: Sequence[str]) -> str:
+    """The texts of a problem's clauses, as the end of a sentence."""
+    workers, *further = clauses
+    return f"{workers}, where {'; '.join(further)}" if further else workers
+
+
+def _stated(problem: Problem, name: str, row: str = "", **parts: str | Clause) -> Iterator[Assumed]:
+    """The clause of a constant, if the problem has that constant."""
+    if name in problem.constants:
+        yield _clause(name, problem.written[name], row=row, **parts)
+
+
+def _with_any_coins(problem: Problem) -> str:
+    """What is assumed along runs must cover all outcomes.  In a theorem, the probability of one may reach 0."""
+    return PARTS["with any coins"].text if problem.has_coins and problem.in_letters else ""
+
+
+# --- the functions ---------------------------------------------------------------------------------------------------
+
+
+def _workers(problem: Problem) -> str:
+    """Their number, the class of their functions, and the further terms of a sum."""
+    n, mu = problem.written["n"], problem.written["mu"]
+    workers = {"1": "one worker", "any": "any number of workers"}.get(str(n), f"{bracketed(n)} workers")
+    own, *others = map(str, problem.classes)
+    if problem.in_letters:
+        convexity = "convex" if mu == "0" else f"{bracketed(mu)}-strongly convex"
+        own = f"L-smooth {convexity if problem.convex else 'nonconvex'}"
+    text = f"{workers} with {own} functions"
+    if problem.takes_subgradients:
+        text += " that have a subgradient everywhere"
+    for other, is_own in zip(others, problem.of_each_worker[1:], strict=True):
+        text += f", plus {'each worker its own' if is_own else 'a shared'} {other} function"
+    return text
+
+
+def _of_functions(problem: Problem) -> Iterator[Assumed]:
+    yield Assumed("functions", _workers(problem))
+    own = problem.classes[OWN]
+    if len(problem.objective) < len(problem.classes):
+        numbers = " and ".join(str(k + 1) for k in problem.objective)
+        yield _clause("minimiser", terms=f"only function {numbers}")
+    elif len(problem.classes) > 1:
+        yield _clause("minimiser", terms="all functions")
+    elif own.name not in SMOOTH:
+        yield _clause("minimiser", terms="the functions")
+    if own.of_minimiser:
+        have_one_minimiser = problem.n == 1 or problem.shares_gradients
+        yield _clause("class at x*" if have_one_minimiser else "own minimisers")
+    yield from _stated(problem, "pl")
+    if problem.operators.norm:
+        name, rows = problem.operators.norm
+        clause = _clause("norm", norm=name, dual=DUAL_NORMS[name])
+        text = clause.text.replace(" L ", f" {bracketed(problem.written['L'])} ")
+        yield clause._replace(text=text if name == "max" else f"{text}, as matrices with {rows} rows")
+
+
+def _of_gradients(problem: Problem) -> Iterator[Assumed]:
+    """The bounds on their size and on their heterogeneity."""
+    yield from _stated(problem, "G2", where=PARTS["where runs ask"].text + _with_any_coins(problem))
+    yield from _stated(problem, "zeta2_sup")
+    gradient, which = "grad f_i(x*)", ""
+    if len(problem.classes) > 1:
+        gradient = "grad F_i(x*)"
+        which = " for the sum F_i of all terms of the objective at worker i"
+    if any(problem.classes[k].has_corners for k in problem.objective):
+        which += PARTS["at corners"].text
+    yield from _stated(problem, "zeta2_star", gradient=gradient, which=which)
+
+
+# --- compressors and draws -------------------------------------------------------------------------------------------
+
+
+def _of_one_compressor(written: dict[str, object]) -> Iterator[Assumed]:
+    names = [name for name in OF_COMPRESSORS if written.get(name) is not None]
+    for name in names:
+        yield _clause(name, written[name])
+    if len(names) > 1:
+        yield _clause("one compressor", all="both" if len(names) == 2 else "all")
+
+
+def _of_compressors(problem: Problem) -> Iterator[Assumed]:
+    uplink = list(_of_one_compressor(problem.written))
+    yield from uplink
+    if not uplink and not problem.words.isdisjoint(COMPRESSIONS):
+        yield _clause("compression")
+    if problem.downlink:
+        yield _clause("downlink")
+        for clause in _of_one_compressor(cast(dict, problem.written["downlink"])):
+            text = clause.text.replace("C(v)", "C_down(v)").replace("C is", "C_down is")
+            yield clause._replace(name=f"{clause.name}_down", text=text)
+    yield from _stated(problem, "mask")
+
+
+def _workers_draw(problem: Problem) -> bool:
+    """Whether a call may draw something that is not 0: noise, the error of an unbiased compressor, or a result."""
+    has_noise = not problem.words.isdisjoint(NOISY) and problem.constants.get("sigma2") != 0
+    is_unbiased = "omega" in problem.constants or "omega" in (problem.downlink or ())
+    operator_draws = any(problem.operators.draws(spec) for spec in problem.specs)
+    return has_noise or is_unbiased or operator_draws
+
+
+def _of_draws(problem: Problem) -> Iterator[Assumed]:
+    yield from _stated(problem, "sigma2")
+    if "sigma2" not in problem.constants and not problem.words.isdisjoint(NOISY):
+        yield _clause("unbiased noise")
+    yield from _stated(problem, "L_sample", row="convex samples" if problem.convex else "")
+    if _workers_draw(problem):
+        yield _clause("independence", draws="all other random draws" if "mask" in problem.constants else "random draws")
+    if problem.has_coins:
+        yield _clause("coins")
+    if problem.has_choices:
+        yield _clause("any coins")
+    yield from _stated(problem, "sampled", seen="")
+    if not problem.sampled and not problem.words.isdisjoint(SAMPLES):
+        yield _clause("own coins")
+    if not problem.words.isdisjoint(STATING):
+        yield _clause("stated conditions", coins=_with_any_coins(problem))
+
+
+# --- the network -----------------------------------------------------------------------------------------------------
+
+
+def _of_mixing(problem: Problem) -> Iterator[Assumed]:
+    if problem.mixing:
+        kind = "one matrix" if problem.one_matrix else "own matrices" if problem.consensus else "any matrices"
+        yield _clause("mixing", *cast(list, problem.written["mixing"]), matrices=PARTS[kind])
+    elif problem.consensus:
+        yield _clause("doubly stochastic")
+    if problem.consensus:
+        share, _ = cast(list, problem.written["consensus"])
+        product = PARTS["product of a round"].filled(steps=problem.steps)
+        yield _clause("consensus", share, matrix=PARTS["matrix of a step"] if problem.steps == "1" else product)
+    if problem.mixing or not problem.words.isdisjoint(MIXINGS):
+        fixed = ", and is the same in all steps" if problem.one_matrix else ""
+        yield _clause("gossip", fixed="" if problem.consensus else f"{fixed}, and depends on no draw")
+
+
+def _of_delays(problem: Problem) -> Iterator[Assumed]:
+    if problem.any_delays and problem.tau:
+        yield _clause("delays", tau=f"{bracketed(problem.written['tau'])} rounds")
+    else:
+        yield from _stated(problem, "tau")
+
+
+def _of_operators(problem: Problem) -> Iterator[Assumed]:
+    operators = problem.operators
+    if operators.d:
+        yield _clause("dimension", "d" if operators.letter == "d" else operators.d)
+    if problem.specs:
+        yield _clause("operators", names=", ".join(map(name_of, problem.specs)))
+    for spec in operators.declared:
+        yield _clause("declared", operator=name_of(spec))
+
+
+def _whole_numbers(problem: Problem) -> Iterator[Assumed]:
+    """A formula for a count stands for its whole values.  That of "n workers" needs no clause."""
+    for name in ("n", "sampled", "tau"):
+        text = str(problem.written.get(name) or 0)
+        is_evident = text.isdecimal() or (name == "n" and text in ("n", "any"))
+        if not is_evident:
+            yield _clause("whole", text)
