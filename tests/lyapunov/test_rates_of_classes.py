@@ -246,7 +246,7 @@ def asks_for_a_gradient(certificate):
     [
         ("operator", stating(mu="49/100"), "semidefinite"),
         ("operator", stating(L="101/100"), "semidefinite"),
-        ("operator", stating(functions="lipschitz_operator", mu="0"), "a relation must be|semidefinite"),
+        ("operator", stating(functions="lipschitz_operator", mu="0"), "no relation of that number|semidefinite"),
         ("operator", stating(functions="indicator", mu="0"), "the class must be one of"),
         ("operator", add("pair", 0, 1, "0"), "no condition 'pair'"),
         ("operator", add("relation", 0, 1, 0, "-1"), "negative"),
