@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 import sympy as sp
 
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._seconds.law import ROUNDS, Law, renamed
 from verify_rates.theory.claims import Claim
+from verify_rates.theory.letters._own import asks_for_whole_rounds
 from verify_rates.theory.letters.symbols import parse, parse_condition
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE
 from verify_rates.theory.timeline.tasks.periods import constants, period_steps
@@ -33,13 +35,14 @@ def law_of_claim(claim: Claim, method: Method | None = None) -> Law:
     method = method or get_method(getattr(claim.method, "given", claim.method))
     lets = _definitions(claim)
     hyper = {name: value for name, value in lets.items() if name in method.hyper._fields}
-    relations = [_with(lets, one) for text in claim.when for one in sp.And.make_args(parse_condition(text))]
+    texts = [text for text in claim.when if not asks_for_whole_rounds(text)]  # k counts whole rounds anyway
+    relations = [_with(lets, one) for text in texts for one in sp.And.make_args(parse_condition(text))]
     limit, conditions = _limit(claim, [one for one in relations if one is not sp.true])
     bound = _with(lets, parse(claim.bound))
     if sp.Tuple(limit, *conditions, *hyper.values()).has(*sp.symbols(COUNTS)) or bound.has(sp.Symbol(ROUNDS)):
         raise Unsupported(f"the claim {claim.id} chooses its parameters by the number of steps, so it has no one law")
     letters = _in_our_letters(claim, method, hyper)
-    return Law(
+    law = Law(
         method,
         _with(letters, bound),
         _with(letters, limit),
@@ -50,7 +53,18 @@ def law_of_claim(claim: Claim, method: Method | None = None) -> Law:
         has_constants=not claim.unknown_constants,
         conditions=(*(_with(letters, one) for one in conditions), *_of_setting(claim)),
         unbiased=claim.setting.compressor == "unbiased",
+        claim=claim,
     )
+    return law if claim.setting.compressor or "delta" not in law.settings else _about_whole_vectors(law, claim)
+
+
+def _about_whole_vectors(law: Law, claim: Claim) -> Law:
+    """A claim without a compressor says nothing about compressed messages."""
+    if {"delta", "omega"} & {
+        str(letter) for text in (claim.bound, *claim.lets.values()) for letter in parse(text).free_symbols
+    }:
+        raise UsageError(f"the claim {claim.id} has no compressor; write compressor='contractive' in its Setting.")
+    return replace(law, conditions=(*law.conditions, sp.Eq(sp.Symbol("delta"), 1)))
 
 
 def _require_upper_bound(claim: Claim) -> None:

@@ -19,6 +19,7 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, sym
 from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
 
 if TYPE_CHECKING:
+    from verify_rates.theory.claims import Claim
     from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 
 ROUNDS = "k"
@@ -64,6 +65,7 @@ class Law:
     conditions: tuple[sp.Rel, ...] = ()
     unbiased: bool = False
     theorem: Theorem | None = field(default=None, repr=False)
+    claim: Claim | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         by_share = {"omega": 1 / symbol("delta") - 1}

@@ -139,3 +139,12 @@ def with_our_keys(values: Mapping[str, Value], letters: Mapping[str, str]) -> di
             raise UsageError(f"{ours} is set twice, also as {name}; keep one of them.")
         renamed[ours] = value
     return renamed
+
+
+def asks_for_whole_rounds(condition: str) -> bool:
+    """Whether a condition says that N is a multiple of H.
+
+    >>> asks_for_whole_rounds(WHOLE_ROUNDS), asks_for_whole_rounds("N >= H")
+    (True, False)
+    """
+    return condition.replace(" ", "") in (WHOLE_ROUNDS.replace(" ", ""), "N==H*floor(N/H)", "N%H==0")

@@ -293,7 +293,7 @@ class HalvesMoments:
         step = np.zeros((len(self.measure),) * 2, self.dtype)
         step[:-1, :-1] = self._branch(self._numbers(hyper), t, ())
         if self.run.take == "mean":
-            step[-1] = self.measure
+            step[-1] = self.measure if t % self.run.every == 0 else 0
             step[-1, -1] = 1
         return step
 
@@ -344,7 +344,7 @@ class HalvesMoments:
         if self.run.take != "mean":
             return self.measure
         row = np.zeros_like(self.measure)
-        row[-1] = 1 / self.number(self.run.steps)
+        row[-1] = 1 / self.number(-(-self.run.steps // self.run.every))
         return row
 
     def ends(self, matrix: Callable[[np.ndarray], Number], start: Number) -> Iterator[Number]:

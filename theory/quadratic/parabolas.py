@@ -254,6 +254,7 @@ class Run:
     delta : what the step function reads as the compressor's contraction.
     sampled : the workers that every step draws, if they are not all.
     sampled_means : ``mean`` runs over the drawn workers.  Otherwise ``sample`` and ``each`` see them.
+    every : a mean counts only the steps that are multiples of this.
     """
 
     method: Method
@@ -266,6 +267,7 @@ class Run:
     delta: float = 1.0
     sampled: int | None = None
     sampled_means: bool = False
+    every: int = 1
 
     @property
     def step(self) -> Callable[..., Fields]:
@@ -540,7 +542,7 @@ def _measured(run: Run, world: _Trials) -> tuple[np.ndarray, float | None, float
     with np.errstate(all="ignore"):
         for t in range(run.steps):
             if run.take == "mean":
-                total += measured(state)
+                total += measured(state) if t % run.every == 0 else 0
             elif run.take == "average_iterate":
                 total += world.consensus(state.x)
             elif run.take == "best":
@@ -550,7 +552,7 @@ def _measured(run: Run, world: _Trials) -> tuple[np.ndarray, float | None, float
             world.taking_part = None
             state = step(state, world, at(run.hyper, t), t)
         if run.take == "mean":
-            return total[None] / run.steps, V0, world.reach
+            return total[None] / math.ceil(run.steps / run.every), V0, world.reach
         if run.take == "average_iterate":
             state = state._replace(x=total / run.steps)
         last = measured([*states, state] if run.take == "run" else state)

@@ -29,6 +29,7 @@ from verify_rates.checks.by_runs.parabolas import (
 )
 from verify_rates.checks.by_worst_case.scope import SQUARES
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import COMPRESSORS, Claim
 from verify_rates.theory.quadratic.halves import Expected, HalvesMoments, estimate
@@ -168,6 +169,12 @@ class Face:
         equalities = [text.split(" == ") for text in self.conditions if " == " in text]
         if self.shape is Shape.KINK:  # the estimate for a crowd draws no sample
             equalities.insert(0, ["sampled", "n"])
+        if (
+            self.coins & SAMPLING_WORDS
+            and "p" in self.method.hyper._fields
+            and ["p"] not in [e[:1] for e in equalities]
+        ):
+            equalities.append(["p", "sampled/n"])  # the chance of a worker to be in the sample
         return {name: text for name, text in (*definitions, *equalities) if name in free and names_in(text) <= free}
 
     def _choices(self, free: set[str]) -> dict[str, list[float]]:
@@ -295,6 +302,15 @@ class Face:
         is_problem = (problem.n > 1 or problem.alike) and problem.low <= problem.high and not impossible(values)
         is_run = values.get("gamma", 1) > 0 and values["N"] >= 1 and values["N"] % 1 == 0
         return is_problem and is_run and all(formula(text)(values) for text in self.conditions)
+
+    def _unmet(self, point: Numbers) -> list[str] | None:
+        """The conditions that fail at a point; None if its letters have no values."""
+        try:
+            letters = self.free_letters(point)
+            values = self._defined(self._problem(letters, point), letters)
+        except FAILURES:
+            return None
+        return None if values is None else [text for text in self.conditions if not _holds(text, values)]
 
     def inside(self, point: Numbers) -> Case:
         """The case at a point that belongs to the claim."""
@@ -432,9 +448,12 @@ class Face:
     def _problem_and_letters(self, point: Numbers) -> tuple[Parabolas, Numbers]:
         fitted = self.fitted(point)
         problem = (fitted[0] if fitted else self.inside(point)).problem
+        return problem, self._letters_beside(problem, point)
+
+    def _letters_beside(self, problem: Parabolas, point: Numbers) -> Numbers:
+        """What a witness records besides its problem."""
         declared = self._declared(self.free_letters(point), problem.constants()["mu"])
-        free = {name: value for name, value in declared.items() if name not in self.claim.lets}
-        return problem, {name: value for name, value in free.items() if math.isfinite(value)}
+        return {name: value for name, value in declared.items() if name not in self.claim.lets and math.isfinite(value)}
 
     def where(self, point: Numbers) -> Values:
         """The free letters and the problem at a point of the claim, as a report shows them."""
@@ -446,6 +465,13 @@ class Face:
         problem, letters = self._problem_and_letters(point)
         constants = dict.fromkeys(self.claim.unknown_constants, constant)
         return check_parabolas(self.claim, problem, letters | constants, seed=seed)
+
+
+def _holds(condition: str, values: Numbers) -> bool:
+    try:
+        return bool(formula(condition)(values))
+    except FAILURES:
+        return False
 
 
 def _drift(values: Numbers) -> float:

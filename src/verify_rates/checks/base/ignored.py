@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from functools import lru_cache
 
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point, letters_in
 from verify_rates.theory.letters.symbols import parse, parse_condition
@@ -54,8 +55,13 @@ def letters_of(claim: Claim) -> set[str]:
 
 def letters_in_texts(claim: Claim) -> set[str]:
     """The letters in the claim's bound, definitions and conditions."""
-    expressions = [*map(parse, (claim.bound, *claim.lets.values())), *map(parse_condition, claim.when)]
-    return {symbol.name for expression in expressions for symbol in getattr(expression, "free_symbols", ())}
+    return set(_letters_in((claim.bound, *claim.lets.values()), tuple(claim.when)))
+
+
+@lru_cache(maxsize=256)  # SymPy takes long to read a minimum
+def _letters_in(formulas: tuple[str, ...], conditions: tuple[str, ...]) -> frozenset[str]:
+    expressions = [*map(parse, formulas), *map(parse_condition, conditions)]
+    return frozenset(symbol.name for expression in expressions for symbol in getattr(expression, "free_symbols", ()))
 
 
 def free_names(claim: Claim) -> set[str]:

@@ -11,6 +11,7 @@ from dataclasses import replace
 
 import numpy as np
 
+from verify_rates.checks.base._mean_of_rounds import MeanOfRounds
 from verify_rates.checks.base._ties import impossible
 from verify_rates.checks.base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks.base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
@@ -28,7 +29,9 @@ from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, letters_in
-from verify_rates.theory.quadratic.halves import MAX_READINGS, enclose
+from verify_rates.theory.quadratic._alike import enclose_alike
+from verify_rates.theory.quadratic._extremes import enclose_best, stays_in_box
+from verify_rates.theory.quadratic.halves import MAX_BEST_STEPS, MAX_READINGS, enclose
 from verify_rates.theory.quadratic.parabolas import Measure, Parabolas, Run, Sample, TooLarge, sample
 from verify_rates.theory.quadratic.radius import radius_of
 
@@ -45,6 +48,8 @@ LONG_DELAY = 20  # from here on a state has too many second moments, and a run g
 DRAWN_LENGTHS, DRAWN_TRIALS = 14, 8  # of the shorter runs in a picture
 LOOKS = 1000  # an attack draws fewer samples than this, so together they keep the level of one
 NEGLIGIBLE = 1e-18  # a share of the squared size of a problem that the rounding of a step size can cause
+
+Enclosure = tuple[float, float, float | None]  # the ends of the expected measure, and V0
 
 
 def require_parabolas(claim: Claim) -> None:
@@ -101,6 +106,7 @@ def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: 
         delta=values.get("delta", math.nan) if claim.setting.compressor else 1.0,
         sampled=sampled,
         sampled_means=of_means and sampled is not None,
+        every=claim.steps_of_a_round(values) if isinstance(claim, MeanOfRounds) else 1,
     )
 
 
@@ -179,10 +185,8 @@ def check_parabolas(
     where = {**point, "problem": {"name": KIND, **problem.to_dict()}}
     parameters = where | {"method": claim.method, "hyper": hyper, "steps": steps}
     blank = Check(KIND, parameters, None, math.nan, math.nan, rtol=RTOL_SDP)
-    long_schedule = run.constant_hyper != run.hyper and steps > MAX_READINGS
-    long_delay = getattr(run.hyper, "tau", 0) >= LONG_DELAY and not (problem.is_random or run.sampled)
-    if problem.linear and claim.take != "run" and not (long_schedule or long_delay):
-        check = _exact(claim, run, values, blank)
+    if enclosure := _enclosure(claim, run):
+        check = _exact(claim, run, values, blank, enclosure)
     elif trials is None:
         check = _sampled_until_decided(claim, run, values, blank, seed)
     else:
@@ -196,11 +200,30 @@ def check_parabolas(
     return replace(check, witness=witness, seconds=time.perf_counter() - began)
 
 
-def _exact(claim: Claim, run: Run, values: Numbers, blank: Check) -> Check:
+def _enclosure(claim: Claim, run: Run) -> Enclosure | None:
+    """The expected measure in ball arithmetic; None if it needs a sample."""
+    problem = run.problem
+    has_schedule = run.constant_hyper != run.hyper
+    if claim.take == "run" or (has_schedule and run.steps > MAX_READINGS):
+        return None
+    is_long_best = claim.take == "best" and run.steps > MAX_BEST_STEPS
+    if getattr(run.hyper, "tau", 0) >= LONG_DELAY:
+        with suppress(Unsupported, TypeError, AttributeError):
+            return enclose_alike(run)
+        if not (problem.is_random or run.sampled):
+            return None
+    if not problem.linear:
+        only_a_box = not (problem.kinked or problem.one_sided or has_schedule or math.isfinite(problem.radius))
+        if not (only_a_box and claim.measure in START_LETTER and stays_in_box(run)):
+            return None
     try:
-        lower, upper, V0 = enclose(run)
+        return enclose_best(run) if is_long_best else enclose(run)
     except (TypeError, AttributeError) as error:
         raise Unsupported(f"the step of {claim.method} does not work on exact numbers: {error}") from None
+
+
+def _exact(claim: Claim, run: Run, values: Numbers, blank: Check, enclosure: Enclosure) -> Check:
+    lower, upper, V0 = enclosure
     bound = bound_of_run(claim, values, V0)
     slack = negligible(run.problem, values["L"])
     safe = lower - slack if lower < -slack else max(lower - slack, min(upper, 0.0))

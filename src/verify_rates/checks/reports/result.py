@@ -46,6 +46,11 @@ class Result(Typeset):
         return max((ratio for ratio in ratios if ratio is not None), default=None)
 
     @property
+    def tested(self) -> Json | None:
+        """What a search on parabolas did and did not test, as ``schema.json`` describes it; None without a search."""
+        return next((check.tested for check in self.checks if check.tested), None)
+
+    @property
     def as_expected(self) -> bool:
         """Whether the verdict does not contradict what the claim expects."""
         if self.claim.expect == "holds":

@@ -1,0 +1,21 @@
+"""The verdict on a bound from concrete runs on parabolas.  ``check`` and ``compare`` share it.
+
+A bound is contradicted only by a run above it.  With unknown constants, the constant that runs need must also keep
+growing along a path.  The files, in the order in which they build on each other:
+
+    formulas   the bound and its terms at many numbers of steps
+    space      the parameters as powers of ten, inside the claim's conditions
+    probe      the runs at one place of that space
+    climb      the places where runs come closest to each term
+    paths      the rule of growth, and small witnesses
+    delays     runs with delays that are too long for second moments
+    coverage   what the runs have and have not tested
+    finding    the outcome and its sentence
+    search     the whole search on a claim
+    laws       a bound of ``compare`` as a claim
+"""
+
+from verify_rates.checks.attacks._growth.finding import Finding
+from verify_rates.checks.attacks._growth.laws import examine
+
+__all__ = ["Finding", "examine"]

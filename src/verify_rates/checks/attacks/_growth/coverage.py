@@ -1,0 +1,123 @@
+"""What the runs of a search have and have not tested."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict, dataclass, field
+
+from verify_rates.checks.attacks._growth.formulas import letters_behind
+from verify_rates.checks.attacks._growth.probe import Probe, Reading
+from verify_rates.checks.attacks.attack_axes import Scale
+from verify_rates.checks.base.records import Json
+from verify_rates.support.plain import plain
+
+CLOSE = 0.01  # of measured/bound, or of the constant that is needed
+WIDE = 50  # a parameter is tested if it varies by this factor among the close runs
+
+Ranges = dict[str, tuple[float, ...]]  # the least and the largest value, or none
+
+
+@dataclass(frozen=True)
+class Term:
+    """A term of the bound, with the highest ratio among the runs in which it is the largest term."""
+
+    term: str
+    closest: float
+    is_tested: bool
+    tested_letters: Ranges
+    untested_letters: Ranges
+
+    def in_words(self) -> str:
+        wide = _ranges(self.tested_letters)
+        return f"{self.term} ({self.closest:.2g}{wide and f'; {wide}'})"
+
+
+@dataclass(frozen=True)
+class Coverage:
+    """The record that ``schema.json`` describes as ``tested``."""
+
+    largest: float = 0.0
+    terms: list[Term] = field(default_factory=list)
+    ranges: Ranges = field(default_factory=dict)
+    instances: list[str] = field(default_factory=list)
+    not_tried: list[str] = field(default_factory=list)
+    direction: Ranges = field(default_factory=dict)
+    runs: int = 0
+
+    def to_data(self) -> Json:
+        return plain(asdict(self))
+
+    def in_words(self, what: str) -> str:
+        """The terms that runs came close to, each with the largest ``what``; then all that was not tested."""
+        close = ", ".join(term.in_words() for term in self.terms if term.is_tested)
+        far = ", ".join(term.term for term in self.terms if not term.is_tested)
+        narrow = ", ".join(
+            f"{term.term} (only at {_ranges(term.untested_letters)})"
+            for term in self.terms
+            if term.is_tested and any(term.untested_letters.values())
+        )
+        parts = (
+            close and f"runs came close to these terms, with the largest {what} in brackets: {close}",
+            far and f"not tested, because no run came within a factor of {1 / CLOSE:g}: {far}",
+            narrow and f"tested in a narrow range, so that a missing factor would not show: {narrow}",
+            self.not_tried and f"not tried: {', '.join(self.not_tried)}",
+        )
+        return "; ".join(filter(None, parts))
+
+    @property
+    def searched(self) -> str:
+        return _ranges(self.ranges)
+
+
+def _ranges(ranges: Ranges) -> str:
+    return ", ".join(_range(name, ends) for name, ends in ranges.items() if ends)
+
+
+def _range(name: str, ends: tuple[float, ...]) -> str:
+    low, high = ends
+    return f"{name} = {low:.6g}" if low == high else f"{name} in {low:.6g}..{high:.6g}"
+
+
+def coverage_of(probes: list[Probe], others: Mapping[str, float]) -> Coverage:
+    """``others`` has the highest ratios of some terms in runs that no probe has made."""
+    runs = [(probe, reading) for probe in probes for reading in probe.readings.values() if reading.ratio]
+    if not runs:
+        return Coverage()
+    names = dict.fromkeys(name for probe, _ in runs for name in probe.parameters)
+    return Coverage(
+        largest=max(reading.ratio for _, reading in runs),
+        terms=[_term(runs, number, others) for number in range(len(probes[0].terms))],
+        ranges={name: _ends(reading.point[name] for _, reading in runs if name in reading.point) for name in names},
+        instances=list(dict.fromkeys(probe.description for probe, _ in runs)),
+        runs=len(runs),
+    )
+
+
+def _term(runs: list[tuple[Probe, Reading]], number: int, others: Mapping[str, float]) -> Term:
+    first = runs[0][0]
+    text = first.terms[number]
+    ratios = [_where_largest(reading, number) for _, reading in runs]
+    close = [reading for (_, reading), ratio in zip(runs, ratios, strict=True) if ratio >= CLOSE]
+    tested: Ranges = {}
+    untested: Ranges = {}
+    own = letters_behind(first.claim, [text])
+    for name in first.parameters:
+        ends = _ends(reading.point[name] for reading in close)
+        sizes = [end / (1 - end) for end in ends] if first.face.axes[name].scale is Scale.ODDS else ends
+        is_wide = bool(ends) and sizes[1] >= WIDE * (sizes[0] or 1)
+        if is_wide and name in own:
+            tested[name] = ends
+        elif not is_wide and (name in own or name != "tau"):  # no delay is long, which is said once
+            untested[name] = ends
+    closest = max(*ratios, others.get(text, 0.0))
+    return Term(text, closest, closest >= CLOSE, tested, untested)
+
+
+def _where_largest(reading: Reading, number: int) -> float:
+    share = reading.shares[number]
+    return float(reading.ratios[(share >= reading.shares.max(axis=0)) & (share > 0)].max(initial=0.0))
+
+
+def _ends(values: Iterable[float]) -> tuple[float, ...]:
+    listed = list(values)
+    return (min(listed), max(listed)) if listed else ()

@@ -1,0 +1,141 @@
+"""The formulas of a claim at many numbers of steps at once, in floats."""
+
+from __future__ import annotations
+
+import ast
+import functools
+import operator
+import re
+from collections.abc import Callable, Iterable, Mapping
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from verify_rates.checks.attacks.attack_faces import NO_BOUND
+from verify_rates.checks.attacks.summands import LARGEST_CONSTANT, MAX_TERMS, SMALLEST_CONSTANT, spelt_out
+from verify_rates.checks.base.arithmetic import formula, names_in, tree
+from verify_rates.theory.claims import Claim
+
+Arrays = Mapping[str, ArrayLike]
+HALVINGS = 14  # of the logarithm of an unknown constant
+
+_OPERATORS: dict[type, Callable[..., ArrayLike]] = {
+    ast.Add: operator.add,
+    ast.Sub: operator.sub,
+    ast.Mult: operator.mul,
+    ast.Div: np.divide,
+    ast.Pow: np.float_power,
+    ast.USub: operator.neg,
+    ast.Lt: operator.lt,
+    ast.LtE: operator.le,
+    ast.Gt: operator.gt,
+    ast.GtE: operator.ge,
+}
+_FUNCTIONS: dict[str, Callable[..., ArrayLike]] = {
+    "Max": lambda *values: functools.reduce(np.maximum, values),
+    "Min": lambda *values: functools.reduce(np.minimum, values),
+    "sqrt": np.sqrt,
+    "log": np.log,
+    "exp": np.exp,
+}
+
+
+@functools.cache
+def on_arrays(text: str) -> Callable[[Arrays], ArrayLike]:
+    """A text as a function of letters that may be arrays.
+
+    >>> on_arrays("Max(2, N)/floor(N + 0.5)")({"N": np.array([1.0, 4.0])}).tolist()
+    [2.0, 1.0]
+    """
+    return _compiled(tree(text))
+
+
+def _compiled(node: ast.expr) -> Callable[[Arrays], ArrayLike]:
+    match node:
+        case ast.Constant(int(constant) | float(constant)):
+            return lambda at: constant
+        case ast.Name(name) if name != "pi":
+            return lambda at: at[name]
+        case ast.UnaryOp(sign, a) if type(sign) in _OPERATORS:
+            return _applied(_OPERATORS[type(sign)], [a])
+        case ast.BinOp(a, sign, b) | ast.Compare(a, [sign], [b]) if type(sign) in _OPERATORS:
+            return _applied(_OPERATORS[type(sign)], [a, b])
+        case ast.Call(ast.Name(name), operands) if name in _FUNCTIONS:
+            return _applied(_FUNCTIONS[name], operands)
+    text = ast.unparse(node)
+    names = sorted(names_in(text))
+    one_by_one = np.vectorize(lambda *values: formula(text)(dict(zip(names, values, strict=True))), otypes=[float])
+    return lambda at: one_by_one(*(at[name] for name in names))
+
+
+def _applied(function: Callable[..., ArrayLike], operands: list[ast.expr]) -> Callable[[Arrays], ArrayLike]:
+    arguments = [_compiled(operand) for operand in operands]
+    return lambda at: function(*[argument(at) for argument in arguments])
+
+
+def letters_behind(claim: Claim, texts: Iterable[str]) -> set[str]:
+    """The letters of the texts, and those of their definitions."""
+    names = {name for text in texts for name in names_in(text)}
+    for name, text in reversed(list(claim.lets.items())):
+        if name in names:
+            names |= names_in(text)
+    return names
+
+
+def multiplied_out(claim: Claim) -> list[str]:
+    """The terms of the bound.  Every sum in a numerator is split, so that no half of it can vouch for the other.
+
+    >>> bound = "O(F0/N + (1 + 1/n)*(H - 1)*sigma2)"
+    >>> multiplied_out(Claim("a.1", "A bound.", "gd", measure="grad_norm", bound=bound, source="derived"))
+    ['F0/N', '(H - 1)*sigma2', '1/n*(H - 1)*sigma2']
+    """
+    definitions = {name: tree(text) for name, text in claim.lets.items() if name not in ("gamma", "t")}
+    whole = tree(spelt_out(claim.bound))
+    terms = _summands(whole, definitions)
+    texts = (ast.unparse(term) for term in (terms if len(terms) <= MAX_TERMS else [whole]))
+    return list(dict.fromkeys(re.sub(r" (\*\*|\*|/) ", r"\1", text) for text in texts))
+
+
+def _summands(node: ast.expr, definitions: Mapping[str, ast.expr]) -> list[ast.expr]:
+    match node:
+        case ast.Name(name) if name in definitions:
+            parts = _summands(definitions[name], {other: one for other, one in definitions.items() if other != name})
+            return parts if len(parts) > 1 else [node]
+        case ast.BinOp(left, ast.Add(), right) if not isinstance(left, ast.UnaryOp):
+            return _summands(left, definitions) + _summands(right, definitions)
+        case ast.BinOp(ast.Name("C"), ast.Mult(), right):
+            return _summands(right, definitions)
+        case ast.BinOp(left, ast.Mult(), right):
+            rights = _summands(right, definitions)
+            return [_product(a, b) for a in _summands(left, definitions) for b in rights][: MAX_TERMS + 1]
+        case ast.BinOp(left, ast.Div(), right):
+            return [ast.BinOp(a, ast.Div(), right) for a in _summands(left, definitions)]
+    return [node]
+
+
+def _product(a: ast.expr, b: ast.expr) -> ast.expr:
+    match a, b:
+        case (ast.Constant(1), other) | (other, ast.Constant(1)):
+            return other
+        case _, ast.BinOp(left, ast.Mult() | ast.Div() as sign, right):
+            return ast.BinOp(_product(a, left), sign, right)
+    return ast.BinOp(a, ast.Mult(), b)
+
+
+def needed(claim: Claim, errors: np.ndarray, values: Arrays) -> np.ndarray:
+    """The errors over the bound; with unknown constants, the least constant with which the bound covers each."""
+    formula_of_bound = on_arrays(spelt_out(claim.bound))
+
+    def bound(constant: ArrayLike) -> np.ndarray:
+        return np.zeros(len(errors)) + formula_of_bound({**values, **dict.fromkeys(claim.unknown_constants, constant)})
+
+    unit = bound(1.0)
+    errors = np.where(np.isfinite(unit), errors, 0.0)
+    if not claim.unknown_constants or np.allclose(bound(1024.0), 1024 * unit, rtol=1e-9, atol=0, equal_nan=True):
+        return np.where(errors > 0, np.where(unit > 0, np.minimum(errors / unit, NO_BOUND), NO_BOUND), 0.0)
+    low, high = np.full(len(errors), SMALLEST_CONSTANT), np.full(len(errors), LARGEST_CONSTANT)
+    for _ in range(HALVINGS):
+        middle = np.sqrt(low * high)
+        is_beaten = bound(middle) < errors * (1 - 1e-3)  # a part without constants may be attained
+        low, high = np.where(is_beaten, middle, low), np.where(is_beaten, high, middle)
+    return np.where(errors > 0, np.minimum(low, NO_BOUND), 0.0)

@@ -1,0 +1,112 @@
+"""The rule of growth: follow a place along its own direction until the ratio stops growing."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from verify_rates.checks.attacks._growth.climb import Effort, climbed
+from verify_rates.checks.attacks._growth.probe import Probe, Reading
+from verify_rates.checks.attacks._growth.space import Place
+from verify_rates.checks.attacks.attack_faces import NO_BOUND
+
+STRETCH = 1.5  # of the decades, from one place of a path to the next
+GROWTH = 1.3  # of the ratio in such a step, at least
+GROWTH_AT_A_CUT = 0.35  # the least power of a parameter with which the ratio grows up to the search's limit for it
+NEAR = 0.6  # decades; a parameter that is nearer to its plain value stays where it is
+KEPT = 0.7  # the share of its ratio that a place keeps when parameters return to plain values
+MOST_STEPS = 8
+POLISHING = Effort(scattered=0, climb=400, starts=1, strides=(1, 3), is_thorough=False)
+
+
+@dataclass(frozen=True)
+class Path:
+    """Places with rising ratios.  If it ``grows``, the ratio has not settled at the last one."""
+
+    places: list[Place]
+    readings: list[Reading]
+    grows: bool
+    limit: str = ""  # the parameter whose range ended it
+
+    @property
+    def ratio(self) -> float:
+        return self.readings[-1].ratio
+
+
+def _scaled(probe: Probe, place: Place, factor: float, names: list[str]) -> Place:
+    return probe.space.moved(place, {name: place[name] * factor for name in names}, in_box=False)
+
+
+def _far_names(probe: Probe, place: Place) -> list[str]:
+    return [name for name in probe.space.moving if abs(place[name]) > NEAR]
+
+
+def plainer(probe: Probe, place: Place, least: float, factors: tuple[float, ...] = (0,)) -> Place:
+    """The place with its decades multiplied by these factors, one parameter at a time, where the ratio allows it."""
+    for factor in factors:
+        for name in probe.space.names:
+            nearer = round(place[name] * factor * 2) / 2
+            trial = probe.space.moved(place, {name: nearer}, in_box=False)
+            if trial != place and probe.read_closely(trial, like=place).ratio >= least:
+                place = trial
+    return place
+
+
+def followed(probe: Probe, top: Place, goal: float, effort: Effort) -> Path:
+    """The path through a place.  It ends where the ratio has settled or reached the goal, or where the search must."""
+    top = plainer(probe, top, KEPT * probe.read(top).ratio)
+    inner = _scaled(probe, top, 1 / STRETCH, _far_names(probe, top))
+    places, readings = [inner, top], [probe.read(inner), probe.read(top)]
+    if readings[-1].ratio >= NO_BOUND:
+        return Path(places[1:], readings[1:], grows=True)
+    if readings[1].ratio < GROWTH * readings[0].ratio and not _at_a_cut(probe, top):
+        return Path(places[1:], readings[1:], grows=False)
+    for _ in range(MOST_STEPS):
+        place, reading = _further(probe, places[-1], effort, is_growing=len(places) > 2)
+        if reading.ratio < GROWTH * readings[-1].ratio:
+            limit = _at_a_cut(probe, places[-1])
+            is_stopped = bool(limit) or (len(places) > 2 and not reading.ratio)
+            return Path(places, readings, grows=is_stopped, limit=limit)
+        places.append(place)
+        readings.append(reading)
+        if reading.ratio >= goal:
+            break
+    return Path(places, readings, grows=True)
+
+
+def _further(probe: Probe, place: Place, effort: Effort, is_growing: bool) -> tuple[Place, Reading]:
+    """The next place.  All far parameters move on, or only the furthest; on a path that has grown, a climb helps."""
+    read = probe.read_closely if effort.is_thorough else probe.read
+    wanted = GROWTH * read(place).ratio
+    names = _far_names(probe, place)
+    furthest = max((abs(place[name]) for name in names), default=0)
+    directions = [names, [name for name in names if abs(place[name]) > furthest / 2]]
+    trials = []
+    for direction in directions:
+        trials.append(_scaled(probe, place, STRETCH, direction))
+        if read(trials[-1]).ratio >= wanted:
+            return trials[-1], read(trials[-1])
+    best = max(trials, key=lambda trial: read(trial).ratio)
+    if is_growing and effort.is_thorough:
+        best = climbed(probe, best, lambda reading: reading.ratio, POLISHING, STRETCH * wanted, in_box=False)
+    return best, read(best)
+
+
+def _at_a_cut(probe: Probe, place: Place) -> str:
+    """A parameter at the end of the search's range, if the ratio still grows with it there."""
+    space = probe.space
+    for name in space.moving:
+        ends = space.ends[name]
+        if ends.is_cut and place[name] >= ends.high - 0.01:
+            before = probe.read_closely(place | {name: place[name] - 0.3}, like=place).ratio
+            if probe.read_closely(place, like=place).ratio > before * 2**GROWTH_AT_A_CUT > 0:
+                return name
+    return ""
+
+
+def smallest(probe: Probe, place: Place, least: float) -> Place:
+    """A place nearer to the plain one whose ratio is still at least this."""
+    for factor in (0.5, 0.7, 0.85):
+        trial = _scaled(probe, place, factor, _far_names(probe, place))
+        if probe.read_closely(trial, like=place).ratio >= least:
+            place = trial
+    return plainer(probe, place, least, factors=(0, 0.5, 0.8, 1))

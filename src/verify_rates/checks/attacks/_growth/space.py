@@ -1,0 +1,217 @@
+"""The parameters of a face as powers of ten, inside the claim's conditions.
+
+A place gives each parameter its distance from a plain value, in decades.  The step size is a share of the longest one
+that the conditions allow.  Errors and bounds are about products of powers, so a multiple of a place keeps its trend.
+"""
+
+from __future__ import annotations
+
+import ast
+import math
+from typing import NamedTuple
+
+from verify_rates.checks.attacks._growth.formulas import letters_behind
+from verify_rates.checks.attacks.attack_axes import Scale
+from verify_rates.checks.attacks.attack_climb import STEP_SIZES
+from verify_rates.checks.attacks.attack_domain import START, last
+from verify_rates.checks.attacks.attack_faces import SOURCES, Face
+from verify_rates.checks.base.arithmetic import names_in, tree
+from verify_rates.checks.base.records import Numbers
+from verify_rates.theory.letters._own import asks_for_whole_rounds
+
+Place = dict[str, float]  # decades for the parameters that move, and the values of those that are chosen
+
+BOX, STEP_BOX, STEPS_BOX = 4.0, 6.0, 10.0  # decades of a climb: for a parameter, the step size, and a searched N
+FURTHEST, FURTHEST_COUNT, FURTHEST_ODDS = 40.0, 15.0, 12.0  # of a path; doubles hold no larger count, and no 1 - 1e-16
+LONGEST_DELAY = 12  # the second moments of a queue grow like its square
+SHARES = ("mu", "p", "delta")  # they are at most 1
+MANY_ROUNDS = 2**30
+REPAIRS = (0.3, 1, 2, 4, 8, 16, 32)  # decades by which a parameter moves to meet a condition
+
+
+class Ends(NamedTuple):
+    """The decades that a parameter has.  ``is_cut`` says that the search sets the upper end, and not the claim."""
+
+    low: float
+    high: float
+    is_cut: bool = False
+
+
+class Space:
+    """``names`` move.  N is among them only if the run depends on it; otherwise one run serves every N."""
+
+    def __init__(self, face: Face, settles: bool) -> None:
+        """If the run ``settles``, its start is not searched but set to the size of its later errors."""
+        self.face = face
+        claim = face.claim
+        free = [name for name in face.axes if name not in face.ties or name == "mu" or _limits_itself(face, name)]
+        self.step_size = next((name for name in STEP_SIZES if name in free and name not in claim.domain), "")
+        self.behind = {text: letters_behind(claim, [text]) for text in face.conditions}
+        self.of_the_step = [text for text in face.conditions if self.step_size in self.behind[text]]
+        ties = [text for name, text in face.ties.items() if name != "N"]
+        of_the_run = letters_behind(claim, [*face.method.hyper._fields, "n", "sampled", "L", "mu", *ties])
+        of_steps = [text for text in face.conditions if "N" in self.behind[text] and not asks_for_whole_rounds(text)]
+        self.least_steps = [text for text in of_steps if text not in self.of_the_step and self._is_least_n(text)]
+        self.has_every_n = "N" in free and "N" not in (*of_the_run, *claim.domain) and of_steps == self.least_steps
+        self.settles = settles and of_the_run.union(*self.behind.values()).isdisjoint(START)
+        self.choices = {name: options for name, options in face.choices.items() if name != "side"}
+        self.choices |= {name: self._switch(name) for name in free if self._is_switch(name)}
+        idle = {*self.choices, *["N"] * self.has_every_n, *["R2"] * self.settles}
+        self.names = [name for name in free if name not in idle]
+        self.ends = {name: self._ends(name) for name in self.names}
+        self.idle: set[str] = set()  # names on which no ratio depends
+        self.longest_steps: dict[tuple[float, ...], float] = {}
+        of_the_limit = set().union(*(self.behind[text] for text in self.of_the_step))
+        is_plain = of_the_limit <= {*face.axes, *face.choices, *claim.lets} and of_the_limit.isdisjoint(face.ties)
+        self.of_the_limit = sorted({*face.axes, *face.choices} & (of_the_limit if is_plain else {*face.axes}) | {"L"})
+
+    def _is_least_n(self, condition: str) -> bool:
+        match tree(condition):
+            case ast.Compare(small, [ast.Lt() | ast.LtE()], _) | ast.Compare(_, [ast.Gt() | ast.GtE()], [small]):
+                return "N" not in letters_behind(self.face.claim, [ast.unparse(small)])
+        return False
+
+    def _is_switch(self, name: str) -> bool:
+        axis = self.face.axes[name]
+        return axis.scale is Scale.WHOLE and (axis.low, axis.high) == (0, 1)
+
+    def _switch(self, name: str) -> list[float]:
+        return [1, 0] if self.face.method.hyper._field_defaults.get(name) else [0, 1]
+
+    def _ends(self, name: str) -> Ends:
+        axis = self.face.axes[name]
+        if name == self.step_size or name in SHARES:
+            return Ends(-FURTHEST, 0.0 if name == self.step_size else -math.log10(axis.plain or 1))
+        if name in self.face.claim.domain:
+            return Ends(-FURTHEST, FURTHEST)
+        if name == "tau" and name in self.face.method.hyper._fields:
+            return Ends(-0.5, math.log10(LONGEST_DELAY), is_cut=True)
+        if axis.scale is Scale.ODDS:
+            return Ends(-FURTHEST, FURTHEST_ODDS, is_cut=True)
+        if axis.scale is Scale.WHOLE:
+            return Ends(0.0, FURTHEST if name == "N" else FURTHEST_COUNT, is_cut=True)
+        return Ends(-0.5 if name == "ratio" else -FURTHEST, FURTHEST, is_cut=True)
+
+    @property
+    def origin(self) -> Place:
+        return dict.fromkeys(self.names, 0.0) | {name: options[0] for name, options in self.choices.items()}
+
+    @property
+    def moving(self) -> list[str]:
+        return [name for name in self.names if name not in self.idle]
+
+    def width(self, name: str) -> float:
+        """How far a climb moves a parameter."""
+        return STEP_BOX if name == self.step_size else STEPS_BOX if name == "N" else BOX
+
+    def moved(self, place: Place, decades: Numbers, in_box: bool = True) -> Place:
+        """The place with these decades for some parameters, as far as their ends allow."""
+        place = dict(place)
+        for name, wanted in decades.items():
+            width = self.width(name) if in_box else math.inf
+            place[name] = round(min(max(wanted, self.ends[name].low, -width), self.ends[name].high, width), 3)
+        return place
+
+    def value(self, name: str, decades: float) -> float:
+        """A parameter with two digits."""
+        axis = self.face.axes[name]
+        if name in self.face.claim.domain:
+            return axis.moved(axis.plain, decades)
+        if axis.scale is Scale.ODDS:
+            smaller = _two_digits(1 / (1 + 10 ** abs(decades)))
+            return smaller if decades < 0 else round(1 - smaller, 14)
+        if axis.scale is Scale.WHOLE:
+            return round(_two_digits(max(axis.plain, 1) * 10**decades))
+        return _two_digits(axis.plain * 10**decades)
+
+    def point(self, place: Place) -> Numbers | None:
+        """The point of the face at a place, or near it if a condition fails there; None if none is found."""
+        for _ in range(len(self.face.conditions) + 1):
+            point = self._unchecked(place)
+            unmet = self._unmet(point)
+            if not unmet:
+                return None if unmet is None else self._with_step(point, place)
+            repaired = self._repaired(place, unmet[0])
+            if repaired is None:
+                return None
+            place = repaired
+        return None
+
+    def _unchecked(self, place: Place) -> Numbers:
+        point = self.face.plain | {name: place[name] for name in self.choices}
+        point |= {name: self.value(name, place[name]) for name in self.names}
+        if "sampled" in self.names:
+            point["sampled"] = min(point["sampled"], point["n"])
+        if self.step_size:
+            point[self.step_size] = 1e-30
+        if self.has_every_n:
+            point["N"] = MANY_ROUNDS * self.period(point)
+        elif "N" in self.names and "N" not in self.face.claim.domain:
+            point["N"] *= self.period(point)
+        return point
+
+    def period(self, point: Numbers) -> int:
+        """The steps of a round, as far as H tells."""
+        return (
+            max(int(self.face.free_letters(point).get("H", 1)), 1) if "H" in self.face.ties else int(point.get("H", 1))
+        )
+
+    def _unmet(self, point: Numbers) -> list[str] | None:
+        unmet = self.face._unmet(point)
+        return unmet and [text for text in unmet if text not in self.of_the_step]
+
+    def _repaired(self, place: Place, condition: str) -> Place | None:
+        """The place with one parameter moved until the condition holds."""
+
+        def meets(name: str, change: float) -> bool:
+            unmet = self._unmet(self._unchecked(self.moved(place, {name: place[name] + change}, in_box=False)))
+            return unmet is not None and condition not in unmet
+
+        involved = (
+            letters_behind(self.face.claim, [*self.behind[condition] & self.face.ties.keys()]) | self.behind[condition]
+        )
+        names = sorted(involved.intersection(self.names), key=lambda name: (name in ("L", *SOURCES), name != "N", name))
+        for name in names:
+            for change in (sign * size for size in REPAIRS for sign in (1, -1)):
+                if meets(name, change):
+                    change = (
+                        last(lambda nearer, name=name: meets(name, nearer), change, 0.0, False, 2)
+                        if abs(change) > 1
+                        else change
+                    )
+                    return self.moved(place, {name: place[name] + change}, in_box=False)
+        return None
+
+    def _with_step(self, point: Numbers, place: Place) -> Numbers | None:
+        if not self.step_size:
+            return point
+        key = tuple(point[name] for name in self.of_the_limit)
+        if key not in self.longest_steps:
+            self.longest_steps[key] = self.longest_step(point)
+        size = self.longest_steps[key]
+        share = place[self.step_size]
+        return point | {self.step_size: _two_digits(size * 10**share) if share else size} if size else None
+
+    def longest_step(self, point: Numbers) -> float:
+        """The longest step size with three digits that the conditions allow; 0 if there is none."""
+
+        def is_allowed(size: float) -> bool:
+            unmet = self.face._unmet(point | {self.step_size: size})
+            return unmet is not None and not any(text in self.of_the_step for text in unmet)
+
+        highest = round(math.log10(self.face.axes[self.step_size].high))
+        powers = range(highest, -int(3 * FURTHEST), -1)
+        if is_allowed(10.0 ** powers[-1]):
+            power = last(lambda power: is_allowed(10.0**power), powers[-1], highest + 1, True, 2)
+        elif (power := next((one for one in powers[:30] if is_allowed(10.0**one)), highest + 1)) > highest:
+            return 0.0
+        size = float(f"1e{power}")
+        return size if power == highest else last(is_allowed, size, 10 * size, False, 3)
+
+
+def _limits_itself(face: Face, name: str) -> bool:
+    return name in names_in(face.ties[name])
+
+
+def _two_digits(value: float) -> float:
+    return float(f"{value:.2g}")
