@@ -133,7 +133,7 @@ def test_the_page_gives_the_family_and_the_missing_term(tmp_path):
     page = vr.write_html(report, tmp_path / "report.html").read_text()
     opening = page[page.index("<h1>") : page.index("<nav>")]
     assert "mine.1: refuted; no C works: the left side outgrows the bound as delta falls." in opening
-    assert "mine.0" not in opening
+    assert opening.index("mine.1: ") < opening.index("mine.0: ")
     for words in ("No constant works: with <math>", "lacks a term of about <math>", "Take two", "counterexample.py"):
         assert words in page
     for dialect in ("kinked", " x1", "derived", "NOT AS"):

@@ -27,6 +27,7 @@ from verify_rates.theory.timeline.traffic import traffic
 
 SAMPLE = {"tau": 2, "H": 4}  # at which the time and the traffic of a method with staleness or local steps are shown
 COINS, COIN = {"chance", "each", "sample"}, 0.25  # words that toss, and the probability at which they are shown
+PROBABILITY = re.compile(r"p(_\w+)?")  # the name of such a hyper-parameter
 MAX_RULE_ROWS = 16  # a longer rule is shown for one choice of the hyper-parameters
 EXAMPLE = {"d": 1000, "n": 10}
 
@@ -83,7 +84,8 @@ def code_of(m: Method) -> str:
 def rule_of(m: Method, noisy: bool = False, names: Names = USUAL_NAMES) -> Rule | None:
     """The update rule for all hyper-parameters, or else for typical ones; None if the trace does not show it."""
     h = m.hypers(**_at(m)[0])
-    for moving in ([name for name in h._fields if name != "tau"], []):
+    fixed = {"tau", *(filter(PROBABILITY.fullmatch, h._fields) if names.drawn else ())}  # a sample replaces coins
+    for moving in ([name for name in h._fields if name not in fixed], []):
         with suppress(Untraceable, Unsupported, UsageError):
             rule = update_rule(m.program, h, noisy, moving, names)
             if len(rule.rows) <= MAX_RULE_ROWS or not moving:
@@ -131,7 +133,7 @@ def _at(m: Method) -> tuple[dict[str, float], str]:
     sample = sample_hyper(m.hyper)._asdict()
     chosen = {k: v for k, v in SAMPLE.items() if k in sample}
     if COINS & set(check_kinds(m, m.hypers(**sample))):
-        chosen |= {k: COIN for k in sample if re.fullmatch(r"p(_\w+)?", k)}
+        chosen |= {k: COIN for k in sample if PROBABILITY.fullmatch(k)}
     return {**sample, **chosen}, "".join(f", {prose(k)} = {v:g}" for k, v in chosen.items())
 
 

@@ -12,7 +12,7 @@ import math
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from html import escape
 from importlib import resources
 from pathlib import Path
@@ -22,12 +22,15 @@ import sympy as sp
 from matplotlib.figure import Figure
 
 from verify_rates.checks.attacks.orders import at_its_strictest
+from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.checks.base.records import Json
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks.base.verdicts import shown as point
 from verify_rates.checks.by_runs.parabolas import shorter_runs
 from verify_rates.checks.by_runs.runs import measure_from, problem_of
-from verify_rates.checks.reports.notes import answer, headline, is_searched, log_of, needs_remark
+from verify_rates.checks.reports._paper_letters import in_paper_letters
+from verify_rates.checks.reports._tried import what_was_tried
+from verify_rates.checks.reports.notes import LOGS, answer, headline, is_searched, needs_remark
 from verify_rates.checks.reports.report import (
     HTML_COLOURS,
     SYMBOLS,
@@ -44,13 +47,14 @@ from verify_rates.checks.reports.store import versions
 from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.pages import mathml
+from verify_rates.pages._sampled import draws_workers, means_are_sampled, sampling
 from verify_rates.pages.evidence import assumptions, refuting
 from verify_rates.pages.methods import code_of, rule_of
 from verify_rates.pages.words import as_typed, formula_rows, in_own_letters, letters_as_typed, renamed_in, tex, typeset
 from verify_rates.plots.canvas import new_figure
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method, methods
-from verify_rates.solvers.traced.latex import Names
+from verify_rates.solvers.traced.latex import MEANINGS, Names, symbol
 from verify_rates.support.plain import no_formula
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, claims
 from verify_rates.theory.letters.symbols import parse
@@ -59,6 +63,11 @@ from verify_rates.theory.worst_case.instances.instance import Instance
 
 DRAWN_SEEDS, DRAWN_STEPS = 20, 200  # of a run in a picture, at most
 OPEN = 3  # a report of up to so many claims shows them unfolded
+AT_THE_DRAWN = "sample(v, p) is v at these workers and 0 at the others, and each(p, a, b) is a there and b elsewhere"
+BOUNDED = {  # what a claim assumes by using a letter
+    "zeta2_sup": "mean_i ‖∇f_i(x) - ∇f(x)‖² ≤ ζ² for every x",
+    "zeta2_star": "mean_i ‖∇f_i(x⋆)‖² ≤ ζ⋆² at the minimiser",
+}
 
 
 def write_html(report: Report, path: str | Path) -> Path:
@@ -100,11 +109,11 @@ def _title(report: Report) -> str:
 
 
 def _notes(report: Report) -> Iterator[str]:
-    """The verdicts that need action, in one sentence each."""
+    """A short report has a paragraph for each claim, and a long one a sentence for each verdict that needs action."""
     if report.interrupted:
         yield "The check was interrupted."
     for r in sorted(report.results, key=_rank):
-        is_answered = is_searched(r) and len(report) <= OPEN
+        is_answered = len(report) <= OPEN
         if is_answered or needs_remark(r):
             found = answer(r) if is_answered else f"{headline(r)}."
             yield f"{r.claim.id}: {verdict_words(r)}{surprise(r)}; {found}"
@@ -113,7 +122,7 @@ def _notes(report: Report) -> Iterator[str]:
 
 def _scope(report: Report) -> list[str]:
     """How far the verdicts reach, without the findings that stand in the claims' own sections."""
-    findings = set(map(log_of, report.results))
+    findings = {LOGS, *(f"{r.claim.id}: {headline(r)}." for r in report.results)}
     return [line for line in report.scope() if line not in findings]
 
 
@@ -145,12 +154,14 @@ def _table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 def _claim(r: Result, files: str, unfolded: bool) -> str:
     c = r.claim
+    own = partial(in_paper_letters, c)
     witness = refuting(r)
     facts = {
         "Source": source(r),
         "The source says": c.printed,
         "Finding": headline(r) if is_searched(r) else _finding(r),
-        "Question": r.question,
+        "Question": own(r.question),
+        "Tried": not unfolded and is_searched(r) and own(" ".join(what_was_tried(r, is_searched=True))),
         "For the source": amounts_to(r),
         "Premises that the witness meets": "; ".join(premises_met(r)),
         "Proof": r.proof,
@@ -163,11 +174,21 @@ def _claim(r: Result, files: str, unfolded: bool) -> str:
     if is_searched(r):
         parts.append(f"<details><summary>The log of the search</summary><p>{escape(_finding(r))}</p></details>")
     if r.attack:
-        fronts = [(f.arena, f.domain, f.points, f.undecided, f.ratio or None, point(f.at)) for f in r.attack.fronts]
-        parts += ["<h3>Attack</h3>", _table(("by", "domain", "points", "undecided", "largest ratio", "at"), fronts)]
+        fronts = [
+            (f.arena, own(f.domain), f.points, f.undecided, f.ratio or None, own(point(f.at))) for f in r.attack.fronts
+        ]
+        table = _table(("by", "domain", "points", "undecided", "largest ratio", "at"), fronts)
+        parts.append(f"<details><summary>The log of the attack</summary>{table}</details>")
     if r.checks:
         rows = [
-            (k.kind, k.where, k.lower, k.upper, k.bound, outcome(k).value if k.state is State.OK else k.status)
+            (
+                k.kind,
+                own(k.where),
+                k.lower,
+                k.upper,
+                k.bound,
+                outcome(k).value if k.state is State.OK else own(k.status),
+            )
             for k in r.checks
         ]
         table = _table(("by", "point", "at least", "at most", "bound", "result"), rows)
@@ -185,7 +206,7 @@ def _claim(r: Result, files: str, unfolded: bool) -> str:
 def _finding(r: Result) -> str:
     """The message, without what the table of the attack shows."""
     message = r.message.removesuffix(f"; {r.attack.sentence}") if r.attack else r.message
-    return message or r.verdict.sentence
+    return in_paper_letters(r.claim, message) or r.verdict.sentence
 
 
 def _theorem(claim: Claim) -> str:
@@ -203,11 +224,19 @@ def _theorem(claim: Claim) -> str:
         meanings.insert(0, mathml.inline(r"\bar x") + ": the workers' mean model")
     facts = {
         "Conditions": conditions,
-        "Assumptions": escape(in_own_letters(claim, assumptions(claim.setting))),
+        "Assumptions": escape(_assumptions(claim, has_formulas=bool(rows))),
         "Letters": "; ".join(meanings),
         "As typed": f"<code>{escape('; '.join(filter(None, [inequality, point(typed.lets)])))}</code>",
     }
     return f"<h3>Bound</h3>{mathml.aligned(rows) if rows else ''}{_definitions(facts)}"
+
+
+def _assumptions(claim: Claim, has_formulas: bool) -> str:
+    """Those of the setting, and those that the claim makes by using a letter."""
+    letters = letters_in_texts(claim) if has_formulas else set()
+    told = [assumptions(claim.setting), *(text for letter, text in BOUNDED.items() if letter in letters)]
+    sentence = in_own_letters(claim, "; ".join(told))
+    return f"{sentence}; {sampling(claim)}" if draws_workers(claim) else sentence
 
 
 def _conditions(claim: Claim) -> str:
@@ -226,19 +255,29 @@ def _algorithm(claim: Claim, unfolded: bool) -> str:
     if method is None:
         return ""
     names = Names(renamed=tuple(renamed_in(claim).items()))
+    sample = ""
+    if draws_workers(claim) and means_are_sampled(claim, method):
+        names = names._replace(drawn=symbol(in_paper_letters(claim, "sampled")))
+    elif draws_workers(claim):
+        sample = f"{sampling(claim)}; {AT_THE_DRAWN}"
     heading = f"<summary>The algorithm: <code>{escape(method.name)}</code></summary>"
-    return f"<details{' open' * unfolded}>{heading}{_rule_and_code(method, claim.setting.noise, names)}</details>"
+    return (
+        f"<details{' open' * unfolded}>{heading}{_rule_and_code(method, claim.setting.noise, names, sample)}</details>"
+    )
 
 
 @lru_cache(maxsize=256)  # many claims share a method
-def _rule_and_code(method: Method, noisy: bool, names: Names) -> str:
+def _rule_and_code(method: Method, noisy: bool, names: Names, sample: str) -> str:
+    """``sample`` says which workers take part, in place of the coins of the step function."""
     code = f"<pre class=wide>{escape(code_of(method))}</pre>"
     rule = rule_of(method, noisy, names)
     if rule is None:
         return code
     others = ", and 0 in the other fields" if len(method.start) < len(method.kinds) else ""
     start = f"the start is {' = '.join(method.start)} = x0{others}"
-    meanings = "; ".join([*map(mathml.sentence, rule.meanings), escape(start)])
+    replaced = (MEANINGS["sample"], MEANINGS["each"]) if sample else ()
+    kept = [mathml.sentence(meaning) for meaning in rule.meanings if meaning not in replaced]
+    meanings = "; ".join(filter(None, [*kept, escape(sample), escape(start)]))
     summary = "Its code, in our letters" if names.renamed else "Its code"
     return f"{mathml.aligned(rule.rows)}<p>Here {meanings}.</p><details><summary>{summary}</summary>{code}</details>"
 
@@ -247,29 +286,35 @@ def _counterexample(r: Result, check: Check, files: str) -> str:
     """The counterexample in words beside its picture, and the files with which a reader runs it again."""
     words = r.counterexample
     text = f"<p>{escape(words)}</p>" if words else _bars(check)
-    text += _family((check.witness or {}).get("family", {})) + _script(r) + _replay(r, files)
+    text += _family(r.claim, (check.witness or {}).get("family", {})) + _script(r) + _replay(r, files)
     return f"<h3>Counterexample</h3><div class=beside><div>{text}</div>{_picture(r.claim, check)}</div>"
 
 
-def _family(family: Json) -> str:
+def _family(claim: Claim, family: Json) -> str:
     """Why no constant works: how the ratio grows, and the term that the bound lacks."""
     sentences = []
     if "powers" in family:
-        moves = (rf"{tex(sp.Symbol(name))} \propto s^{{{power}}}" for name, power in family["powers"].items())
+        moves = (rf"{_tex(claim, name)} \propto s^{{{power}}}" for name, power in family["powers"].items())
         along = ", ".join(mathml.inline(move.removesuffix("^{1}")) for move in moves)
         growth = mathml.inline(f"s^{{{family['exponent']:.2g}}}")
         limit = mathml.inline(r"s \to \infty")
         sentences.append(f"No constant works: with {along} and {limit}, left side over bound grows like {growth}.")
     if family.get("missing"):
-        sentences.append(f"The bound lacks a term of about {_term(family['missing'])}.")
+        sentences.append(f"The bound lacks a term of about {_term(claim, family['missing'])}.")
     return f"<p>{' '.join(sentences)}</p>" if sentences else ""
 
 
-def _term(text: str) -> str:
+def _tex(claim: Claim, letter: str) -> str:
+    name = in_paper_letters(claim, letter)
+    return tex(sp.Symbol(name)) if name.isidentifier() else typeset(claim, name)
+
+
+def _term(claim: Claim, text: str) -> str:
+    own = in_paper_letters(claim, text)
     try:
-        return mathml.inline(tex(sp.N(parse(text), 2)))
+        return mathml.inline(tex(sp.N(parse(text), 2)) if own == text else typeset(claim, own))
     except UsageError:  # it has a parameter of the user's method
-        return f"<code>{escape(text)}</code>"
+        return f"<code>{escape(own)}</code>"
 
 
 def _link(text: str, file: str, media_type: str, content: str) -> str:
@@ -323,7 +368,7 @@ def _picture(claim: Claim, check: Check) -> str:
             caption = "The run that beats the bound."
         elif witness.get("kind") == "parabolas":
             figure = _by_length(claim, witness)
-            caption = "Both sides of the bound, for runs of N steps."
+            caption = "Both sides of the bound, for shorter runs too."
         else:
             return ""
     except (Unsupported, UsageError):
@@ -339,7 +384,8 @@ def _by_length(claim: Claim, witness: Json) -> Figure:
     steps = [check.parameters["steps"] for check in checks]
     left, bounds = [check.lower for check in checks], [check.bound or 0.0 for check in checks]
     figure = new_figure(4.5, 3)
-    axis = figure.add_subplot(xlabel="N", xscale="log", yscale="log" if min(*left, *bounds) > 0 else "linear")
+    label = no_formula(f"steps ({in_paper_letters(claim, 'N')})")
+    axis = figure.add_subplot(xlabel=label, xscale="log", yscale="log" if min(*left, *bounds) > 0 else "linear")
     axis.plot(steps, left, ".-", color=HTML_COLOURS[Verdict.REFUTED], label="left side")
     axis.plot(steps, bounds, ".--", color="black", label="bound")
     axis.legend()

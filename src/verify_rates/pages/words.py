@@ -11,9 +11,10 @@ from functools import cache
 
 import sympy as sp
 
+from verify_rates.checks.reports._paper_letters import own_letters, paper_names
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import CONTRACTION, Claim
-from verify_rates.theory.letters._own import ROUNDS, OwnLetters, Texts, renamings
+from verify_rates.theory.letters._own import ROUNDS, Texts, renamings
 from verify_rates.theory.letters.functions import NamedSequence
 from verify_rates.theory.letters.symbols import _as_typed, parse
 from verify_rates.theory.letters.table import LETTERS
@@ -152,6 +153,10 @@ _TEX = {
     **{"L_max": r"L_{\max}", "mu_min": r"\mu_{\min}", "T_comp": r"T_{\mathrm{comp}}", "T_tx": r"T_{\mathrm{tx}}"},
     **{"lat": r"\mathrm{lat}", "bw": r"\mathrm{bw}", "size": r"\mathrm{size}"},
 }
+_IN_SENTENCES = {  # how the assumptions write our letters
+    **{"L": "L", "mu": "μ", "delta": "δ", "omega": "ω"},
+    **{"sigma2": "σ²", "Delta2": "Δ²", "zeta2_sup": "ζ²", "zeta2_star": "ζ⋆²"},
+}
 _MEASURES = {
     "function_gap": r"f(\bar x_t)-f^\star",
     "grad_norm": r"\|\nabla f(\bar x_t)\|^2",
@@ -209,38 +214,38 @@ def formula_rows(claim: Claim) -> list[str]:
     return rows
 
 
-def _own_letters(claim: Claim) -> OwnLetters | None:
-    """None if the claim was typed in our letters, or has been changed since."""
-    own = claim.letters
-    return own if isinstance(own, OwnLetters) and own.ours == (claim.bound, claim.lets, claim.when) else None
-
-
 def as_typed(claim: Claim) -> Texts:
     """The claim's formulas in the letters of its paper."""
-    own = _own_letters(claim)
+    own = own_letters(claim)
     return Texts(claim.bound, claim.lets, claim.when) if own is None else own.typed
 
 
 def typeset(claim: Claim, text: str) -> str:
     """One of those formulas as TeX."""
-    own = _own_letters(claim)
+    own = own_letters(claim)
     return tex(_as_typed(text, () if own is None else {*own, *own.typed.lets}))
 
 
 def renamed_in(claim: Claim) -> dict[str, str]:
     """Our letters that have another name in those formulas."""
-    return renamings(_own_letters(claim) or {})
+    return renamings(own_letters(claim) or {})
 
 
 def in_own_letters(claim: Claim, text: str) -> str:
     """A sentence about the standard constants, in the letters of those formulas."""
-    renamed = {_GREEK.get(ours, ours): _GREEK.get(name, name) for ours, name in renamed_in(claim).items()}
-    return re.sub(r"\b[Lμδω]\b", lambda found: renamed.get(found[0], found[0]), text)
+    signs = {sign: ours for ours, sign in _IN_SENTENCES.items()}
+    names = paper_names(claim)
+
+    def renamed(found: re.Match[str]) -> str:
+        name = names.get(signs[found[0]])
+        return found[0] if name is None else prose(name).replace("\\", "")
+
+    return re.sub(rf"(?<!\w)({'|'.join(signs)})(?!\w)", renamed, text)
 
 
 def _steps_in(claim: Claim) -> str:
     """The paper's letter for the number of steps."""
-    own: dict[str, str] = _own_letters(claim) or {}
+    own: dict[str, str] = own_letters(claim) or {}
     names = [_named(name) for name, meaning in own.items() if meaning.strip() == "N"]
     rounds = [name for name, meaning in own.items() if meaning.replace(" ", "") == ROUNDS]
     if rounds and not names:
@@ -252,7 +257,7 @@ def _steps_in(claim: Claim) -> str:
 
 def letters_as_typed(claim: Claim) -> list[tuple[str, str]]:
     """The letters of those formulas with their meanings."""
-    own = _own_letters(claim)
+    own = own_letters(claim)
     if own is None:
         return letters_used([claim])
     rows = []

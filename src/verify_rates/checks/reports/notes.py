@@ -8,12 +8,15 @@ from collections.abc import Iterator, Sequence
 
 from verify_rates.checks.base.meanings import without_start
 from verify_rates.checks.base.verdicts import PART, PASSES, Verdict
+from verify_rates.checks.reports._paper_letters import in_paper_letters
+from verify_rates.checks.reports._tried import what_was_tried
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.standing import Standing, amounts_to, is_ours, standing
 from verify_rates.solvers.method import methods
 from verify_rates.theory.symbolic.vectors.hints import Hint
 
 MOST_EXPLAINED = 5  # a longer list of claims is left to the JSON report
+LOGS = f"{Hint.ALL_CLAIMS} the log of each search."
 
 
 def _ids(results: Sequence[Result]) -> str:
@@ -44,7 +47,11 @@ def on_answers(results: Sequence[Result]) -> Iterator[str]:
         yield f"Also {proved[0].proof}: {_ids(proved)}."
     for scope in dict.fromkeys(result.scope for result in results if result.scope):
         yield f"Certified {scope}: {_ids([result for result in results if result.scope == scope])}."
-    yield from (log_of(result) for result in results if is_searched(result))
+    searched = list(filter(is_searched, results))
+    if len(results) > MOST_EXPLAINED:  # a shorter report opens with these
+        yield from (f"{result.claim.id}: {headline(result)}." for result in searched if not needs_remark(result))
+    if searched:
+        yield LOGS
 
 
 def is_searched(result: Result) -> bool:
@@ -53,11 +60,15 @@ def is_searched(result: Result) -> bool:
 
 
 def log_of(result: Result) -> str:
-    return f"The search of {result.claim.id}: {result.message}."
+    return f"The search of {result.claim.id}: {in_paper_letters(result.claim, result.message)}."
 
 
 def headline(result: Result) -> str:
     """What decides a verdict, in one clause with its number."""
+    return in_paper_letters(result.claim, _headline(result))
+
+
+def _headline(result: Result) -> str:
     first = _first_clause(decisive(result))
     if result.verdict not in PASSES or not is_searched(result):
         return first
@@ -80,8 +91,13 @@ def _first_clause(text: str) -> str:
 
 
 def answer(result: Result) -> str:
-    """At most three parts: what decides the verdict, the counterexample, and the assumption that the claim may lack."""
-    return " ".join(filter(None, (f"{headline(result)}.", result.counterexample, result.question)))
+    """A paragraph for a review, in the paper's letters.
+
+    It has the reason of the verdict, the counterexample, what was and was not tried, and a question on the assumptions.
+    """
+    rest = " ".join([*what_was_tried(result, is_searched(result)), result.question]).strip()
+    parts = (f"{headline(result).rstrip('.')}.", result.counterexample, in_paper_letters(result.claim, rest))
+    return " ".join(filter(None, parts))
 
 
 def decisive(result: Result) -> str:
@@ -101,7 +117,7 @@ def decisive(result: Result) -> str:
 
 def finding(result: Result) -> str:
     """What decides a verdict, and then the counterexample."""
-    return ". ".join(filter(None, (decisive(result), result.counterexample)))
+    return ". ".join(filter(None, (in_paper_letters(result.claim, decisive(result)), result.counterexample)))
 
 
 def needs_remark(result: Result) -> bool:
@@ -137,8 +153,9 @@ def on_open_step_sizes(results: Sequence[Result]) -> Iterator[str]:
         method = methods().get(claim.method)
         if method and "gamma" in method.hyper._fields and not re.search(r"\bgamma\b", texts):
             yield (
-                f"No condition of {claim.id} limits gamma, so it was checked for every step size. "
-                "If the theorem says that there is one, give it, as in lets={'gamma': 'Min(1/L, 1/sqrt(N))'}."
+                f"No condition of {claim.id} limits {in_paper_letters(claim, 'gamma')}, "
+                "so it was checked for every step size. If the theorem says that there is one, give it, "
+                + in_paper_letters(claim, "as in lets={'gamma': 'Min(1/L, 1/sqrt(N))'}.")
             )
 
 
@@ -147,6 +164,8 @@ def on_attacks(results: Sequence[Result], most: int) -> Iterator[str]:
     attacks = {result.claim.id: result.attack for result in results if result.attack is not None}
     ranked = sorted(attacks, key=lambda claim_id: (not attacks[claim_id].beaten, -attacks[claim_id].ratio))
     most = max(most, sum(bool(attack.beaten) for attack in attacks.values()))
-    yield from (f"{claim_id}: {attacks[claim_id].sentence}" for claim_id in ranked[:most])
+    claims = {result.claim.id: result.claim for result in results}
+    for claim_id in ranked[:most]:
+        yield f"{claim_id}: {in_paper_letters(claims[claim_id], attacks[claim_id].sentence)}"
     if len(ranked) > most:
         yield f"{len(ranked) - most} more claims were attacked; {Hint.ALL_CLAIMS} all."

@@ -303,7 +303,7 @@ class Report:
         head = "".join(f"<th style='text-align:left'>{html.escape(name)}</th>" for name in COLUMNS)
         body = "".join(map(_html_row, self._rows()))
         logs = [notes.log_of(result) for result in self if notes.is_searched(result)]
-        sentences = "".join(f"<p>{html.escape(line)}</p>" for line in self._sentences() if line not in logs)
+        sentences = "".join(f"<p>{html.escape(line)}</p>" for line in self._sentences() if line != notes.LOGS)
         sentences += "".join(f"<details><summary>The search</summary>{html.escape(log)}</details>" for log in logs)
         return f"{answer}<table><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>{sentences}"
 

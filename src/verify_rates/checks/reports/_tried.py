@@ -1,0 +1,120 @@
+"""What a check has and has not tried, in sentences that can go into a review."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from verify_rates.checks.base.records import Json
+from verify_rates.checks.base.verdicts import Check, State, Verdict, kinds_in_words, shown
+from verify_rates.checks.reports.result import Result
+from verify_rates.support.later import later
+from verify_rates.theory.claims import COVERS
+
+with later():
+    from verify_rates.theory.quadratic.parabolas import Parabolas
+
+OF_THE_FUNCTIONS = ("problem", "mu")  # a reader sees them in the formulas of an instance
+
+
+def what_was_tried(result: Result, is_searched: bool) -> Iterator[str]:
+    """Sentences in our letters.  ``is_searched`` says that the check has chosen its own points."""
+    is_proved = is_searched and result.scope and result.verdict is Verdict.CERTIFIED
+    if result.verdict is Verdict.REFUTED:
+        if is_searched:
+            yield "The search ended at this counterexample, so it does not vouch for the rest of the bound."
+    elif result.proof:
+        yield f"It is also {result.proof}."
+    elif not is_proved:
+        yield from _of_a_search(result) if result.tested else _of_points(result)
+
+
+def _of_a_search(result: Result) -> Iterator[str]:
+    search = next(check for check in result.checks if check.tested)
+    tested: Json = search.tested or {}
+    yield from _closest_run(search)
+    functions = dict.fromkeys(instance.partition(", where")[0] for instance in tested["instances"])
+    ranges = [_range(name, ends) for name, ends in tested["ranges"].items()]
+    within = f", with {_listed(ranges)}" if ranges else ""
+    if functions:
+        yield f"Tried: {tested['runs']:,} runs in one dimension, on {_listed(functions, 'and on')}{within}."
+    if others := [check for check in result.checks if check.state is State.OK and check.bound is not None]:
+        yield f"Also checked: {kinds_in_words(others)}."
+    yield from _terms(result, tested["terms"])
+    left_out = [text for text in tested["not_tried"] if not text.startswith("functions other")]
+    yield f"Not tried: {_listed(['other functions', 'values outside these ranges', *left_out])}."
+    if result.verdict is Verdict.CONSISTENT and not result.scope:
+        yield "This is evidence, and no proof."
+
+
+def _closest_run(search: Check) -> Iterator[str]:
+    problem = search.parameters.get("problem")
+    if not isinstance(problem, dict) or problem.get("name") != "parabolas":
+        return
+    letters = {name: value for name, value in search.parameters.items() if name not in OF_THE_FUNCTIONS}
+    yield f"The closest run has {Parabolas.from_dict(problem).in_words()}; there {shown(letters)}."
+
+
+def _terms(result: Result, terms: Sequence[Json]) -> Iterator[str]:
+    """Which terms decided the bound in a run that came close to it."""
+
+    def text(term: Json) -> str:
+        return _without_constant(term["term"]) if "O(" in result.claim.bound else term["term"]
+
+    close = [term for term in terms if term["is_tested"]]
+    far = [text(term) for term in terms if not term["is_tested"]]
+    if close and not far and len(terms) > 1:
+        yield f"Runs came close to each of the bound's {len(terms)} terms."
+    elif close and far:
+        yield f"Runs came close to {_named('term', [text(term) for term in close])}."
+    if far:
+        yield f"No run came close to {_named('term', far)}, so a mistake there would go unnoticed."
+    for term in close:
+        if narrow := [_range(name, ends) for name, ends in term["untested_letters"].items() if ends]:
+            yield f"The term {text(term)} was tested only for {_listed(narrow)}."
+
+
+def _without_constant(term: str) -> str:
+    """A term as it stands inside of ``O(...)``.
+
+    >>> _without_constant("C*(F0/(gamma*N))"), _without_constant("C*(a + b)/(c + d)"), _without_constant("C*gamma")
+    ('F0/(gamma*N)', '(a + b)/(c + d)', 'gamma')
+    """
+    rest = term.removeprefix("C*")
+    depths = [rest.count("(", 0, end) - rest.count(")", 0, end) for end in range(1, len(rest))]
+    is_enclosed = rest.startswith("(") and all(depths)
+    return rest[1:-1] if is_enclosed else rest
+
+
+def _of_points(result: Result) -> Iterator[str]:
+    """For evidence at listed or chosen points, and for a result without the record of its search."""
+    evidence = [check for check in result.checks if check.state is State.OK]
+    if not evidence:
+        return
+    values: dict[str, list[float]] = {}
+    for point in result.claim.grid:
+        for name, value in point.items():
+            if isinstance(value, int | float) and not isinstance(value, bool):
+                values.setdefault(name, []).append(value)
+    ranges = [_range(name, (min(listed), max(listed))) for name, listed in values.items()]
+    attack = f", and an attack at {result.attack.points} further points" if result.attack else ""
+    yield f"Tried: {kinds_in_words(evidence)}{f', with {_listed(ranges)}' if ranges else ''}{attack}."
+    if result.scope:
+        yield f"It is proved {result.scope}."
+    elif result.claim.covers:
+        yield f"Nothing else was left to try: {COVERS[result.claim.covers]}."
+    else:
+        yield f"Not tried: other parameter values{', apart from N' if result.horizon else ''}."
+
+
+def _range(name: str, ends: Sequence[float]) -> str:
+    low, high = (f"{end:,.0f}" if end >= 1000 and end == int(end) else f"{end:.3g}" for end in ends)
+    return f"{name} = {low}" if low == high else f"{name} from {low} to {high}"
+
+
+def _named(noun: str, items: Sequence[str]) -> str:
+    return f"the {noun}{'s' * (len(items) > 1)} {_listed(items)}"
+
+
+def _listed(items: Iterable[str], last_joint: str = "and") -> str:
+    *others, last = items
+    return f"{', '.join(others)} {last_joint} {last}" if others else last
