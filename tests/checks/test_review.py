@@ -81,6 +81,11 @@ def test_a_result_without_the_record_of_its_search_has_a_paragraph():
     assert "C must be at least 0.5. Tried: search for a constant. Not tried: " in str(Report([earlier]))
 
 
+def test_the_paragraph_says_how_a_hidden_constant_of_a_condition_was_read():
+    result = replace(CONSISTENT, message=f"{LOG}; the conditions were read as gamma <= 0.01 * (1 / L)")
+    assert "0.5. The conditions were read as eta_c <= 0.01 * (1 / L). The closest" in str(Report([result]))
+
+
 def test_the_log_is_folded_away(tmp_path, monkeypatch):
     monkeypatch.setattr(pipeline, "check", lambda *_, **__: Report([CONSISTENT]))
     printed = CliRunner().invoke(main, ["check"]).output
@@ -106,7 +111,7 @@ def test_our_letters_stand_only_in_the_code_and_in_the_list_of_letters(tmp_path)
 def test_the_algorithm_and_the_assumptions_show_the_sampled_workers(tmp_path):
     before, _, algorithm = page_of(CONSISTENT, tmp_path).partition("The algorithm")
     assert "each step draws M of the N workers, uniformly, without replacement" in before
-    assert "≤ σ_g² for every x" in before
+    assert "≤ \N{GREEK SMALL LETTER SIGMA}_g² for every x" in before
     rule = algorithm.partition("Its code")[0]
     assert "<mi>M</mi>" in rule and "are the workers that step" in rule
     assert "<mi>N</mi>" not in rule and "each" not in rule
