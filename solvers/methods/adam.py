@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import Shared, divide, grad, mean, sqrt, times
@@ -15,10 +15,10 @@ class Hyper(NamedTuple):
     beta: float = 0.9  # memory of the mean
     theta: float = 0.999  # memory of the squares
     eps: float = 1e-8  # added to the root
-    corrected: int = 1  # 1: divided by 1 - beta^t and 1 - theta^t, for the start at zero
-    late: int = 0  # 1: the step uses the squares before their update
+    corrected: Annotated[int, range(2)] = 1  # 1: divided by 1 - beta^t and 1 - theta^t, for the start at zero
+    late: Annotated[int, range(2)] = 0  # 1: the step uses the squares before their update
     wd: float = 0.0  # weight decay
-    decoupled: int = 1  # 1: the decay is added to the step, as in AdamW; 0: to the gradient
+    decoupled: Annotated[int, range(2)] = 1  # 1: the decay is added to the step, as in AdamW; 0: to the gradient
 
 
 @method(state=State, hyper=Hyper, paper="rates", title="Adam")

@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, outside
@@ -20,7 +20,7 @@ class State(NamedTuple):
 class Hyper(NamedTuple):
     gamma: float  # step size
     beta: float  # momentum
-    nesterov: int = 0  # 1: the accumulated direction looks one step ahead
+    nesterov: Annotated[int, range(2)] = 0  # 1: the accumulated direction looks one step ahead
 
 
 def accumulated(s, w, h):

@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import (
@@ -34,8 +34,9 @@ class Hyper(NamedTuple):
     alpha: float = 0.7  # outer rate
     beta: float = 0.9  # outer momentum
     tau: int = 0  # rounds by which an average is late
-    compressed: int = 0  # 1: the progress is compressed; 2: with error feedback; 3: its mean is compressed too
-    adam: int = 1  # 1: AdamW inside; 0: SGD, which has worst cases
+    # 1: the progress is compressed; 2: with error feedback; 3: its mean is compressed too
+    compressed: Annotated[int, range(4)] = 0
+    adam: Annotated[int, range(2)] = 1  # 1: AdamW inside; 0: SGD, which has worst cases
     beta_1: float = 0.9  # AdamW's memory of the mean
     beta_2: float = 0.95  # AdamW's memory of the squares
     eps: float = 1e-8  # added to the root
@@ -91,7 +92,7 @@ class StreamingHyper(NamedTuple):
     parts: int = 2  # parts of the model, at most H of them
     tau: int = 1  # local steps while a part travels
     keep: float = 0.5  # weight of the worker's own part when the global one arrives
-    adam: int = 1  # 1: AdamW inside; 0: SGD, which has worst cases
+    adam: Annotated[int, range(2)] = 1  # 1: AdamW inside; 0: SGD, which has worst cases
     beta_1: float = 0.9  # AdamW's memory of the mean
     beta_2: float = 0.95  # AdamW's memory of the squares
     eps: float = 1e-8  # added to the root
@@ -140,7 +141,7 @@ class HierarchicalHyper(NamedTuple):
     beta: float = 0.9  # outer momentum
     K: int = 1  # steps between two averages within a group
     group: int = 2  # workers of a group
-    adam: int = 1  # 1: AdamW inside; 0: SGD, which has worst cases
+    adam: Annotated[int, range(2)] = 1  # 1: AdamW inside; 0: SGD, which has worst cases
     beta_1: float = 0.9  # AdamW's memory of the mean
     beta_2: float = 0.95  # AdamW's memory of the squares
     eps: float = 1e-8  # added to the root

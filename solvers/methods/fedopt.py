@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, divide, grad, mean, sign, spread, sqrt, times
@@ -19,7 +19,8 @@ class Hyper(NamedTuple):
     theta: float = 0.99  # memory of v
     eps: float = 1e-3  # added to the root; the paper's tau
     v0: float = 1.0  # v starts at v0*eps^2; the paper asks for v0 >= 1
-    corrected: int = 0  # 0: as published; 1: with Adam's bias correction for round r; 2: with that for round r + 1
+    # 0: as published; 1: with Adam's bias correction for round r; 2: with that for round r + 1
+    corrected: Annotated[int, range(3)] = 0
 
 
 def server_step(w, h, t, y, m, v):

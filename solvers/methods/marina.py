@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import Shared, chance, compress, grad, mean
@@ -12,7 +12,8 @@ class State(NamedTuple):
 class Hyper(NamedTuple):
     gamma: float  # step size
     p: float = 0.5  # probability that whole gradients are sent
-    warm: int = 0  # 1: the estimate starts at the whole gradient at x0, as in the paper; 0: at zero
+    # 1: the estimate starts at the whole gradient at x0, as in the paper; 0: at zero
+    warm: Annotated[int, range(2)] = 0
 
 
 @method(state=State, hyper=Hyper, paper="gorbunov_2021", title="MARINA", compressor="randk(scaled=true)")

@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, newton_schulz, spread
@@ -19,7 +19,7 @@ class Hyper(NamedTuple):
     beta: float = 0.9  # outer momentum
     beta_1: float = 0.9  # inner momentum
     rows: int = 8  # the model is one matrix with at most this many rows
-    compressed: int = 0  # 1: the progress is compressed, with error feedback
+    compressed: Annotated[int, range(2)] = 0  # 1: the progress is compressed, with error feedback
     theta: float = 0.9  # memory of the error
 
 

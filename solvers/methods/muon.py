@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import Shared, grad, mean, newton_schulz
@@ -12,8 +12,8 @@ class State(NamedTuple):
 class Hyper(NamedTuple):
     gamma: float  # step size
     beta: float = 0.95  # memory of the mean
-    nesterov: int = 1  # 1: look ahead, orthogonalise (1 - beta) g + beta m
-    corrected: int = 0  # 1: the look ahead has the bias correction of NAdam, as in Optax
+    nesterov: Annotated[int, range(2)] = 1  # 1: look ahead, orthogonalise (1 - beta) g + beta m
+    corrected: Annotated[int, range(2)] = 0  # 1: the look ahead has the bias correction of NAdam, as in Optax
     wd: float = 0.0  # decoupled weight decay
     rows: int = 8  # the model is one matrix with at most this many rows
 

@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, grad, mean, sample, spread
@@ -16,7 +16,7 @@ class Hyper(NamedTuple):
     H: int = 1  # local steps of a round
     p: float = 0.5  # probability that a worker takes part in a round
     alpha: float = 1.0  # server step size
-    warm: int = 0  # 1: all control variates start at the mean of H gradients at x0; 0: at zero
+    warm: Annotated[int, range(2)] = 0  # 1: all control variates start at the mean of H gradients at x0; 0: at zero
 
 
 @method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="karimireddy_2020")

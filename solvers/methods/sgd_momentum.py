@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import Shared, grad, mean
@@ -12,7 +12,7 @@ class State(NamedTuple):
 class Hyper(NamedTuple):
     gamma: float  # step size
     beta: float = 0.9  # decay of the momentum
-    nesterov: int = 0  # 1: look ahead, step along g + beta u
+    nesterov: Annotated[int, range(2)] = 0  # 1: look ahead, step along g + beta u
 
 
 @method(state=State, hyper=Hyper, paper="rates", title="SGD with momentum")

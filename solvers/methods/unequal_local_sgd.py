@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, mean, spread, uneven_grad
@@ -13,7 +13,7 @@ class Hyper(NamedTuple):
     H: int = 2  # local steps of a round
     slow: int = 1  # number of slow workers; they come first
     K: int = 1  # local steps of a slow worker, at most H
-    scaled: int = 1  # 1: slow workers take steps that are H/K times as long
+    scaled: Annotated[int, range(2)] = 1  # 1: slow workers take steps that are H/K times as long
 
 
 @method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="slow_links")

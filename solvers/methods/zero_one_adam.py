@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, divide, grad, mean, spread, sqrt, times
@@ -23,10 +23,11 @@ class Hyper(NamedTuple):
     beta: float  # memory of the momentum
     theta: float = 0.999  # memory of the squares
     eps: float = 1e-1  # added to the root; the squares start at 0, so it plays the part of the paper's v_min
-    sync: int = 1  # 1 at the steps of T_u; see papers.zero_one_adam.schedule
-    refresh: int = 1  # 1 at the steps of T_v
+    sync: Annotated[int, range(2)] = 1  # 1 at the steps of T_u; see papers.zero_one_adam.schedule
+    refresh: Annotated[int, range(2)] = 1  # 1 at the steps of T_v
     window: float = 1.0  # at a synchronisation: sum of the step sizes since the last one, over gamma
-    new: int = 1  # x and u move with the momentum after its update (released code); 0: before it, as printed
+    # x and u move with the momentum after its update (released code); 0: before it, as printed
+    new: Annotated[int, range(2)] = 1
 
 
 @method(

@@ -159,6 +159,8 @@ def natural_range(claim: Claim, name: str) -> Range:
         return NATURAL.get(name, FREE)
     points = (hyper._field_defaults, *claim.grid, *claim.runs)
     largest = max((point[name] for point in points if _is_usual(point.get(name))), default=1)
+    if largest and (switch := get_method(claim.method)._switches.get(name)):
+        return Range(switch[0], switch[-1], whole=True)
     if get_type_hints(hyper)[name] in (int, bool):
         return COUNT if largest else Range(0, 1, whole=True)
     return NATURAL["beta"] if largest < 1 else Range(largest / 10, largest * 10)
