@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import resource
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -13,17 +12,26 @@ from verify_rates.errors import UsageError
 _UNKNOWN_MEMORY = 2**40  # bytes, where the system does not say
 _ALWAYS_FITS = 2**26  # bytes; the system is not asked about so little
 
+if sys.platform == "win32":
 
-def memory() -> int:
-    """The bytes that this process may use: the least of the machine's memory, its container's, and ``ulimit -v``."""
-    limits = [_UNKNOWN_MEMORY]
-    if sys.platform != "win32":
-        limits.append(resource.getrlimit(resource.RLIMIT_AS)[0])
+    def _limits_of_system() -> list[int]:
+        return []
+
+else:
+    import resource
+
+    def _limits_of_system() -> list[int]:
+        limits = [resource.getrlimit(resource.RLIMIT_AS)[0]]
         with suppress(OSError, ValueError):
             limits.append(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"))
         with suppress(OSError, ValueError):
             limits.append(int(Path("/sys/fs/cgroup/memory.max").read_text()))
-    return min(limit for limit in limits if limit > 0)
+        return limits
+
+
+def memory() -> int:
+    """The bytes that this process may use: the least of the machine's memory, its container's, and ``ulimit -v``."""
+    return min(limit for limit in [_UNKNOWN_MEMORY, *_limits_of_system()] if limit > 0)
 
 
 def require_memory(needed: float, job: str, instead: str) -> None:
