@@ -27,6 +27,16 @@ def test_the_regimes_of_delayed_error_feedback():
     assert seconds.costs == pytest.approx({"T_comp": 0.01, "T_lat": 0.1, "T_bw": 0.04 * 3 * (32 + 24) / 32})
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["strong", "nonconvex"])
+@pytest.mark.parametrize("name", ["ef_sgd", "ef21", "diana", "dd_ef_sgd", "local_sgd"])
+def test_the_border_of_one_cost_does_not_depend_on_the_other(name, kind):
+    borders = InSeconds(law_for(name, kind, seconds=0), Network(**LINK)).borders
+    assert "T_bw" not in borders["latency"] and "T_lat" not in borders["bandwidth"]
+    if name == "ef_sgd":  # a step takes T_comp + T_lat + delta T_bw
+        assert borders["latency"] == "T_lat/T_comp >= 1"
+
+
 def test_a_synchronous_method_is_bound_by_its_largest_cost_and_names_its_numbers():
     seconds = InSeconds(law_for("gd", "nonconvex"), Network(**LINK), CONSTANTS, 0.1)
     assert seconds.borders == {"latency": "T_lat/T_comp >= 1", "bandwidth": "T_bw/T_comp >= 1"}

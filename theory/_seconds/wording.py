@@ -75,14 +75,17 @@ class Wording:
         return [term / COMPUTE for term in self._regimes.get("compute", [])]
 
     def borders(self, latex: bool = False) -> dict[str, str]:
-        """For the latency and the bandwidth: the cost from which on its terms exceed those of the computation."""
+        """For the latency and the bandwidth: the cost from which on its terms exceed those of the computation.
+
+        A term with both counts for neither, since the other cost alone can make it large.
+        """
         if not self._of_compute:
             return {}
         steps = factor("N") if len(self._of_compute) > 1 else self._of_compute[0]
         known = [term / steps for term in self._of_compute] + [self._shortened(one) for one in self.order.known]
         borders = {}
-        for name, terms in self._regimes.items():
-            if name != "compute":
+        for name, other in (("latency", "bandwidth"), ("bandwidth", "latency")):
+            if terms := [term for term in self._regimes.get(name, []) if not term.power(COSTS[other])]:
                 small = [term / (steps * COMPUTE) for term in terms]
                 _, least = bounds_on(COSTS[name], needed(small, known))
                 if [term / factor(COSTS[name]) for term in terms] == self._of_compute:  # both costs count alike
