@@ -22,7 +22,10 @@ with later():
     from verify_rates.solvers.traced.clock import clock_of
 
 SAMPLING_WORDS = frozenset({"sample", "each"})
-OTHER_AVERAGES = frozenset({"mean_sent", "gathered", "group_mean", "low_rank_mean"})  # they read all workers
+# These read all workers.
+OTHER_AVERAGES = frozenset(
+    {"mean_sent", "gathered", "group_mean", "low_rank_mean", "total", "tree_mean", "factor_mean"}
+)
 LINEAR = ("add", "sub", "mul", "truediv", "neg")
 PROBABILITY_RTOL = 1e-12  # a double that is this near to m/n stands for it
 

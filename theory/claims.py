@@ -367,6 +367,28 @@ def _with_problem(run: str | Point) -> Point:
 
 
 @dataclass(frozen=True)
+class Optimiser:
+    """A paper's optimiser as the paper runs it.  The step size is left open, since it depends on the problem.
+
+    Attributes
+    ----------
+    method, hyper, compressor, topology, workers : as for ``simulate``; "" and None stand for none or any.
+    problem : the kind of problem that it needs, if it has a task of its own.
+    chosen : the hyper-parameters and other attributes whose values are ours, since we do not know the paper's.
+    differs : one sentence on how the method differs from the paper's, as far as we know.
+    """
+
+    method: str
+    hyper: Mapping[str, float] = field(default_factory=dict, hash=False)
+    compressor: str = ""
+    topology: str = ""
+    workers: int | None = None
+    problem: str = ""
+    chosen: tuple[str, ...] = ()
+    differs: str = ""
+
+
+@dataclass(frozen=True)
 class Paper:
     """The paper of a file of claims.  The file defines it as ``PAPER``, and the file's name is its short name.
 
@@ -378,6 +400,7 @@ class Paper:
     kind : what it is about, such as "convergence, cost model".
     reason : why there is nothing to verify in it; "" where there are claims.
     distributed : False for a paper without a distributed optimisation method; the index lists these as a group.
+    optimiser : None for a paper without one.
     """
 
     title: str
@@ -386,6 +409,7 @@ class Paper:
     kind: str = ""
     reason: str = ""
     distributed: bool = True
+    optimiser: Optimiser | None = None
 
     def __post_init__(self) -> None:
         if not self.title or not self.kind:

@@ -192,6 +192,31 @@ def natural(v: np.ndarray, gen: np.random.Generator) -> np.ndarray:
     return out
 
 
+_LOG_RANGE = 254 * math.log(2)  # of the logarithms of float32's normal numbers
+
+
+def _logarithmic_share(d: int, step: float) -> float:
+    """An entry changes by a factor of at most ``exp(step/2)``."""
+    if not 0 < step < math.log(4):
+        raise UsageError(f"logarithmic takes a step above 0 and below log(4), not {step}.")
+    return 1 - math.expm1(step / 2) ** 2
+
+
+def _logarithmic_bits(d: int, step: float) -> float:
+    """A sign, and one of the levels or 0."""
+    return float(d * (1 + math.ceil(math.log2(_LOG_RANGE / step + 2))))
+
+
+@compressor(delta=_logarithmic_share, bits=_logarithmic_bits)
+def logarithmic(v: np.ndarray, gen: np.random.Generator, step: float = 0.2) -> np.ndarray:
+    """The logarithm of every entry's magnitude is rounded to the nearest multiple of ``step``."""
+    out = v.copy()
+    for j in range(v.size):
+        if 0 < abs(v[j]) < math.inf:
+            out[j] = math.copysign(np.exp(step * np.rint(math.log(abs(v[j])) / step)), v[j])
+    return out
+
+
 _BLOCK = 32  # numbers that share a scale
 _SCALE_BITS, _SCALE_STEPS = 16, 256  # it is a bfloat16, which has 8 significant bits
 

@@ -168,7 +168,7 @@ def _require_parts(
 ) -> None:
     for word in set(words) & set(OF_WORST_CASES):
         raise Unsupported(f"the run of {word!r}: this word works only in worst cases; leave it out of the step")
-    if "compress" in words or "masked" in words:
+    if not {"compress", "masked", "tree_mean"}.isdisjoint(words):
         if compressor is None:
             raise UsageError(f"{method.name} compresses; give a compressor, for example compressor='topk(k=10)'.")
         compressor.constants(problem.d)  # refuses parameters that do not fit the dimension

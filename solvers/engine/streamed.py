@@ -35,7 +35,7 @@ MIN_TOTAL_ENTRIES = 2**22  # of all workers' vectors
 
 _WORDS_WITHOUT_OTHER_WORKERS = (
     *("sign", "clip", "rescale", "sqrt", "log", "times", "divide", "outside"),
-    *("coordinate_mean", "dct", "idct", "part", "newton_schulz", "orthogonalise"),
+    *("coordinate_mean", "dct", "idct", "part", "newton_schulz", "orthogonalise", "cut_rank"),
 )
 
 # It gets the state and the world of a tape, and returns targets and the results to write into them.
@@ -196,6 +196,18 @@ class Recorder(World):
     def mean_sent(self, v: Value) -> Value:
         senders = self.tape.total(self.tape.apply(np.not_equal, self._of_kind(v, per_worker=True), 0))
         return self.tape.total(v) / self.tape.apply(np.maximum, senders, 1)
+
+    def total(self, v: Value) -> Value:
+        return self.tape.total(self._of_kind(v, per_worker=True))
+
+    def tree_mean(self, v: Value) -> Value:
+        return self.tape.at_once(self.w.tree_mean, self._of_kind(v, per_worker=True), per_worker=False, draws=True)
+
+    def factor_step(self, g: Value, v: Value, rows: int, group: int) -> Value:
+        return self.tape.at_once(self.w.factor_step, g, v, rows, group, per_worker=True)
+
+    def factor_mean(self, x: Value, v: Value, rows: int, group: int) -> Value:
+        return self.tape.at_once(self.w.factor_mean, x, v, rows, group, per_worker=False)
 
     def spread(self, v: Value) -> Value:
         return self.tape.apply(lambda _, v: v, WORKER, self._of_kind(v, per_worker=False))

@@ -129,7 +129,14 @@ class Tape:
 
     def mix(self, matrix: ndarray, v: Value) -> Value:
         """``matrix @ v``, which needs the rows of all workers at once."""
-        return self._add(lambda rows: matrix @ rows, (v,), in_pass=False, per_worker=True)
+        return self.at_once(lambda rows: matrix @ rows, v, per_worker=True)
+
+    def at_once(self, function: Function, *args: object, per_worker: bool, draws: bool = False) -> Value:
+        """Call the function once, on the rows of all workers.  It may draw from the server's generator."""
+        result = self._add(function, args, in_pass=False, per_worker=per_worker)
+        if draws:
+            result.phase = self.drawn[False] = max(result.phase, self.drawn.get(False, 0))
+        return result
 
     def _add(self, function: Function | None, args: tuple[object, ...], in_pass: bool, per_worker: bool) -> Value:
         constants = [cast(ndarray, arg) for arg in args if not isinstance(arg, Value)]

@@ -18,7 +18,7 @@ class Hyper(NamedTuple):
     gamma: float  # step size
 
 
-@method(state=State, hyper=Hyper, paper="resource_allocation")
+@method(state=State, hyper=Hyper, paper="resource_allocation", compressor="logarithmic")
 def resource_agent(s, w, h, t):
     """Resource allocation, agent form: minimise sum f_i(x_i) at a constant sum;
     x_i moves by -gamma sum_j W_ij (C(f_i') - C(f_j')).

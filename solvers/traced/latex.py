@@ -45,6 +45,7 @@ ENCLOSED = {
     "floordiv": r"\bigl\lfloor \tfrac{{{0}}}{{{1}}} \bigr\rfloor",
     "optimum": r"x^\star",
     "gathered": "({0})",
+    "seldom": "({0})",
 }
 MEANINGS = {
     "compress": r"$\mathcal C$ is the compressor",
@@ -58,6 +59,13 @@ MEANINGS = {
     "delay": r"$\operatorname{oldest}$ reads a queue of $\tau$ items, and $\operatorname{push}$ replaces that item "
     r"by a newest one (for $\tau = 0$ the new item is read at once)",
     "times": r"$\odot$ is the product of entries",
+    "tree_mean": r"$\mathrm{tree\_mean}$ adds the workers' messages in pairs, compresses every sum again, "
+    "and divides the last one by $n$",
+    "cut_rank": r"$\mathrm{cut\_rank}(v, r, c)$ drops the singular values up to $c$ times the largest, "
+    "of $v$ as a matrix of at most $r$ rows",
+    "factor_step": r"$\mathrm{factor\_step}(g, v, r, m)$ is $g B^\top B$ in the first half of the groups of $m$ "
+    r"workers and $A A^\top g$ in the others, where $A$ and $B$ are the balanced factors of $v$",
+    "factor_mean": r"$\mathrm{factor\_mean}$ is the workers' mean of $A$ times their mean of $B$",
     "divide": "a quotient of vectors is that of their entries",
 }
 
@@ -368,6 +376,8 @@ class _Path:
                 size, workers = f"{{{self.names.drawn}}}", rf"{{i \in {DRAWN}}}"
             summand = self.of(args[0], Binding.PRODUCT)
             return Term(rf"\tfrac1{size} \textstyle\sum_{workers} {summand}", Binding.PRODUCT)
+        if op == "total":
+            return Term(rf"\textstyle\sum_i {self.of(args[0], Binding.PRODUCT)}", Binding.PRODUCT)
         if op in ("gossip", "push"):
             return self._mixed(args[0], "W" if op == "gossip" else "C")
         if op in ("prox", "prox_of"):

@@ -45,11 +45,14 @@ from verify_rates.solvers.words import clip as clip
 from verify_rates.solvers.words import compress as compress
 from verify_rates.solvers.words import consensus as consensus
 from verify_rates.solvers.words import coordinate_mean as coordinate_mean
+from verify_rates.solvers.words import cut_rank as cut_rank
 from verify_rates.solvers.words import dct as dct
 from verify_rates.solvers.words import delay as delay
 from verify_rates.solvers.words import divide as divide
 from verify_rates.solvers.words import each as each
 from verify_rates.solvers.words import epsilon_subgradient as epsilon_subgradient
+from verify_rates.solvers.words import factor_mean as factor_mean
+from verify_rates.solvers.words import factor_step as factor_step
 from verify_rates.solvers.words import flip as flip
 from verify_rates.solvers.words import free as free
 from verify_rates.solvers.words import full_grad as full_grad
@@ -80,11 +83,14 @@ from verify_rates.solvers.words import require as require
 from verify_rates.solvers.words import require_in as require_in
 from verify_rates.solvers.words import rescale as rescale
 from verify_rates.solvers.words import sample as sample
+from verify_rates.solvers.words import seldom as seldom
 from verify_rates.solvers.words import sign as sign
 from verify_rates.solvers.words import spread as spread
 from verify_rates.solvers.words import sqnorm as sqnorm
 from verify_rates.solvers.words import sqrt as sqrt
 from verify_rates.solvers.words import times as times
+from verify_rates.solvers.words import total as total
+from verify_rates.solvers.words import tree_mean as tree_mean
 from verify_rates.solvers.words import uneven_grad as uneven_grad
 from verify_rates.sweeps import sweep as sweep
 from verify_rates.theory.choose.options import Decision
@@ -164,6 +170,7 @@ __all__ = [
     "consensus",
     "contraction",
     "coordinate_mean",
+    "cut_rank",
     "dct",
     "decide",
     "delay",
@@ -173,6 +180,8 @@ __all__ = [
     "ef21_groups",
     "epsilon_subgradient",
     "expected_time",
+    "factor_mean",
+    "factor_step",
     "figures",
     "fit",
     "flip",
@@ -232,6 +241,7 @@ __all__ = [
     "rule_latex",
     "run_along",
     "sample",
+    "seldom",
     "show",
     "sign",
     "simulate",
@@ -245,7 +255,9 @@ __all__ = [
     "timeline",
     "times",
     "topology",
+    "total",
     "traffic",
+    "tree_mean",
     "tune",
     "uneven_grad",
     "with_clients",

@@ -105,6 +105,9 @@ GENTLE = {
     **dict.fromkeys(("diloco", "streaming_diloco", "one_bit_adam"), {"gamma": 0.01, "eps": 1.0}),  # noqa: RUF024
     "hierarchical_diloco": {"gamma": 0.01, "eps": 1.0, "group": 4},  # all workers, so that their order does not matter
     "unequal_local_sgd": {"slow": 4},  # likewise
+    "loscar_unequal": {"slow": 4},
+    "decoupled_diloco": {"gamma": 0.01, "eps": 1.0},
+    "aet_sgd": {"growth": 1, "warmup": 12, "decay": 0.1},
     "muloco": {"gamma": 0.001},
     "muon": {"gamma": 0.001},
     "acco_adam": {"gamma": 0.001},  # with longer steps, Adam magnifies roundings near the minimiser
@@ -138,6 +141,10 @@ FEWER = {
         ("diloco", "streaming_diloco", "hierarchical_diloco", "muloco", "one_bit_adam", "powersgd", "ef21_momentum"), 30
     ),
     "muon": 30,
+    "decoupled_diloco": 30,
+    "ab_training": 30,
+    "aet_sgd": 60,
+    "het": 30,
     "choco_sgd": 60,
     "outer_nesterov": 60,
     "feddyn": 20,
@@ -490,7 +497,8 @@ def test_the_order_of_the_workers_does_not_matter(engine, monkeypatch):
     ring = get_topology("ring", 4)
     turned = SimpleNamespace(name="turned", n=4, W=ring.W[np.ix_(order, order)])
     runs = {"compressor": "randk(k=2)", "steps": 200, "engine": engine}
-    first = [simulate(m, base, hyper_of(m), topology=ring, **runs) for m in shipped().values()]
+    alike = {name: m for name, m in shipped().items() if name not in ("ab_training", "gtopk")}  # groups, and a tree
+    first = [simulate(m, base, hyper_of(m), topology=ring, **runs) for m in alike.values()]
 
     def draws(n, seed, trial, original=plan.generators):
         workers, shared = original(n, seed, trial)
@@ -498,14 +506,14 @@ def test_the_order_of_the_workers_does_not_matter(engine, monkeypatch):
 
     unturned = simulate("ef_sgd", Permuted(base, order), {"gamma": 0.05}, **runs)  # other draws: another answer
     monkeypatch.setattr(arrays, "generators", draws)
-    second = [simulate(m, Permuted(base, order), hyper_of(m), topology=turned, **runs) for m in shipped().values()]
+    second = [simulate(m, Permuted(base, order), hyper_of(m), topology=turned, **runs) for m in alike.values()]
     for a, b in zip(first, second, strict=True):
         kinds = get_method(a.settings["method"]).kinds
         for name, v in a.final.items():
             shape = kinds[name].shape(4, 5, 2)
             same = np.take(v, order, axis=1 + shape.index(4)) if 4 in shape else v
             assert np.max(np.abs(same - b.final[name])) <= AGREE * np.max(np.abs(v)), (a.settings["method"], name)
-    assert difference(unturned, first[list(shipped()).index("ef_sgd")]) > AGREE
+    assert difference(unturned, first[list(alike).index("ef_sgd")]) > AGREE
 
 
 def plain_dd_ef_sgd(problem, gamma, tau, steps, k):

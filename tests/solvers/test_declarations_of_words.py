@@ -77,6 +77,10 @@ CALLS = {
     "inner": lambda w, v, u: w.inner(v, u),
     "gap": lambda w, v, u: w.gap(v[0]),
     "group_mean": lambda w, v, u: w.group_mean(v, 2),
+    "seldom": lambda w, v, u: w.seldom(v, 1),
+    "cut_rank": lambda w, v, u: w.cut_rank(v[0], 2, 0.9),
+    "factor_step": lambda w, v, u: w.factor_step(v, u[0], 2, 2),
+    "factor_mean": lambda w, v, u: w.factor_mean(v, u[0], 2, 2),
     "part": lambda w, v, u: w.part(v, 0, 2),
     "chance": lambda w, v, u: v if w.chance(0.5) else u,
     "each": lambda w, v, u: w.each(0.5, v, u),
@@ -170,6 +174,7 @@ MESSAGES = {
     "compress": vr.compress,
     "masked": vr.masked,
     "part": lambda w, v: vr.part(w, v, 0, 4),
+    "seldom": lambda w, v: vr.seldom(w, v, 4),
     "sign": vr.sign,
     "Binary": Binary(),
 }

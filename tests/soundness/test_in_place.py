@@ -19,6 +19,7 @@ WORDS = {
     "part": lambda w, v: vr.part(w, v, 0, 1),
     "each": lambda w, v: vr.each(w, 1.0, v, v),
     "group_mean": lambda w, v: vr.group_mean(w, v, 1),
+    "seldom": lambda w, v: vr.seldom(w, v, 1),
 }
 NEEDS = {"compress": {"compressor": "identity"}, "masked": {"compressor": "identity"}, "gossip": {"topology": "ring"}}
 

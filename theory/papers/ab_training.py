@@ -1,8 +1,6 @@
 """AB-Training (arXiv 2405.01067); the statements are our own.  dA and dB are the groups' mean changes from A0 and B0.
 
 The checks cover the two factors of a weight matrix, their synchronisation, the rank cut and the traffic.
-
-The method works on matrices, so it has no step function.
 """
 
 from __future__ import annotations
@@ -14,7 +12,7 @@ from typing import Any
 
 from verify_rates.errors import nearest
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -30,6 +28,14 @@ PAPER = Paper(
     "arXiv 2405.01067",
     rows=("000-8",),
     kind="cost model (empirical)",
+    optimiser=Optimiser(
+        "ab_training",
+        {"H": 1500, "full": 300, "cutoff": 0.15, "group": 4, "warmup": 300},
+        workers=8,
+        chosen=("warmup", "workers"),
+        differs="The paper trains many matrices by AdamW and lets the step size rebound after each synchronisation, "
+        "and ours trains one by SGD.",
+    ),
 )
 SYNCHRONISATIONS = (
     ("full", "A0*B0 + (dA*B0 + A0*dB)/2"),

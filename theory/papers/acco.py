@@ -10,7 +10,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import pair_distance
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
 
@@ -32,6 +32,11 @@ PAPER = Paper(
     "arXiv 2406.02613",
     rows=("000-3",),
     kind="convergence, cost model",
+    optimiser=Optimiser(
+        "acco_adam",
+        {"beta": 0.9, "theta": 0.95},
+        differs="Ours has no weight decay, and both halves of a batch always have the same size.",
+    ),
 )
 COMPARED = {"methods": ("acco", "gd"), "claim": "acco.3", "latency": "1ms:1s:4"}
 NOISY = {"problem": {"name": "quadratic", "n": 4, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 1.0, "sigma2": 0.5}}

@@ -2,7 +2,7 @@
 
 The checks cover the fixed point, the energy of trees and rings, and the budget rule.
 
-In a step function all workers take the same number of steps.  So this file simulates the loop itself, in fractions.
+The step function has two numbers of steps.  The checks allow any, and run the loop in fractions.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, claim, product, tuples
+from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product, tuples
 
 with later():
     import networkx as nx
@@ -27,6 +27,13 @@ PAPER = Paper(
     "arXiv 2403.20075",
     rows=("002-17",),
     kind="schedule, cost model (convergence bound missing)",
+    optimiser=Optimiser(
+        "unequal_local_sgd",
+        {"H": 4, "slow": 2, "K": 2, "scaled": 0},
+        chosen=("H", "slow", "K"),
+        differs="The paper derives every device's number of steps from its budgets by a formula that we lack, and "
+        "ours has two fixed numbers.",
+    ),
 )
 
 SHARE = "1 - (1 - a)**tau"  # adaptive_dfl.1: A_i, a = eta*h

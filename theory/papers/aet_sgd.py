@@ -2,8 +2,7 @@
 
 The checks cover the number of rounds, the messages, and the time of a round under the lag rule.
 
-Nodes wait for one another in each round and apply messages as they arrive.
-This needs a simulator instead of a step function.
+They play the events of nodes that wait for one another in each round.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from fractions import Fraction
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Paper, claim, product
+from verify_rates.theory.claims import Optimiser, Paper, claim, product
 
 with later():
     import networkx as nx
@@ -30,6 +29,13 @@ PAPER = Paper(
     "arXiv 2112.13935",
     rows=("002-10",),
     kind="schedule (no theorem known)",
+    optimiser=Optimiser(
+        "aet_sgd",
+        {"growth": 10, "warmup": 12250, "H": 490, "decay": 0.01},
+        topology="ring",
+        workers=5,
+        differs="Our nodes are equally fast, and the released run ends with our warm-up of 49 rounds.",
+    ),
 )
 
 # c is the growth of the rounds, and a = s_r*T_comp.  lat is the delay of a message, and tau is the allowed lag d_round.

@@ -2,8 +2,8 @@
 
 K machines divide the columns of a generalised linear model.  Each takes local coordinate steps on the dual.
 
-Every machine has its own columns, and all share ``v = A a``.
-A step function needs vectors of one length, so this file simulates CoCoA itself.  As in the paper, f is (1/tau)-smooth.
+Every machine has its own columns, and all share ``v = A a``.  The theorems also cover the lasso and the hinge loss,
+so the checks work on these columns.  As in the paper, f is (1/tau)-smooth.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -31,6 +31,14 @@ PAPER = Paper(
     "arXiv 1611.02189",
     rows=("000-7",),
     kind="convergence",
+    optimiser=Optimiser(
+        "cocoa",
+        {"H": 10, "nu": 1},
+        problem="logistic(lam=0.01)",
+        chosen=("H", "problem"),
+        differs="The released local solver changes one dual variable at a time, while ours moves all at once and "
+        "needs smooth losses.",
+    ),
 )
 STRONGLY_CONVEX = ("ridge", "elastic_net", "ridge_dual")
 PARTS = {

@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -35,6 +35,15 @@ PAPER = Paper(
     "arXiv 2105.06697",
     rows=("000-9",),
     kind="convergence",
+    optimiser=Optimiser(
+        "cold",
+        {"eta": 0.1},
+        compressor="topk:25%",
+        topology="ring",
+        chosen=("eta", "compressor", "topology"),
+        differs="Ours is NIDS with a compressed innovation, a reconstruction without the paper's pseudo-code, so "
+        "the estimate may enter elsewhere.",
+    ),
 )
 RATES = ({"rate": (1, 2), "eps": (1, 2)}, {"rate": (1, 3), "eps": (1, 2)}, {"rate": (9, 10), "eps": (1, 1000)})
 

@@ -6,7 +6,7 @@ import math
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product
+from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
 
@@ -35,6 +35,14 @@ PAPER = Paper(
     "arXiv 2507.17346",
     rows=("002-0",),
     kind="convergence, cost model, schedule",
+    optimiser=Optimiser(
+        "dd_ef_sgd",
+        {"tau": 2},
+        compressor="topk:10%",
+        chosen=("tau", "compressor"),
+        differs="DeCo chooses the staleness and the compression anew as the network changes, and a run of ours "
+        "keeps them.",
+    ),
 )
 COMPARED = {"methods": ("dd_ef_sgd", "ef_sgd", "gd"), "claim": ("deco.5", "deco.7"), "latency": "1ms:10s:5"}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 20, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}

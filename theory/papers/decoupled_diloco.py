@@ -3,7 +3,7 @@ n for N chips and m for M learners.
 
 The checks cover the merge rules, the fragments, the syncer with quorum and grace, and the goodput under failures.
 
-The arrival times decide who takes part in an average.  So the syncer needs a simulator instead of a step function.
+The arrival times decide who takes part in an average.  So the checks simulate the syncer event by event.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Paper, claim, product
+from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -33,6 +33,14 @@ PAPER = Paper(
     "arXiv 2604.21428",
     rows=("000-1",),
     kind="schedule, cost model",
+    optimiser=Optimiser(
+        "decoupled_diloco",
+        {"H": 24, "parts": 24, "tau": 2, "alpha": 0.7, "beta": 0.9},
+        workers=8,
+        chosen=("alpha", "beta"),
+        differs="In ours all learners answer in time and weigh the same, and every fragment is one tensor that RDA "
+        "merges.",
+    ),
 )
 
 YEAR = Fraction(31_557_600)  # seconds

@@ -9,7 +9,7 @@ from fractions import Fraction
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Paper, claim, product
+from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -27,6 +27,12 @@ PAPER = Paper(
     "arXiv 2411.19870",
     rows=("000-18", "002-5"),
     kind="convergence (compression + momentum), cost model",
+    optimiser=Optimiser(
+        "demo_sign",
+        {"beta": 0.999, "alpha": 0.2},
+        compressor="dct_topk(k=8, chunk=4096)",
+        differs="The paper transforms squares of 64 by 64 entries, and ours transforms pieces of a vector.",
+    ),
 )
 
 STEPS = 80

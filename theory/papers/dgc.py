@@ -8,7 +8,7 @@ import itertools
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Paper, claim, product
+from verify_rates.theory.claims import Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -27,6 +27,12 @@ PAPER = Paper(
     "arXiv 1712.01887",
     rows=("000-14",),
     kind="convergence (compression; no theorem in the paper), cost model",
+    optimiser=Optimiser(
+        "dgc",
+        {"beta": 0.9},
+        compressor="topk:0.1%",
+        differs="Ours selects exactly, and has neither a warm-up of the sparsity nor local clipping.",
+    ),
 )
 
 STEPS = 80

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
 
@@ -29,6 +29,13 @@ PAPER = Paper(
     "arXiv 2210.02882",
     rows=("002-6",),
     kind="convergence (constants missing)",
+    optimiser=Optimiser(
+        "delayed_sgd",
+        {"tau": 2},
+        chosen=("tau",),
+        differs="The paper's workers run lock-free threads and push at any time, while ours send one gradient each "
+        "with a bounded delay; we lack its pseudo-code.",
+    ),
 )
 COMPARED = {"methods": ("dd_ef_sgd", "gd"), "claim": "dpsgd.2", "delta": 1, "latency": "1ms:10s:5"}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 6, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}

@@ -2,7 +2,7 @@
 
 The checks cover the released tree all-reduce with put-back: its cost, and the gradient that it loses.
 
-A merge works on pairs of ranks, not on a mean over the workers.  This needs a simulator instead of a step function.
+They play it message by message, in whole numbers.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -30,6 +30,7 @@ PAPER = Paper(
     "arXiv 1901.04359",
     rows=("002-3",),
     kind="schedule (algorithm), cost model",
+    optimiser=Optimiser("gtopk", compressor="topk:0.1%", workers=32),
 )
 CODE: dict[str, Any] = dict(kind="identity", source=Source("released code", read=Reading.CODE))
 

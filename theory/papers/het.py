@@ -3,7 +3,7 @@
 The checks cover the published and the released clock rules, the updates that a read misses,
 the bytes and the convergence.
 
-The cache is a protocol with clocks, not a step function.  We search all states of small instances.
+Workers may read and write in any order, so we search all states of small instances.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -33,6 +33,15 @@ PAPER = Paper(
     "arXiv 2112.07221",
     rows=("000-11",),
     kind="convergence, schedule (cache protocol), cost model",
+    optimiser=Optimiser(
+        "het",
+        {"pull": 100, "push": 100},
+        workers=8,
+        problem="embedding(batch=8)",
+        chosen=("problem",),
+        differs="Ours follows the released clocks, not the printed ones, with caches that hold the whole table and "
+        "without a dense part.",
+    ),
 )
 TEXT = Source("HET", "", Reading.PAPER, "the authors' copy of the VLDB paper with Appendix A, commit 47fc376")
 ROWS: dict[str, Any] = dict(M=2, n=3, steps=400, seed=0)
@@ -560,7 +569,7 @@ CLAIMS = [
         "het.1.printed",
         "Theorem 1: with the printed step the workers' own models reach E||grad f||^2 <= eps in "
         "Theta(F0/(eta*eps)) steps.",
-        not_checkable="the workers' own caches have no step function; het.1 checks the process of its proof",
+        not_checkable="the method het has the released clocks, not these; het.1 checks the process of its proof",
         source=TEXT.at("Theorem 1"),
         printed="eta <= min(sqrt(eps)/(4*sqrt(3)*s*L*M*B), sqrt(eps)/(4*sqrt(L)*s*M*B), eps/(12*M^2*B^2*L)), T ="
         " Theta((f(x0)-f_inf)/(eps*eta))",

@@ -8,7 +8,7 @@ import itertools
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Paper, claim, product
+from verify_rates.theory.claims import Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -25,6 +25,13 @@ PAPER = Paper(
     "arXiv 2203.13085",
     rows=("002-8",),
     kind="schedule (algorithm; no theorem known)",
+    optimiser=Optimiser(
+        "lasgd",
+        {"H": 4},
+        chosen=("H",),
+        differs="Ours is a reading of the abstract, in which all workers take the same number of steps while an "
+        "average is under way.",
+    ),
 )
 
 STEPS = 60

@@ -1,6 +1,6 @@
 """LOSCAR-SGD (arXiv 2605.20866).  The paper's eta is gamma; K is k, p = k/d, q = 1-p; H is the largest H_i.
 
-Each worker has its own number of steps.  A step function cannot express that, so this file simulates the method.
+Each worker has its own number of steps.  The step functions allow two speeds, so the checks use a plain loop.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product, tuples
+from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product, tuples
 
 with later():
     import numpy as np
@@ -31,6 +31,13 @@ PAPER = Paper(
     "arXiv 2605.20866",
     rows=("000-16",),
     kind="convergence, cost model",
+    optimiser=Optimiser(
+        "loscar_unequal",
+        {"H": 8, "Q": 4, "slow": 2, "N_slow": 2, "Q_slow": 2},
+        compressor="randk:10%",
+        chosen=("H", "Q", "slow", "N_slow", "Q_slow", "compressor"),
+        differs="The paper allows every worker its own numbers of steps, and ours has workers of two speeds.",
+    ),
 )
 UNEQUAL = {"N": (1, 2, 2, 3, 3, 1, 2, 4), "Q": (0, 1, 2, 0, 1, 3, 1, 0)}
 EQUAL = {"N": (3,) * 8, "Q": (1,) * 8}

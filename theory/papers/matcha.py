@@ -12,7 +12,7 @@ from typing import Any
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -35,6 +35,12 @@ PAPER = Paper(
     "arXiv 1905.09435",
     rows=("002-15",),
     kind="convergence, schedule, cost model",
+    optimiser=Optimiser(
+        "gossip_sgd",
+        topology="random_matchings(graph=matcha8, p=0.5)",
+        workers=8,
+        differs="MATCHA optimises the probability of each matching, and this topology gives all the same one.",
+    ),
 )
 GRAPHS = ("matcha8", "ring", "star", "path", "complete")
 DECENTRALISED = Setting(functions="smooth", noise=True, per_worker=True)

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, whole
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Paper, claim, product, tuples
+from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.theorems.common import NOISY_FEEDBACK
 
 with later():
@@ -32,6 +32,11 @@ PAPER = Paper(
     "arXiv 2103.15195",
     rows=("002-2",),
     kind="schedule, cost model",
+    optimiser=Optimiser(
+        "ef_sgd",
+        compressor="scaled_sign",
+        differs="This is one of the paper's nine compressors, and ours treats the model as one group of tensors.",
+    ),
 )
 
 Cost = Callable[[Any], Any]

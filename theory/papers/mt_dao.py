@@ -10,7 +10,7 @@ from typing import Any
 
 from verify_rates.solvers.kinds import words_at
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Paper, Setting, claim, product
+from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -31,6 +31,9 @@ PAPER = Paper(
     "arXiv 2510.05361",
     rows=("002-12",),
     kind="convergence, schedule",
+    optimiser=Optimiser(
+        "mt_dao", {"beta_1": 0.999, "omega_1": 0.5, "K_x": 32, "K_1": 32, "K_2": 32, "K_v": 32}, chosen=("omega_1",)
+    ),
 )
 PSI_FULL = "4*(1-p)/p**2*((1-alpha-a) + alpha*(1-beta)*(1-q)/(1-(1-q)*beta) + a*(1-theta)*(1-u)/(1-(1-u)*theta))"
 LETS = {

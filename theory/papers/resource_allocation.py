@@ -19,7 +19,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Paper, claim, product, tuples
+from verify_rates.theory.claims import Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL, Found
 from verify_rates.theory.sources import Reading, Source
 
@@ -36,6 +36,13 @@ PAPER = Paper(
     "SSRN 4442740",
     rows=("002-18",),
     kind="convergence (constrained)",
+    optimiser=Optimiser(
+        "resource_agent",
+        compressor="logarithmic(step=0.2)",
+        topology="ring",
+        chosen=("compressor", "topology"),
+        differs="Ours is the agent form without delays, as we recall it from the authors' related papers.",
+    ),
 )
 QUANTISERS = ("linear", "log(d=0.2)", "log(d=1)")
 ALL = (*QUANTISERS, "uniform", "saturation")

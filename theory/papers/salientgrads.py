@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Paper, claim, product
+from verify_rates.theory.claims import Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -24,6 +24,13 @@ PAPER = Paper(
     "arXiv 2304.07488",
     rows=("002-20",),
     kind="schedule, cost model (no theorem known)",
+    optimiser=Optimiser(
+        "salientgrads",
+        {"H": 5},
+        compressor="topk:50%",
+        chosen=("H",),
+        differs="The paper draws a tenth of the clients for each round, and in ours all take part.",
+    ),
 )
 
 STEPS = 40

@@ -12,7 +12,7 @@ from fractions import Fraction
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Paper, claim, product
+from verify_rates.theory.claims import Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -31,6 +31,7 @@ PAPER = Paper(
     "arXiv 2402.01340",
     rows=("002-19",),
     kind="convergence (adversarial, 1 bit)",
+    optimiser=Optimiser("signsgd_fd", {"warm": 100}, compressor="sign", workers=15),
 )
 PRINTED = {
     "FD": (0.0500, 0.0500, 0.0500, 0.0500),

@@ -9,7 +9,7 @@ import math
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
+from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -34,6 +34,11 @@ PAPER = Paper(
     "arXiv 2502.04164",
     rows=("000-17",),
     kind="convergence (heavy tails)",
+    optimiser=Optimiser(
+        "bi2clip",
+        {"H": 4, "low": 0.001, "high": 1, "low_outer": 0.0001, "high_outer": 1},
+        chosen=("H", "low", "high", "low_outer", "high_outer"),
+    ),
 )
 HEAVY = {"name": "one_minus_cos", "n": 1, "d": 1, "L": 1.0, "omega": 1.0, "noise": "pareto"}
 # E|noise|^a = scale^a*b/(b-a), b the tail; the gradient itself is at most L/omega = 1.

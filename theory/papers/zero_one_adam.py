@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Paper, claim, product
+from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -28,6 +28,14 @@ PAPER = Paper(
     "arXiv 2202.06009",
     rows=("002-4",),
     kind="convergence (constants missing), schedule",
+    optimiser=Optimiser(
+        "zero_one_adam",
+        {"beta": 0.9},
+        compressor="norm_sign",
+        chosen=("beta",),
+        differs="The paper synchronises and refreshes ever more seldom, and ours does both at every step unless "
+        "sync and refresh get schedules.",
+    ),
 )
 
 STEPS = 60

@@ -24,6 +24,7 @@ from verify_rates.theory.timeline.graph import EventGraph, steps_shown
 from verify_rates.theory.timeline.question import LINKS, Question, asked, takes
 from verify_rates.theory.timeline.tasks import replay, simulate
 from verify_rates.theory.timeline.tasks.events import CHANGING
+from verify_rates.theory.timeline.tasks.load import NOTES_ON_SIZES
 from verify_rates.theory.timeline.tasks.long_rounds import LONG, short_round
 from verify_rates.theory.timeline.tasks.periods import constants, period_steps
 from verify_rates.theory.timeline.tasks.rounds import task_names
@@ -358,6 +359,10 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
             "an average within a group is one transfer; "
             "collective='hierarchical(...)' gives it a link of its own speed."
         ): "group_mean" in q.words,
+        "tree_mean is timed as one message; collective='binomial_tree' gives its merges and its broadcast.": (
+            "tree_mean" in q.words and not q.carried
+        ),
+        **{note: word in q.words for word, note in NOTES_ON_SIZES.items()},
         "no topology: every worker exchanges with one neighbour.": "gossip" in q.words and not topology,
         CHANGING: q.workers.changing and compresses,
         "the topology has no effect: the method does not gossip.": "gossip" not in q.words and topology,

@@ -61,7 +61,8 @@ LINKS = {
 MOST_BUCKETS = 10_000
 ONE = Fraction(1)
 SENDS = {"compress", "masked"}  # the words that make messages
-AVERAGES = {"mean", "mean_sent", "gathered", "low_rank_mean"}  # the words that a collective carries out
+# The words that a collective carries out.
+AVERAGES = {"mean", "mean_sent", "gathered", "low_rank_mean", "total", "tree_mean", "factor_mean"}
 
 
 @dataclass(frozen=True)
@@ -171,6 +172,7 @@ class Question:
         lines = ["size: " + "; ".join(text.format(with_prefix(bits / 8, "B")) for text, bits in sizes.items())]
         if "gossip" in words:
             lines.append("charged: a gossip costs one upload for each neighbour; the downloads run at the same time.")
+        compressed = compressed and words & AVERAGES != {"tree_mean"}  # whose sums do not grow
         if self.carried:
             lines.append(f"charged: an average costs every transfer of {self.carried.name}, up and down.")
             if compressed and c.sums_grow:

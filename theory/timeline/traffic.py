@@ -19,7 +19,7 @@ from verify_rates.theory.letters.told import Told
 from verify_rates.theory.letters.units import with_prefix
 from verify_rates.theory.timeline.arguments import CompressorSpec, TopologySpec
 from verify_rates.theory.timeline.tasks.events import ALONE, CHANGING, Workers
-from verify_rates.theory.timeline.tasks.load import Load, format_note, mask_entries, message_bits
+from verify_rates.theory.timeline.tasks.load import NOTES_ON_SIZES, Load, format_note, mask_entries, message_bits
 from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
 from verify_rates.theory.timeline.tasks.rounds import periodic_tasks
 
@@ -305,7 +305,7 @@ def _down(c: Sent, bits: float, dense: float, degree: float, n: int, sampled: in
 def _notes(
     words: tuple[str, ...], compressor: CompressorSpec, topology: TopologySpec, made: BaseCompressor | None
 ) -> tuple[str, ...]:
-    notes = []
+    notes = [note for word, note in NOTES_ON_SIZES.items() if word in words]
     if {"chance", "each", "sample"} & set(words):
         notes.append("these are expected bits: a message that depends on a coin is counted with its probability.")
     if compressor is not None and made is None:

@@ -118,6 +118,40 @@ def _compress(w, v):
     return {1: lambda w, v: by_server(w, v), 2: lambda w, v: by_workers(w, v)}.get(_ndim(v))
 
 
+@meaning(words.total)
+def _total(w, v):
+    def total(w, v):
+        out = np.zeros(w.d)
+        for i in range(w.n):
+            for j in range(w.d):
+                out[j] += v[i, j]
+        return out
+
+    return total if _ndim(v) == 2 else None
+
+
+@meaning(words.tree_mean)
+def _tree_mean(w, v):
+    def tree_mean(w, v):
+        held = v.copy()
+        both = np.empty((1, w.d))
+        stride = 1
+        while stride < w.n:
+            for i in range(0, w.n - stride, 2 * stride):
+                for j in range(w.d):
+                    both[0, j] = held[i, j] + held[i + stride, j]
+                compress_into(w, held[i : i + 1], both, False)
+            stride *= 2
+        return held[0] / w.n
+
+    return tree_mean if _ndim(v) == 2 else None
+
+
+@meaning(words.seldom)
+def _seldom(w, v, period):
+    return lambda w, v, period: v.copy()
+
+
 @meaning(words.delay)
 def _delay(w, q, v):
     def delay(w, q, v):

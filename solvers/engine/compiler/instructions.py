@@ -280,7 +280,7 @@ class _Path:
         registers = self._registers(node)
         if op in ("mul", "neg"):
             return _Vector(vectors[0], registers[0] if registers else self.translator.minus_one)
-        if op == "gathered" or (op == "consensus" and self.graph.nodes[args[0]].type is Kind.SHARED):
+        if op in ("gathered", "seldom") or (op == "consensus" and self.graph.nodes[args[0]].type is Kind.SHARED):
             return _Vector(vectors[0])
         size = math.prod(node.type.shape(self.plan.n, self.plan.d, self.plan.tau))
         if op in _ON_VECTORS:

@@ -15,7 +15,11 @@ from numba.core.errors import NumbaError
 from numba.core.typing import Signature
 
 from verify_rates.solvers import words
-from verify_rates.solvers.engine.compiler import compiled_layouts, compiled_words  # noqa: F401  they register the words
+from verify_rates.solvers.engine.compiler import (  # noqa: F401  they register the words
+    _compiled_factors,
+    compiled_layouts,
+    compiled_words,
+)
 from verify_rates.solvers.engine.compiler.machine import OTHER_FUNCTION, OTHER_WORD
 from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.world import address, shaped, store

@@ -14,7 +14,11 @@ from numba.core.errors import NumbaError, UnsupportedBytecodeError
 from numba.core.typing import Signature
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers.engine.compiler import compiled_layouts, compiled_words  # noqa: F401  they register the words
+from verify_rates.solvers.engine.compiler import (  # noqa: F401  they register the words
+    _compiled_factors,
+    compiled_layouts,
+    compiled_words,
+)
 from verify_rates.solvers.engine.compiler.integers import check_integers
 from verify_rates.solvers.engine.plan import Plan
 from verify_rates.solvers.kernels import cache

@@ -20,7 +20,7 @@ from verify_rates.pages.methods import method_section
 from verify_rates.pages.words import prose
 from verify_rates.proofs_check.lean.library import PROVED
 from verify_rates.solvers.method import methods
-from verify_rates.theory.claims import ORIGINS, OWN, Claim, Paper, collect
+from verify_rates.theory.claims import ORIGINS, OWN, Claim, Optimiser, Paper, collect
 
 Results = Mapping[str, Result]
 
@@ -92,14 +92,37 @@ def _methods(slug: str, about: Sequence[Claim], module: Any) -> list[str]:
     known = methods()
     used = paper_methods(slug, list(about))
     own = [known[name] for name in used if known[name].paper == slug]
-    told = [method_section(m) for m in own]
+    told = [optimiser_text(slug, module.PAPER.optimiser)] if module.PAPER.optimiser else []
+    told += [method_section(m) for m in own]
     others = [f"`{name}` ([{known[name].paper}]({known[name].paper}.md))" for name in used if known[name].paper != slug]
     if others:
         told.append(f"The claims are{' also' if own else ''} about {', '.join(others)}, described there.")
     _, _, simulator = (inspect.getdoc(module) or "").partition("\n\n")
     if simulator and about:
-        told.append("\n\n".join([_WITH if used else _WITHOUT, _model(simulator)]))
+        told.append("\n\n".join([_WITH if used or module.PAPER.optimiser else _WITHOUT, _model(simulator)]))
     return [f"## {'Methods' if len(own) > 1 else 'Method'}", *told] if told else []
+
+
+def optimiser_text(slug: str, optimiser: Optimiser) -> str:
+    """How the paper's optimiser is run, and how ours differs."""
+    values = ", ".join(f"{name}={value:g}" for name, value in optimiser.hyper.items())
+    named = f"`{optimiser.method}({values})`" if values else f"`{optimiser.method}`"
+    home = methods()[optimiser.method].paper
+    if home and home != slug:
+        named += f" ([{home}]({home}.md))"
+    parts = {"compressor": optimiser.compressor, "topology": optimiser.topology, "problem": optimiser.problem}
+    given = [f"the {name} `{value}`" for name, value in parts.items() if value]
+    given += [f"{optimiser.workers} workers"] if optimiser.workers else []
+    sentences = [f"The paper's optimiser runs as {named}{', with ' + _listed(given) if given else ''}."]
+    if optimiser.chosen:
+        whole = {"workers": "the number of workers", "compressor": "the compressor's parameter"}
+        ours = [f"`{name}`" if name in optimiser.hyper else whole.get(name, f"the {name}") for name in optimiser.chosen]
+        sentences.append(f"We chose {_listed(ours)} ourselves.")
+    return " ".join([*sentences, prose(optimiser.differs)]).strip()
+
+
+def _listed(items: Sequence[str]) -> str:
+    return " and ".join(filter(None, (", ".join(items[:-1]), items[-1])))
 
 
 _WITHOUT = (

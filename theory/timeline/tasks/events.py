@@ -27,6 +27,7 @@ from verify_rates.theory.timeline.tasks.transfers import LOCAL, Transfer
 MOST_MESSAGES = 128  # unsent messages that a sum tracks; without a limit, a sum that is never sent would grow for ever
 WEIGHTS_RTOL = 1e-9  # two sums with the same weights, up to the rounding of a few products
 GRADIENTS = {"grad", "full_grad", "grad_pair", "uneven_grad", "grad_of", "prox", "prox_of"}
+_POOLING = {"mean", "mean_sent", "gathered", "total", "tree_mean", "factor_mean"}  # they read what is unsent
 CHANGING = (
     "the graph changes and a new neighbour lacks earlier messages, "
     "so a gossip sends a whole vector where it would need them."
@@ -395,6 +396,27 @@ class EventWorld(ThroughOperate):
             self.fetch(q := Value(self, (ready,), shared=True, held=self.average()))
         return q, q
 
+    def total(self, v):
+        return self.mean(v)
+
+    def tree_mean(self, v):
+        """Its merges are not linear, so no earlier average saves a transfer."""
+        load = _load(v.unsent) if v.unsent else Load(1, False)
+        ready = self._average(self.join(v.ready), load._replace(pruned=not load.dense))
+        return Value(self, (ready,), shared=True, held=self.average())
+
+    def seldom(self, v, period):
+        return self._fresh(v.ready, of=period, coarse=True) if v.private else v
+
+    def cut_rank(self, v, rows, cutoff):
+        return v
+
+    def factor_step(self, g, v, rows, group):
+        return self._fresh(self.meet(g.ready, self.spread(v).ready))
+
+    def factor_mean(self, x, v, rows, group):
+        return self.mean(self._fresh(x.ready)) + v
+
     def prox(self, v, gamma):
         return self.refuse("prox") if v.shared else self.grad(v)
 
@@ -445,7 +467,7 @@ class EventWorld(ThroughOperate):
         coarse: bool = False,
     ) -> Value:
         atom = {self._atom(dense, mask)._replace(of=of, chance=chance, coarse=coarse): 1.0}
-        sends = not {"mean", "mean_sent", "gathered"}.isdisjoint(self.uses)
+        sends = not _POOLING.isdisjoint(self.uses)
         return Value(self, ready, unsent=atom if sends else {}, ungossiped=atom if "gossip" in self.uses else {})
 
     def _known(self, v: Value) -> tuple[Any, ...]:

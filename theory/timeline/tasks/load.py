@@ -16,6 +16,10 @@ with later():
     from verify_rates.solvers.compressors.common import Identity, RandK, TopK
 
 FLOAT_BITS = 8 * FLOAT_BYTES
+NOTES_ON_SIZES = {  # of words whose messages depend on the data
+    "seldom": "entries that are seldom sent count as often as the step allows, and without indices.",
+    "factor_step": "the rank depends on the data, so the factors of a matrix count as the whole matrix.",
+}
 
 
 class Load(NamedTuple):
@@ -35,6 +39,7 @@ class Load(NamedTuple):
     chance: float = 1.0  # probability that a worker sends it
     summands: int = 1  # workers whose messages are added up in it
     coarse: bool = False  # it is short because its entries have few bits; those of a sum have more
+    pruned: bool = False  # every sum is compressed again on its way
 
     def bits(self, message: float, dense: float, values: float | None = None, width: int = 32) -> float:
         """The size in bits.  A sum of several messages is sent as one dense vector if that is smaller.
@@ -62,6 +67,8 @@ class Load(NamedTuple):
     @property
     def grows(self) -> bool:
         """Whether a sum over workers is longer than one summand.  Whole vectors and those on one mask do not grow."""
+        if self.pruned:
+            return False
         return self.coarse or (not self.dense and (self.messages > 0 or self.masked > 1))
 
 

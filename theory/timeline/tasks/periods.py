@@ -19,7 +19,7 @@ from verify_rates.solvers.words import Kind, of_each_worker
 LATER = sorted({int(1.3**k) for k in range(54)})  # samples of the next million steps
 MOST_STEPS = 100_000  # of a round or a run whose tasks are listed one by one
 TOO_LATE = (ArithmeticError, IndexError, ValueError)  # errors of a step or a schedule at a time that no run reaches
-SHORTENING = {"compress", "masked", "part"}
+SHORTENING = {"compress", "masked", "part", "seldom"}
 KEEPING_ZEROS = {"times", "divide", "outside"}
 COSTLY = {*SENDING, "compress", "grad", "full_grad", "grad_of", "grad_pair", "uneven_grad", "prox"}
 
@@ -48,9 +48,9 @@ def _tasks(graph: Graph) -> tuple[list[Any], list[int]]:
             costs.append((op, form))
         elif op in COSTLY:
             costs.append(op)
-        if op in ("chance", "each", "sample", "part"):
+        if op in ("chance", "each", "sample", "part", "seldom"):
             costs.append(op)
-            places.append(args[-1 if op in ("sample", "part") else 0])
+            places.append(args[-1 if op in ("sample", "part", "seldom") else 0])
         if op == "delay":
             costs += sorted(form & SHORTENING)
         elif op in WORDS and op not in ("each", "sample", "spread"):

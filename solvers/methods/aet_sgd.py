@@ -1,0 +1,46 @@
+from typing import NamedTuple
+
+from verify_rates.solvers.method import method
+from verify_rates.solvers.words import PerWorker, PerWorkerQueue, delay, gossip, grad
+
+NO_RATE = {"aet_sgd": "nodes add their neighbours' updates and never average, so nothing keeps their models together"}
+
+
+class State(NamedTuple):
+    x: PerWorker  # (n, d) every node's model
+    u: PerWorker  # (n, d) its own update in this round
+    q: PerWorkerQueue  # (tau, n, d) the neighbours' updates under way
+
+
+class Hyper(NamedTuple):
+    gamma: float  # step size of the first round
+    H: int = 1  # local steps of a round after the warm-up
+    growth: int = 10  # in the warm-up, round r has growth*r steps; growth is at least 1
+    warmup: int = 0  # steps of the warm-up
+    decay: float = 0.0  # a round that begins at step t divides gamma by 1 + decay*sqrt(t)
+    tau: int = 0  # rounds by which an update is late
+    degree: int = 2  # neighbours of every node; the graph must be regular, with its default weights
+
+
+def round_of(h, t):
+    """The first step of the round of step t, and the first step of the next round."""
+    if t >= h.warmup:
+        first = t - (t - h.warmup) % h.H
+        return first, first + h.H
+    growth = max(1, h.growth)
+    done = ((1 + 8 * t / growth) ** 0.5 - 1) // 2
+    first = growth * done * (done + 1) / 2
+    return first, min(first + growth * (done + 1), h.warmup)
+
+
+@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="aet_sgd", title="AET-SGD")
+def aet_sgd(s, w, h, t):
+    """AET-SGD as released, with equally fast nodes: after each round, a node adds the updates of all its neighbours."""
+    first, following = round_of(h, t)
+    gamma = h.gamma / (1 + h.decay * first**0.5) if h.decay > 0 else h.gamma
+    update = -gamma * grad(w, s.x)
+    x, u, q = s.x + update, s.u + update, s.q
+    if t + 1 == following:
+        q, arrived = delay(w, q, (h.degree + 1) * gossip(w, u) - u)
+        x, u = x + arrived, 0 * u
+    return State(x=x, u=u, q=q)

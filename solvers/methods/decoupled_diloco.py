@@ -1,0 +1,73 @@
+from typing import NamedTuple
+
+from verify_rates.solvers.method import method
+from verify_rates.solvers.methods.diloco import StreamingState, inner_step
+from verify_rates.solvers.words import (
+    coordinate_mean,
+    delay,
+    divide,
+    gathered,
+    mean,
+    outside,
+    part,
+    rescale,
+    spread,
+    sqrt,
+    times,
+)
+
+NO_RATE = {"decoupled_diloco": "it needs inequalities for fragments of a vector, and for the lengths in its average"}
+
+
+class Hyper(NamedTuple):
+    gamma: float  # inner step size
+    H: int = 2  # local steps between two synchronisations of a fragment
+    alpha: float = 0.7  # outer rate
+    beta: float = 0.9  # outer momentum
+    parts: int = 2  # fragments of the model, at most H of them
+    tau: int = 1  # local steps while a fragment travels
+    adam: int = 1  # 1: AdamW inside; 0: SGD
+    beta_1: float = 0.9  # AdamW's memory of the mean
+    beta_2: float = 0.95  # AdamW's memory of the squares
+    eps: float = 1e-8  # added to the root
+    wd: float = 0.0  # weight decay of AdamW
+
+
+def size(w, v):
+    """The length of v over the root of the dimension, in every entry."""
+    return sqrt(w, coordinate_mean(w, times(w, v, v)))
+
+
+def radial_mean(w, v):
+    """RDA: the mean of the lengths, along the mean of the directions.  If that is 0, it is the plain mean."""
+    direction = mean(w, rescale(w, v, 1.0, 1.0))
+    length = size(w, direction)
+    scale = divide(w, mean(w, size(w, v)), length + outside(w, length, length + 1))
+    return times(w, scale, direction) + outside(w, length, mean(w, v))
+
+
+@method(
+    state=StreamingState,
+    hyper=Hyper,
+    start=("x", "y"),
+    rounds=lambda h: h.H,
+    paper="decoupled_diloco",
+    title="Decoupled DiLoCo",
+)
+def decoupled_diloco(s, w, h, t):
+    """Decoupled DiLoCo when all learners answer with equal weights: the syncer merges one fragment after the other by
+    RDA, takes a Nesterov step, and the learners overwrite that fragment when it arrives.
+    """
+    x, m, v = inner_step(s, w, h, t)
+    y, u, merged = s.y, s.u, 0 * s.y
+    parts = max(1, min(h.parts, h.H))
+    k, off = divmod((t + 1) % h.H, h.H // parts)
+    if off == 0 and k < parts:
+        merged = radial_mean(w, gathered(w, part(w, spread(w, y) - x, k, parts)))
+    q, progress = delay(w, s.q, merged)
+    k, off = divmod((t + 1 - h.tau) % h.H, h.H // parts)
+    if off == 0 and k < parts and t >= h.tau:
+        u = u + part(w, (h.beta - 1) * u, k, parts) + progress
+        y = y - h.alpha * (h.beta * part(w, u, k, parts) + progress)
+        x = x + part(w, spread(w, y) - x, k, parts)
+    return StreamingState(x=x, y=y, u=u, m=m, v=v, q=q)

@@ -1,0 +1,26 @@
+from typing import NamedTuple
+
+from verify_rates.solvers.method import method
+from verify_rates.solvers.words import PerWorker, Shared, compress, grad, outside, spread, tree_mean
+
+NO_RATE = {"gtopk": "its put-back forgets the entries that an inner merge drops, and no inequality bounds that loss"}
+
+
+class State(NamedTuple):
+    x: Shared  # (d,) model
+    e: PerWorker  # (n, d) residuals, in gradient units
+
+
+class Hyper(NamedTuple):
+    gamma: float  # step size
+
+
+@method(state=State, hyper=Hyper, paper="gtopk", title="gTop-k")
+def gtopk(s, w, h, t):
+    """gTop-k as released: top-k messages are merged along a tree, which keeps k entries of every sum.
+    A worker puts back the entries that it sent and that the result lacks; use topk.
+    """
+    owed = s.e + grad(w, s.x)
+    m = compress(w, owed)
+    merged = tree_mean(w, m)
+    return State(x=s.x - h.gamma * merged, e=owed - m + outside(w, spread(w, merged), m))
