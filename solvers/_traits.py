@@ -49,9 +49,9 @@ OF_WORDS = {
     for words, traits in (
         ("grad full_grad uneven_grad grad_pair grad_of prox prox_of implicit line_search", Traits()),
         ("mean mean_sent spread gossip push delay low_rank_mean dct idct outside apply adjoint", Traits()),
-        ("total tree_mean factor_mean", Traits()),
+        ("total tree_mean cut_rank factor_mean", Traits()),
         ("free require require_in epsilon_subgradient optimum consensus inner gap_of", Traits()),
-        ("gathered group_mean coordinate_mean part cut_rank", Traits(sign=Sign.ALIGNED)),
+        ("gathered group_mean coordinate_mean part", Traits(sign=Sign.ALIGNED)),
         ("masked", Traits(sign=Sign.ALIGNED)),  # the compressor draws the mask
         ("compress", Traits(grows_in_a_mean=True)),
         ("seldom", Traits(sign=Sign.ALIGNED, grows_in_a_mean=True)),

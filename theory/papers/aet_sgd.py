@@ -34,7 +34,8 @@ PAPER = Paper(
         {"growth": 10, "warmup": 12250, "H": 490, "decay": 0.01},
         topology="ring",
         workers=5,
-        differs="Our nodes are equally fast, and the released run ends with our warm-up of 49 rounds.",
+        differs="Ours needs equally fast nodes on a regular graph, and its rounds stop growing after the 49 of the "
+        "released run.",
     ),
 )
 
