@@ -1,4 +1,4 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
 from verify_rates.solvers.methods.diloco import StreamingState, inner_step
@@ -26,7 +26,7 @@ class Hyper(NamedTuple):
     beta: float = 0.9  # outer momentum
     parts: int = 2  # fragments of the model, at most H of them
     tau: int = 1  # local steps while a fragment travels
-    adam: int = 1  # 1: AdamW inside; 0: SGD
+    adam: Annotated[int, range(2)] = 1  # 1: AdamW inside; 0: SGD
     beta_1: float = 0.9  # AdamW's memory of the mean
     beta_2: float = 0.95  # AdamW's memory of the squares
     eps: float = 1e-8  # added to the root

@@ -117,6 +117,7 @@ SMALL = {"gamma": 0.05, "beta": 0.5, "eta": 0.5, "a": 0.5, "b": 0.5}  # L = 1, m
 OWN = {"cold": {"gamma": 0.5, "eta": 0.1, "beta": 1.0}}  # its dual step must be small beside the loss of its compressor
 DELTA = 0.9
 WHY = {
+    "aet_sgd": "nodes never average their models, so these can drift apart",
     "choco_gossip": "it reads no gradient and keeps the mean",
     "resource_agent": "it keeps the sum of the agents' shares, and with it the distance of their mean to x*",
 }
