@@ -61,7 +61,7 @@ def test_no_delay_hides_the_latencies_of_a_ring():
 @pytest.mark.parametrize(("method", "least", "most"), [("gd", 1, 24), ("co2", 1, 100), ("dd_ef_sgd", 1, 400)])
 def test_the_order_stays_within_a_constant_of_the_search(method, least, most):
     """The seconds span many decades.  The factors come from the constants of each theorem."""
-    law = law_for(method, "nonconvex")
+    law = law_for(method, "nonconvex", {"beta": 0.5} if method == "co2" else {})
     rng = np.random.default_rng(1)
     network = Network(**LINK | {"n": 2})
     searched, ratios = [], []
@@ -89,7 +89,8 @@ def test_the_best_settings_keep_their_promise_and_no_neighbour_is_faster(method,
     assert best.gamma <= law.limit_at(values)
     assert law.bound_at(values | {"k": best.rounds}) <= 0.05 < law.bound_at(values | {"k": best.rounds - 1})
     counts = {name: value for name, value in best.settings.items() if name != "delta"}
-    kept = {"compressor": f"topk:{math.ceil(best.settings['delta'] * 5e7 / 4)}"} if "delta" in best.settings else {}
+    share = best.settings.get("delta", 1)
+    kept = {"compressor": f"topk:{math.ceil(share * 5e7 / 4)}"} if share < 1 else {}
     assert best.seconds == pytest.approx(best.steps * vr.timeline(method, counts, **LINK, **kept).seconds_per_step)
     for name in best.settings:
         for other in (values | {name: 2 * values[name]}, values | {name: values[name] / 2 if name == "delta" else 1}):

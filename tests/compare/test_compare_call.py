@@ -56,6 +56,7 @@ def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(o
     steps = [point.bound / line.seconds_per_step for point, line in zip(study.points, paces, strict=True)]
     assert steps == pytest.approx([round(steps[0])] * 2)
     point = study.points[1]
+    assert point.forced <= point.bound
     assert point.tuned <= point.hard <= point.at_numbers <= point.bound
     assert study.gap.total == pytest.approx(point.bound / point.tuned)
     history = vr.simulate("gd", SMALL["problem"], {"gamma": point.gamma}, steps=round(steps[0]), measures=["distance"])
@@ -64,7 +65,7 @@ def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(o
 
 
 @pytest.mark.slow
-def test_a_wrong_claim_exits_with_1_and_names_the_exponent(one_probe):
+def test_a_wrong_claim_exits_with_1_and_is_named(one_probe):
     Path("accelerated_draft.py").write_text(ACCELERATED)
     try:
         result = run(f"--from accelerated_draft.py --claim draft.accelerated {SMALL_OPTIONS}")
@@ -72,8 +73,8 @@ def test_a_wrong_claim_exits_with_1_and_names_the_exponent(one_probe):
         vr.arguments.userfile.forget("accelerated_draft.py")
     assert result.exit_code == 1, result.output
     assert result.stdout.startswith("disagrees")
-    assert "in L/mu, and the bound has 0.50" in " ".join(result.stdout.split())
-    assert "only its exponents count" in result.stdout
+    assert "gd against draft.accelerated: no C works" in result.stdout
+    assert "has unknown constants" in result.stdout
 
 
 @pytest.mark.slow
@@ -99,12 +100,12 @@ def test_an_interrupt_loses_no_finished_run(one_probe, monkeypatch):
 
     monkeypatch.setattr(runner, "simulate", counted)
     stop_at = 0
-    whole = run(f"gd {SMALL_OPTIONS} --json").stdout
+    whole = run(f"local_sgd {SMALL_OPTIONS} --json").stdout
     all_calls = len(calls)
     shutil.rmtree("kept")
     stop_at = 2 * all_calls  # the last run
-    assert run(f"gd {SMALL_OPTIONS} --json").exit_code == 130
-    assert run(f"gd {SMALL_OPTIONS} --json").stdout == whole
+    assert run(f"local_sgd {SMALL_OPTIONS} --json").exit_code == 130
+    assert run(f"local_sgd {SMALL_OPTIONS} --json").stdout == whole
     assert len(calls) - stop_at < all_calls / 3
 
 
@@ -147,8 +148,14 @@ def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
         ("gd --latency 1ms:1s:1000000", "count from 2 to 100"),
         ("gd --latency 1ms:1GB:5", "write a time in"),
         ("gd --bandwidth 1ms:1s:5", "1Gbit/s"),
-        ("gd --latency 1ms:1s:3 --bandwidth 1Gbit/s,2Gbit/s", "both ranges"),
-        ("gd --latency 0", "must be above 0"),
+        ("ef_sgd --latency 1ms:1s:3 --delta 0.1,0.5", "both ranges"),
+        ("gd --compressor sign", "has no effect"),
+        ("'gd(compressor=sign)'", "does not compress"),
+        ("ef_sgd --compressor tpk --problem hard", "did you mean 'topk'"),
+        ("ef_sgd --compressor topk:31 --problem hard", "30"),
+        ("ef_sgd --compressor sign --delta 0.5 --problem hard", "no effect on the compressor sign"),
+        ("gd --no-worst-case --rates", "part of the worst case"),
+        ("gd --latency 0s,1s", "must be above 0"),
         ("gd --latency 1,5ms", "decimals with a point"),
         ("ef_sgd --delta 0.1:2:3", "at most 1"),
         ("gd gamma=0.1", "inside its method"),

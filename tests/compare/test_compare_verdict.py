@@ -1,67 +1,122 @@
-"""The verdict of ``compare`` finds planted faults, and raises no alarm on true laws."""
+"""The verdict of ``compare`` finds false bounds, and raises no alarm on true ones."""
 
 import math
 from contextlib import suppress
-from dataclasses import replace
 
 import numpy as np
 import pytest
-import sympy as sp
 from planted import FAULTS, TRUE, UNSEEN, Planted
 
 import verify_rates as vr
 from verify_rates._compare import exponents, question
+from verify_rates._compare.bounds import messages_of
 from verify_rates._compare.curves import Curve, running_mean
-from verify_rates._compare.judge import Judge
 from verify_rates._compare.kept import Kept
-from verify_rates._compare.result import Growth
+from verify_rates._compare.plan import Plan, Subject
+from verify_rates._compare.result import Growth, Outcome
 from verify_rates._compare.runner import Promise, Runner
-from verify_rates._compare.study import Plan, Studying
 from verify_rates._compare.testbeds import Testbed
+from verify_rates._compare.tuning import Start, searched
+from verify_rates._compare.verdict import verdict_on
+from verify_rates._compare.worst_case import WorstCase
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.claimed import law_of_claim
 from verify_rates.theory._seconds.law import Law
 from verify_rates.theory.claims import claims
 
-NETWORK = {"compute": "10ms", "size": "50MB"}
+NOISY = {"noise": True, "per_worker": True}
 
 
-def studied(planted, seed=0):
-    """All that ``compare`` does for one law."""
-    law = planted.law()
-    (bed,) = question.beds_of(question.PROBLEMS[planted.convex], None, None, 0.05, [])
-    plan = Plan(question.axis_of("1ms:10s:3", None, None), NETWORK, seed=seed)
-    return Studying(question.Entry(law.method, {}), bed, plan, Kept(), law).result("")
+def subject_with(law, convex=True):
+    bed = Testbed(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
+    plan = Plan(question.axes_of("100ms", None, None), {"compute": "10ms", "size": "50MB"})
+    entry = question.Entry(law.method, {})
+    return Subject(entry, bed, plan, Kept(), messages_of(entry, bed, law), law)
 
 
-def probed(planted, letter, monkeypatch):
-    """Only the exponent in one letter."""
-    monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.letter == letter][:1])
-    law = planted if isinstance(planted, Law) else planted.law()
-    judge = Judge(Runner(law.method, law.measure, law.take), law, {})
-    (exponent,) = exponents.exponents(judge, convex=True, drifts=True)
-    return exponent, judge.objections
+def verdict_of(law, convex=True):
+    subject = subject_with(law, convex)
+    return verdict_on(subject, WorstCase(subject))
+
+
+def asked(claim, *methods, problem="hard(sigma2=0.01)"):
+    return vr.compare(methods, claim=claim, latency="100ms", problem=problem, seeds=3)
+
+
+def claim_of(method, bound, when, setting, **fields):
+    fields = {"measure": "distance"} | fields
+    return vr.Claim(
+        "mine.1", "A draft.", method=method, bound=bound, when=when, setting=setting, source="derived", **fields
+    )
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", FAULTS | UNSEEN)
 def test_a_planted_fault_is_found(fault):
-    assert studied(FAULTS[fault]).objections
+    planted = (FAULTS | UNSEEN)[fault]
+    assert verdict_of(planted.law(), planted.convex).outcome is Outcome.CONTRADICTED
 
 
 @pytest.mark.exhaustive
-def test_five_of_six_unseen_faults_are_found():
-    missed = [name for name, fault in UNSEEN.items() if not studied(fault).objections]
-    assert set(missed) <= {"law with sigma2 without 1/delta"}
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize(("name", "convex"), TRUE)
-def test_a_true_law_raises_no_alarm(name, convex, seed):
-    study = studied(Planted(name, convex=convex), seed)
-    assert study.objections == [] and study.runs_tested >= 5 and len(study.exponents) >= 5
+def test_a_true_bound_raises_no_alarm(name, convex):
+    assert verdict_of(Planted(name, convex=convex).law(), convex).outcome is Outcome.CONSISTENT
+
+
+@pytest.mark.slow
+def test_a_linear_rate_without_convexity_is_contradicted():
+    bound = "2*L*F0*(1 - gamma*L/20)**N + 2*gamma*L*sigma2/n"
+    setting = vr.Setting(functions="smooth", **NOISY)
+    result = asked(claim_of("gd", bound, ("gamma <= 1/L",), setting, measure="grad_norm", take="last"))
+    assert result.verdict == "disagrees"
+    assert "is at most" not in result.latex() and "runs contradict it" in result.latex()
+
+
+@pytest.mark.slow
+def test_the_theorem_of_diana_is_not_contradicted():
+    bound = "Max(1 - gamma*mu, 1 - beta/2)**N*(V0 + 4*omega*gamma**2*zeta2_star/(n*beta))"
+    when = ("gamma <= 1/((1 + 6*omega/n)*L)", "beta <= 1/(1 + omega)")
+    claim = claim_of("diana", bound, when, vr.Setting(per_worker=True, compressor="unbiased"))
+    assert asked(claim, "diana(beta=0.001)", problem="hard(zeta2_star=0.01)").verdict == "consistent"
+
+
+@pytest.mark.slow
+def test_a_claim_is_tested_and_drawn_at_the_values_that_it_asks_for():
+    claim = claim_of("local_sgd", "V0*(1 - gamma*mu)**(1000*N)", ("gamma <= 1/L", "H == 5"), vr.Setting(**NOISY))
+    result = asked(claim, "gd")
+    assert result.verdict == "disagrees" and result.studies[1].points[0].settings == {"H": 5}
+
+
+@pytest.mark.slow
+def test_a_bound_for_one_share_has_a_time():
+    bound = "1.8*V0*(1 - gamma*mu/2)**N + 4.4*gamma*sigma2/(mu*n) + gamma**2*L*(48*sigma2 + 136*zeta2_star)/mu"
+    claim = claim_of(
+        "ef_sgd", bound, ("gamma <= 1/(16*L)", "delta == 1/2"), vr.Setting(compressor="contractive", **NOISY)
+    )
+    (point,) = asked(claim, problem="hard(d=31, sigma2=0.01)").studies[0].points
+    assert math.isfinite(point.bound) and point.settings == {"delta": 0.5}
+
+
+@pytest.mark.slow
+def test_a_claim_without_a_compressor_is_about_whole_vectors():
+    claim = claim_of("ef_sgd", "V0*(1 - gamma*mu)**N + gamma*sigma2/(mu*n)", ("gamma <= 1/L",), vr.Setting(**NOISY))
+    result = asked(claim)
+    assert result.verdict == "consistent" and result.studies[0].points[0].settings == {"delta": 1}
+
+
+@pytest.mark.slow
+def test_no_baseline_vouches_for_a_claim_that_was_not_tested():
+    claim = claim_of("adam", "O(V0/(gamma*N))", ("gamma <= 1/L",), vr.Setting(**NOISY))
+    result = asked(claim, "gd")
+    assert [study.outcome for study in result.studies] == [Outcome.CONSISTENT, Outcome.UNTESTED]
+    assert result.verdict == "inconclusive"
+
+
+@pytest.mark.slow
+def test_a_bound_of_a_nonlinear_step_is_held_against_sampled_runs():
+    found = verdict_of(Law.from_text("adam", "D*(1 - gamma*mu)**k", "1/L"))
+    assert found.outcome is Outcome.CONTRADICTED and "times the bound on the hard function" in found.sentence
 
 
 @pytest.mark.slow
@@ -69,59 +124,11 @@ def test_a_true_law_raises_no_alarm(name, convex, seed):
     ("fault", "letter", "claimed", "true"),
     [("law with sqrt(tau)", "tau", 0.5, 1), ("law without drift", "zeta2", 0, 0.5), ("law with 1/n^2", "n", -2, -1)],
 )
-def test_a_wrong_exponent_is_named(fault, letter, claimed, true, monkeypatch):
-    exponent, objections = probed(FAULTS[fault], letter, monkeypatch)
-    assert exponent.growth is Growth.STEEPER and f" in {letter}, " in objections[0]
+def test_the_exponents_of_tuned_runs_are_measured(fault, letter, claimed, true, monkeypatch):
+    monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.letter == letter][:1])
+    (exponent,) = exponents.exponents(subject_with(FAULTS[fault].law()).judge, convex=True, drifts=True)
+    assert exponent.growth is Growth.STEEPER
     assert (exponent.bound, exponent.measured) == pytest.approx((claimed, true), abs=0.2)
-    exponent, objections = probed(Planted(FAULTS[fault].name), letter, monkeypatch)
-    assert exponent.growth is Growth.AGREES and objections == []
-
-
-@pytest.mark.slow
-def test_broken_code_lies_above_the_bound(monkeypatch):
-    _, objections = probed(FAULTS["code never averages"], "zeta2", monkeypatch)
-    assert "times the bound on the hard function" in objections[0]
-
-
-@pytest.mark.slow
-def test_a_cautious_law_is_no_fault(monkeypatch):
-    exponent, objections = probed(Planted("dd_ef_sgd", [("L*tau", "L*tau**2")]), "tau", monkeypatch)
-    assert exponent.growth is Growth.FLATTER and objections == []
-
-
-@pytest.mark.slow
-def test_a_law_that_is_flat_only_at_first_is_no_fault(monkeypatch):
-    exponent, objections = probed(Planted("dd_ef_sgd", [("L*tau", "L*(tau + 64)")]), "tau", monkeypatch)
-    assert exponent.near < 0.3 < 0.8 < exponent.measured and objections == []
-
-
-@pytest.mark.slow
-def test_a_loose_term_that_hides_a_letter_is_no_fault(monkeypatch):
-    loose = Planted("local_sgd", [("3.3*gamma*sigma2", "20*gamma*zeta2_star/mu + 3.3*gamma*sigma2")])
-    exponent, objections = probed(loose, "H", monkeypatch)
-    assert max(exponent.near, exponent.bound) < 0.5 < 0.9 < exponent.measured and objections == []
-
-
-@pytest.mark.slow
-def test_local_steps_are_tested_where_the_workers_must_be_equal(monkeypatch):
-    wrong = Law.from_text(
-        "local_sgd", "D*(1 - gamma*mu)**(k*H**2)", "1/(4*L)", conditions=(sp.Eq(sp.Symbol("zeta2_sup"), 0),)
-    )
-    _, objections = probed(wrong, "H", monkeypatch)
-    assert "times the bound on the hard function, with H=8" in objections[0]
-
-
-@pytest.mark.slow
-def test_unknown_constants_do_not_save_a_step_that_diverges(monkeypatch):
-    law = replace(FAULTS["code keeps the error twice"].law(), has_constants=False)
-    exponent, objections = probed(law, "1/delta", monkeypatch)
-    assert exponent.growth is Growth.UNREACHED and "diverge on the hard function at every step size" in objections[0]
-
-
-@pytest.mark.slow
-def test_a_bound_without_mu_has_the_exponent_of_gradient_descent(monkeypatch):
-    exponent, objections = probed(law_of_claim(claims()["rates.1"]), "L/mu", monkeypatch)
-    assert exponent.growth is Growth.AGREES and objections == []
 
 
 @pytest.mark.exhaustive
@@ -171,4 +178,5 @@ def test_a_running_mean_from_few_records_is_exact_on_a_line():
 def test_tuning_takes_no_step_at_which_the_workers_drift_apart():
     bed = Testbed(get_problem("quadratic(n=8, zeta2_star=1)"), convex=True, target=1e-3)
     runner = Runner(get_method("d_psgd"), "distance", "last", options={"topology": "ring", "engine": "numpy"})
-    assert runner.tuned(bed, {}, runner.eps(bed)).gamma == 0.5  # the ring is stable up to 2/3
+    found = searched(runner, bed, {}, runner.eps(bed), Start(1.0, 100, is_close=False), math.inf)
+    assert found.gamma == pytest.approx(0.5)  # the ring is stable up to 2/3

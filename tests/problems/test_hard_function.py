@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question import PROBLEMS, beds_of
+from verify_rates._compare.question import beds_of
 
 OPTIONS = [
     {"n": 4, "zeta2_star": 0.5},
@@ -46,7 +46,7 @@ def test_a_bad_option_is_refused(options):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("spec", PROBLEMS.values())
+@pytest.mark.parametrize("spec", ["logistic(lam=0.02, batch=16)", "nonconvex_logistic(lam=0.02, batch=16)"])
 def test_the_twin_of_the_data_lies_in_their_class(spec):
     (bed,) = beds_of(spec, None, None, None, [])
     twin = bed.twin().values

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,6 +13,7 @@ from numpy.typing import ArrayLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory.timeline._in_letters import SHARE, TimeLineInLetters, entries_of, in_letters
 from verify_rates.theory.timeline._lettered_round import BASE, LetteredRound, lettered_round
 from verify_rates.theory.timeline.coins import expected_time
@@ -23,6 +24,7 @@ from verify_rates.theory.timeline.question import Question, asked
 NEEDED = ("compute", "latency", "bandwidth", "size")
 ARGUMENTS = inspect.signature(timeline).parameters.keys() - {"method", "hyper", "steps"}
 ROUNDING = 1e-12  # relative, of a share that was computed as k/d
+Messages = Callable[[int, float], Compressor | None]  # by the entries and the share; None sends whole vectors
 
 
 class Network:
@@ -41,11 +43,19 @@ class Network:
             raise UsageError(f"a network has a compute time, a latency, a bandwidth and a size; give {missing[0]} too.")
         asked("gd", **{name: value for name, value in self.given.items() if name != "collective"})
         self._rounds: dict[object, LetteredRound | None] = {}
+        self._messages: Messages | None = None
 
     def replace(self, **changed: Any) -> Network:
         """A copy with other arguments."""
         other = Network(**self.given | changed)
         other._rounds = self._rounds
+        other._messages = self._messages
+        return other
+
+    def with_messages(self, messages: Messages) -> Network:
+        """A copy on which these compressors take the place of top-k and rand-k."""
+        other = self.replace()
+        other._messages = messages
         return other
 
     @property
@@ -86,13 +96,17 @@ class Network:
             name, share = "topk", float(np.asarray(settings[SHARE]))
         elif "omega" in settings:
             name, share = "randk", 1 / (1 + float(np.asarray(settings["omega"])))
-        else:
+        elif self._messages is None:
             return self.given
+        else:
+            name, share = "", 1.0
         entries = entries_of(self.given["size"])
+        if self._messages is not None:
+            return self._with_compressor(self._messages(entries, share))
         kept = math.ceil(share * entries * (1 - ROUNDING))
         return self._with_compressor(f"{name}:{kept}" if kept < entries else None)
 
-    def _with_compressor(self, compressor: str | None) -> dict[str, Any]:
+    def _with_compressor(self, compressor: str | Compressor | None) -> dict[str, Any]:
         value_bits = self.given.get("value_bits") if compressor else None
         return self.given | {"compressor": compressor, "bytes_share": None, "value_bits": value_bits}
 

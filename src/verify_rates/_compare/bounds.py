@@ -1,14 +1,17 @@
-"""The bound of a method: a theorem or a claim in letters, or else ``rate`` at numbers."""
+"""The bound of a method: a theorem or a claim for all parameters, or else ``rate`` for given values."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 
+import numpy as np
 import sympy as sp
 
 from verify_rates._compare.kept import Kept
+from verify_rates._compare.messages import CONTRACTIVE, MASK, UNBIASED, Messages
+from verify_rates._compare.plan import Plan, Subject
 from verify_rates._compare.question import Entry
 from verify_rates._compare.result import Statement
 from verify_rates._compare.runner import MEASURES, TAKES, Promise, Runner, Settings, error_in_words, hyper_of, lag_of
@@ -19,6 +22,7 @@ from verify_rates.guaranteed._laws import law_for
 from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, class_of
 from verify_rates.solvers.engine.history import Setup
 from verify_rates.solvers.topologies import get_topology
+from verify_rates.solvers.topologies.switching import Switching
 from verify_rates.support._progress import shown
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import Law, renamed
@@ -35,20 +39,87 @@ UNDERSTOOD = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n"
 MEANS = {"mean": " over the starts of the rounds", "mean_of_steps": " over the steps"}
 TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no step size is searched
 BOUNDED_STEPS = NONLINEAR_WORDS - {"operate"}
-BEYOND_LETTERS = {"topology": "gossip", "sampled": "sampled workers"}  # arguments of runs
+ROUNDING = 1e-9  # of a mixing matrix and its eigenvalues
 
 
-def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: float | None, kept: Kept) -> Law:
-    """The claim about the method, or its own theorem.  Unsupported says why there is none in letters."""
-    for name in BEYOND_LETTERS.keys() & runs.keys():
-        raise Unsupported(f"compare takes no bound in letters for {BEYOND_LETTERS[name]}")
+def subject_of(entry: Entry, bed: Testbed, plan: Plan, kept: Kept) -> tuple[Subject, str]:
+    """The method with its compressor and its bound; and the id of its claim, or why it has no theorem."""
+    claim = entry.claim_on(bed)
+    try:
+        law = _law_of(entry, bed, plan, kept)
+        messages = messages_of(entry, bed, law)
+        constants = _of_compressor(law, messages, bed) | _of_graph(law, plan.runs_of(entry).get("topology"), bed)
+        known = {*bed.values, *constants, *law.settings, *entry.method.hyper._fields}
+        for letter in sorted(set(law.letters) - known):
+            raise Unsupported(f"its bound needs {letter}, which has no finite value on {bed.problem.name}")
+    except Unsupported as why:
+        if claim:
+            raise
+        return Subject(entry, bed, plan, kept, messages_of(entry, bed, None)), str(why).rstrip(".")
+    return Subject(entry, bed, plan, kept, messages, law, constants), claim.id if claim else ""
+
+
+def messages_of(entry: Entry, bed: Testbed, law: Law | None) -> Messages | None:
+    """The user's compressor; or else the method's own, if no claim is about another class; or else the bound's."""
+    if not entry.compresses:
+        return None
+    is_mask = "masked" in entry.words
+    of_bound = UNBIASED if law and law.unbiased else CONTRACTIVE
+    own = Messages.of(
+        entry.compressor or entry.method.compressor or (MASK if is_mask else of_bound), bed.problem.d, is_mask
+    )
+    if law and entry.claim_on(bed) and entry.compressor is None and not _is_covered(law, own, bed):
+        return Messages.of(of_bound, bed.problem.d, is_mask)
+    return own
+
+
+def _is_covered(law: Law, messages: Messages, bed: Testbed) -> bool:
+    """Whether the compressor is in the bound's class.  A sparsifier must have the delta of its share there."""
+    share = messages.shares(bed.problem.d, [0.0])[0] if messages.is_sparse else 1.0
+    delta = messages.share_in_bound(bed.problem.d, share, law.unbiased)
+    return delta is not None and (math.isclose(delta, share) or not messages.is_sparse)
+
+
+def _of_compressor(law: Law, messages: Messages | None, bed: Testbed) -> dict[str, float]:
+    """The letters of a compressor that is not tuned."""
+    if messages is None:
+        return {}
+    if "delta" not in law.settings:
+        constants = messages.compressor.constants(bed.problem.d)
+        return {"Delta2": constants["Delta2"]} if "Delta2" in constants else {}
+    if not _is_covered(law, messages, bed):
+        kind = "an unbiased" if law.unbiased else "a contractive"
+        raise Unsupported(f"its bound needs {kind} compressor, and {messages.words} is none")
+    delta = messages.share_in_bound(bed.problem.d, 1.0, law.unbiased)
+    return {} if messages.is_sparse or delta is None else {"delta": delta}
+
+
+def _of_graph(law: Law, topology: object, bed: Testbed) -> dict[str, float]:
+    """The letter s: the other eigenvalues of the mixing matrix lie in [-s, s]."""
+    if topology is None:
+        return {}
+    graph = get_topology(topology, bed.problem.n)
+    if isinstance(graph, Switching) or not np.allclose(graph.W, graph.W.T, rtol=0, atol=ROUNDING):
+        raise Unsupported(f"its bound is for one symmetric mixing matrix, which {graph.name} has not")
+    if law.theorem is None:
+        raise Unsupported("compare reads no claim about gossip; `check` does")
+    return {"s": float(np.abs(np.linalg.eigvalsh(graph.W)[:-1]).max(initial=0) + ROUNDING)}
+
+
+def _law_of(entry: Entry, bed: Testbed, plan: Plan, kept: Kept) -> Law:
+    """The claim about the method, or its own theorem.  Unsupported says why there is none for all parameters."""
+    if "sampled" in plan.runs:
+        raise Unsupported("with sampled workers, compare takes no bound for all parameters")
     if NONLINEAR_WORDS & entry.words and not entry.claim_on(bed):
-        raise Unsupported("a step with nonlinear words has no theorem in letters")
+        raise Unsupported("compare cannot turn a theorem about a nonlinear step into seconds")
+    if "masked" in entry.words and not entry.claim_on(bed):
+        raise Unsupported("with a mask, compare takes no bound for all parameters")
+    seconds = plan.formula_seconds if plan.worst_case else 0
     if "L" not in bed.values or "sigma2" not in bed.values:
         raise Unsupported(f"{bed.problem.name} has no finite L or no bound on its noise")
     kind = "strong" if bed.convex else "nonconvex"
     try:
-        law = law_for(entry.method, kind, entry.hyper, claim=entry.claim_on(bed), seconds=0)
+        law = law_for(entry.method, kind, entry.fixed, claim=entry.claim_on(bed), seconds=0)
     except Unsupported:
         if entry.claim_on(bed) or seconds == 0:
             raise
@@ -60,9 +131,6 @@ def law_of(entry: Entry, bed: Testbed, runs: Mapping[str, object], seconds: floa
         raise Unsupported(
             f"the bound of {entry.label} is on its {law.take.replace('_', ' ')}, which compare does not follow"
         )
-    known = {*bed.values, *entry.settings, *entry.method.hyper._fields}
-    for letter in sorted(set(law.letters) - known):
-        raise Unsupported(f"its bound needs {letter}, which has no finite value on {bed.problem.name}")
     return law
 
 
@@ -72,32 +140,33 @@ def _searched(entry: Entry, kind: str, seconds: float | None, kept: Kept) -> Law
     @shown("compare")  # its best answer so far leaves the bar with it
     def search() -> dict[str, object] | str:
         try:
-            theorem = law_for(entry.method, kind, entry.hyper, seconds=seconds).theorem
+            theorem = law_for(entry.method, kind, entry.fixed, seconds=seconds).theorem
         except Unsupported as why:
             return str(why)
         assert theorem and theorem.certificate
         return theorem.certificate
 
-    found = kept.get(["theorem", entry.label, kind, seconds], search)
+    found = kept.get(["theorem", entry.method.name, entry.fixed, kind, seconds], search)
     if isinstance(found, str):
         raise Unsupported(found)
-    law = law_of_theorem(theorem_of(found, entry.method)).with_hyper(entry.hyper)
+    law = law_of_theorem(theorem_of(found, entry.method)).with_hyper(entry.fixed)
     assert law is not None  # the search has tried the same
     return law
 
 
-def statement_of(law: Law, network: Network) -> Statement:
-    """The law and its order in seconds, as text and as LaTeX."""
-    in_seconds = InSeconds(law, network)
-    try:
-        order, remarks = in_seconds.formula_in_latex, in_seconds.latex().blocks[-1].latex()
-    except Unsupported:
-        order, remarks = "", ""
+def statement_of(law: Law, network: Network | None) -> Statement:
+    """The bound as text and as LaTeX; with a network, also its order in seconds for sparse messages."""
+    seconds = order = remarks = ""
+    if network is not None:
+        in_seconds = InSeconds(law, network)
+        seconds = str(in_seconds)
+        with suppress(Unsupported):
+            order, remarks = in_seconds.formula_in_latex, in_seconds.latex().blocks[-1].latex()
     bound, bound_latex = (_bound(law, latex) for latex in (False, True))
     region, region_latex = (_region(law, latex) for latex in (False, True))
     quantity = error_in_words(law.measure, law.take) + MEANS.get(law.take, "")
     compressor = "unbiased" if law.unbiased else "contractive" if "delta" in law.settings else ""
-    return Statement(quantity, compressor, bound, region, str(in_seconds), bound_latex, region_latex, order, remarks)
+    return Statement(quantity, compressor, bound, region, seconds, bound_latex, region_latex, order, remarks)
 
 
 def _written(formula: sp.Basic, latex: bool) -> str:
@@ -135,7 +204,7 @@ def _region(law: Law, latex: bool) -> list[str]:
 
 
 def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float, at: Promise | None) -> Promise:
-    """What ``rate`` proves at the testbed's numbers: at its best step size, or made for the run ``at``."""
+    """What ``rate`` proves for the testbed's constants: at its best step size, or made for the run ``at``."""
 
     @shown("compare")
     def proved() -> list[float]:

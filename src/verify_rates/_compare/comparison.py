@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import html
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass, field, is_dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from verify_rates._compare import text
-from verify_rates._compare.result import Basis, Exponent, Gap, Growth, Point, Statement, Study
+from verify_rates._compare import tables, text
+from verify_rates._compare.result import Basis, Exponent, Gap, Growth, Outcome, Pending, Point, Statement, Study
 from verify_rates.checks.processes import optional
 from verify_rates.support import views
 from verify_rates.support.later import later
@@ -29,19 +29,28 @@ FORMAT = "comparison 1"
 
 @dataclass(frozen=True, repr=False)
 class Comparison(Plain):
-    """Seconds to an accuracy by the bounds and by runs, and the verdict.
+    """Seconds to an accuracy as measured, as predicted and in the worst case; and the verdict.
 
     Attributes
     ----------
     axis, values : "latency", "bandwidth" or "delta", and its values in SI units.
     network : the rest of it, in words.
     studies : one for each problem and method.
+    over_bandwidth : if both the latency and the bandwidth vary, the same comparison over the bandwidths.
+    fixed : the other two of latency, bandwidth and delta, as far as they are fixed.
     """
 
     axis: str
     values: list[float]
     network: str
     studies: list[Study]
+    over_bandwidth: Comparison | None = None
+    fixed: dict[str, float] = field(default_factory=dict)
+
+    @property
+    def sweeps(self) -> list[Comparison]:
+        """This comparison, and that over the bandwidth if there is one."""
+        return [self, self.over_bandwidth] if self.over_bandwidth else [self]
 
     @property
     def verdict(self) -> str:
@@ -55,7 +64,7 @@ class Comparison(Plain):
 
     @property
     def ok(self) -> bool:
-        """Whether some bound was tested, and nothing speaks against any."""
+        """Whether every claim or else some theorem was tested, and nothing speaks against any."""
         return self.verdict == text.CONSISTENT
 
     def assert_agrees(self) -> None:
@@ -66,7 +75,9 @@ class Comparison(Plain):
             raise AssertionError("\n".join(text.head(self.studies)))
 
     def __str__(self) -> str:
-        return text.table(self.axis, self.values, self.network, self.studies)
+        return "\n\n".join(
+            [text.summary(self.sweeps), *tables.of_seconds(self.sweeps), text.notes(self.studies, self.network)]
+        )
 
     __repr__ = __str__
 
@@ -74,8 +85,8 @@ class Comparison(Plain):
         return f"<pre>{html.escape(str(self))}</pre>"
 
     def details(self) -> str:
-        """The theorems in letters and in seconds, every point with its settings, and the exponents."""
-        return "\n\n".join(text.details(self.axis, study) for study in self.studies)
+        """The theorems, their tests, the settings of every point, and the gap, which needs more runs."""
+        return "\n\n".join(tables.details(self.sweeps, place) for place in range(len(self.studies)))
 
     def latex(self) -> Latex:
         """The theorems side by side: their bounds, their step sizes, and their orders in seconds."""
@@ -86,30 +97,53 @@ class Comparison(Plain):
         return views.figure(self, path, part="seconds", venue=venue)
 
     def plot_gap(self, path: str | Path | None = None, *, venue: str = "icml") -> Figure:
-        """The exponents, and the gap between the bounds and the tuned runs."""
+        """The exponents, and the gap between the bounds and the tuned runs.  These need more runs."""
         return views.figure(self, path, part="gap", venue=venue)
 
     def to_frame(self) -> DataFrame:
-        """One row for each problem, method and network.  The times are in seconds."""
+        """One row for each problem, method and network of the axis.  The times are in seconds.
+
+        ``tuned`` is measured, and the worst case lies between ``forced`` and ``bound``.
+        """
         rows = []
         for study in self.studies:
             for point in study.points:
-                row = asdict(point)
-                settings = row.pop("settings") | {f"tuned_{k}": v for k, v in row.pop("tuned_settings").items()}
+                row = {name: getattr(point, name) for name in vars(point)}
+                settings = dict(row.pop("settings"))
+                for side in ("tuned", "predicted"):
+                    settings |= {f"{side}_{name}": value for name, value in row.pop(f"{side}_settings").items()}
                 place = {"problem": study.problem, "method": study.method, self.axis: row.pop("value")}
-                rows.append(settings | place | {"basis": str(study.basis)} | row)
+                rows.append(self.fixed | settings | place | {"basis": str(study.basis)} | row)
         frame = optional("pandas", "tables").DataFrame(rows)
-        first = ["problem", "method", self.axis, "basis", "bound", "hard", "data", "tuned"]
+        first = ["problem", "method", self.axis, "basis", "bound", "hard", "data", "tuned", "predicted", "forced"]
         return frame[first + [name for name in frame if name not in first]]
 
     def to_dict(self) -> dict[str, Any]:
-        """Plain data.  Seconds that are infinite or unknown become the texts "inf" and "nan"."""
-        return plain({"format": FORMAT, "verdict": self.verdict, "objections": self.objections, **asdict(self)})
+        """Plain data.  Seconds that are infinite or unknown become the texts "inf" and "nan".
+
+        The gap, its runs and the exponents are in it once they have been asked for.
+        """
+        return plain({"format": FORMAT, "verdict": self.verdict, "objections": self.objections, **_known(self)})
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Comparison:
         """The comparison that :meth:`to_dict` has written."""
-        return cls(data["axis"], data["values"], data["network"], [_study(study) for study in data["studies"]])
+        studies = [_study(study) for study in data["studies"]]
+        over_bandwidth = cls.from_dict(data["over_bandwidth"]) if data.get("over_bandwidth") else None
+        return cls(data["axis"], data["values"], data["network"], studies, over_bandwidth, data.get("fixed", {}))
+
+
+def _known(result: object) -> dict[str, object]:
+    """The fields of a dataclass as data.  Nothing is computed for them."""
+    return {name: _as_data(value) for name, value in vars(result).items()}
+
+
+def _as_data(value: object) -> object:
+    if isinstance(value, Pending):
+        return value.unknown
+    if isinstance(value, list):
+        return [_as_data(each) for each in value]
+    return _known(value) if is_dataclass(value) else value
 
 
 def _with_numbers(fields: Mapping[str, Any]) -> dict[str, Any]:
@@ -123,7 +157,24 @@ def _study(data: Mapping[str, Any]) -> Study:
         "points": [Point(**_with_numbers(fields)) for fields in data["points"]],
         "statement": data["statement"] and Statement(**data["statement"]),
         "line": [(value, float(seconds), regime) for value, seconds, regime in data["line"]],
+        "predicted_line": [(value, float(seconds)) for value, seconds in data.get("predicted_line", ())],
         "exponents": [Exponent(**fields) for fields in exponents],
         "gap": data["gap"] and Gap(**_with_numbers(data["gap"])),
+        "least_promised": float(data.get("least_promised", "nan")),
+        "title": data.get("title", data["method"]),
+        "outcome": _outcome(data),
     }
     return Study(**{**data, **parts})
+
+
+def _outcome(data: Mapping[str, Any]) -> Outcome:
+    """Data without an outcome keep the verdict of their time, which rested on sampled runs and on exponents."""
+    if "outcome" in data:
+        return Outcome(data["outcome"])
+    if data["objections"]:
+        return Outcome.CONTRADICTED
+    growths = {exponent["growth"] for exponent in data["exponents"]}
+    if Growth.UNREACHED in growths and data["basis"] == Basis.ORDER:
+        return Outcome.INCONCLUSIVE
+    is_tested = data["runs_tested"] or growths & {Growth.AGREES, Growth.FLATTER, Growth.STEEPER}
+    return Outcome.CONSISTENT if is_tested else Outcome.UNTESTED

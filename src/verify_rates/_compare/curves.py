@@ -9,7 +9,6 @@ import numpy as np
 
 STAYS = 1.5  # an accuracy is reached at step t if the error's mean from t to STAYS t is below it too
 DIVERGED = 1e12  # multiple of the first error
-LEVEL = 0.8  # a run has stalled if its last third has at least this share of the error of the third before
 DRAWS = 100  # of the seeds, for an interval
 _TINY = 1e-300
 
@@ -55,24 +54,20 @@ class Curve(NamedTuple):
         return [min(self.needed(seeds), longest) for seeds in draws]
 
     @property
-    def first_crossing(self) -> float:
-        """The first recorded step at which the mean is accurate, whether it stays so or not."""
-        return float(min(self.steps[1:][self.errors.mean(axis=0)[1:] <= self.eps], default=math.inf))
-
-    @property
-    def floor(self) -> float:
-        """The measure's mean in the last third, as a multiple of the accuracy."""
-        return float(np.array_split(self.measured, 3, axis=1)[2].mean() / self.eps)
+    def level(self) -> float:
+        """The mean error in the last third, as a share of the first error."""
+        last_third = self.errors[:, -max(1, len(self.steps) // 3) :]
+        return float(last_third.mean() / self.measured[0, 0])
 
     @property
     def diverged(self) -> bool:
         return bool(self.measured[:, -1].max() >= DIVERGED * self.measured[0, 0])
 
-    @property
-    def stalled(self) -> bool:
-        """Whether the measure has stopped falling above the accuracy."""
-        before = np.array_split(self.measured, 3, axis=1)[1].mean() / self.eps
-        return bool(self.floor > max(1, LEVEL * before))
+    def as_diverged(self) -> Curve:
+        """The same run, with every later error at the height of divergence."""
+        errors = np.full_like(self.errors, DIVERGED * self.measured[0, 0])
+        errors[:, 0] = self.measured[:, 0]
+        return self._replace(measured=errors, errors=errors)
 
 
 def running_mean(measured: np.ndarray, skipped: int) -> np.ndarray:

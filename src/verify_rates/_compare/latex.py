@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from verify_rates._compare.result import Basis, Statement, Study
+from verify_rates._compare.result import Basis, Outcome, Statement, Study
 from verify_rates._compare.text import kind
 from verify_rates.errors import Unsupported
 from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, width
@@ -26,6 +26,7 @@ ASSUMED = (
     r"and by $\zeta_\star^2$ at the minimiser. $D$ is the first squared distance, and $F_0$ the first gap; "
     r"all memories start at 0. A round has $H$ steps, and an average arrives $\tau$ rounds late."
 )
+MIXING = r"Gossip uses one symmetric mixing matrix, whose other eigenvalues lie in $[-s, s]$."
 COMPRESSORS = {
     "contractive": r" needs $\mathbb E\|C(v) - v\|^2 \le (1 - \delta) \|v\|^2$ of its compressor.",
     "unbiased": r" needs independent, unbiased compressors with $\mathbb E\|C(v) - v\|^2 \le (1/\delta - 1) \|v\|^2$.",
@@ -40,15 +41,31 @@ def side_by_side(studies: Sequence[Study]) -> Latex:
     """For each class of functions and measure: the bounds of all methods, their step sizes, and their seconds."""
     groups: dict[tuple[str, str], dict[str, Statement]] = {}
     for study in studies:
-        if study.statement:
+        if study.statement and not study.objections:
             groups.setdefault((kind(study), study.statement.quantity), {})[_name(study)] = study.statement
-    if not groups:
-        raise Unsupported("LaTeX of this comparison: none of its methods has a bound in letters")
-    blocks: list[Block] = [Paragraph(ASSUMED)]
+    doubts = [*dict.fromkeys(_doubt(study) for study in studies if study.statement)]
+    doubts = [doubt for doubt in doubts if doubt]
+    if not groups and not doubts:
+        raise Unsupported("LaTeX of this comparison: none of its methods has a bound for all parameters")
+    blocks: list[Block] = [Paragraph(ASSUMED)] if groups else []
+    has_gossip = any("1 - s" in " ".join(one.region) for group in groups.values() for one in group.values())
+    blocks += [Paragraph(MIXING)] * has_gossip
     for (functions, quantity), group in groups.items():
         blocks += _bounds(functions, quantity, group)
         blocks += _seconds(group)
-    return Latex.of(blocks)
+    return Latex.of([*blocks, *(NewParagraph(Verbatim(doubt)) for doubt in doubts)])
+
+
+def _doubt(study: Study) -> str:
+    """A sentence on a bound that is not proved."""
+    bound = f"The bound of {_name(study)} for {kind(study)} functions"
+    if study.objections:
+        return f"{bound} is left out, since runs contradict it: {study.objections[0]}."
+    if not study.is_claim:
+        return ""
+    if study.outcome is Outcome.CONSISTENT:
+        return f"{bound} is as claimed. No run that was tried contradicts it, which is no proof."
+    return f"{bound} is as claimed, and its test was inconclusive."
 
 
 def _name(study: Study) -> str:

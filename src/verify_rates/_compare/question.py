@@ -2,64 +2,97 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import get_type_hints
+from pathlib import Path
+from typing import cast, get_type_hints
 
 import numpy as np
 
-from verify_rates._compare.testbeds import TARGETS, Testbed, is_strongly_convex
+from verify_rates._compare.lattice import Link
+from verify_rates._compare.testbeds import HARD_TARGETS, Testbed, described, is_strongly_convex
 from verify_rates.arguments import userfile
 from verify_rates.arguments.values import number
 from verify_rates.errors import UsageError, found, real
 from verify_rates.problems import get_problem, problems
+from verify_rates.problems._tasks import TARGETS, default_tasks
 from verify_rates.solvers.kinds import every_word
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.solvers.oracle import Oracle
+from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.solvers.specs import split_spec
 from verify_rates.solvers.sums import is_sum
 from verify_rates.theory.claims import Claim, claims
 from verify_rates.theory.inputs.bends import BentBandwidth
 from verify_rates.theory.letters import units
 
-PROBLEMS = {True: "logistic(lam=0.02, batch=16)", False: "nonconvex_logistic(lam=0.02, batch=16)"}  # by convexity
-LATENCIES = "1ms:10s:5"
-LATENCY = "10ms"  # if another range is given
-BANDWIDTH = "10Gbit/s"
+LATENCIES, BANDWIDTHS = "1ms:10s:5", "100Mbit/s:100Gbit/s:4"
+LATENCY, BANDWIDTH = "10ms", "10Gbit/s"  # beside a range of the other
+BETWEEN = 4  # a line has this many segments between two networks
 WORKERS = 4
 MOST_POINTS = 100
 MOST_METHODS = 8  # of one figure
+MOST_IN_NAME = 60  # characters of an option that tells two problems apart
 EXAMPLES = {"latency": LATENCIES, "bandwidth": "10Mbit/s:10Gbit/s:4", "delta": "0.05:1:5"}
 
 Amount = str | float
 Range = Amount | Iterable[Amount]
-MethodSpec = str | Method | tuple[str | Method, Mapping[str, float]]
+MethodSpec = str | Method | tuple[str | Method, Mapping[str, float | str]]
 
 
 @dataclass(frozen=True)
 class Entry:
-    """A method, the hyper-parameters that stay fixed, and the claims that are held against it."""
+    """A method, the hyper-parameters that the user has fixed, and the claims that are held against it.
+
+    Attributes
+    ----------
+    compressor : the one that the user has asked for.
+    names_compressor : it was given for this method alone, and is part of its name.
+    """
 
     method: Method
     hyper: Mapping[str, float]
     claims: tuple[Claim, ...] = ()
+    compressor: str | Compressor | None = None
+    names_compressor: bool = False
 
     @property
     def label(self) -> str:
-        fixed = ", ".join(f"{name}={value:g}" for name, value in self.hyper.items())
-        return f"{self.method.name}({fixed})" if fixed else self.method.name
+        """As the user writes it."""
+        return f"{self.method.name}({self._given})" if self._given else self.method.name
+
+    @property
+    def title(self) -> str:
+        """With the method's usual name."""
+        name = self.method.title or self.method.name
+        return f"{name} ({self._given})" if self._given else name
+
+    @property
+    def _given(self) -> str:
+        given = [f"{name}={value:g}" for name, value in self.hyper.items()]
+        return ", ".join(given + [f"compressor={self.compressor}"] * self.names_compressor)
+
+    @property
+    def fixed(self) -> dict[str, float]:
+        """The user's values, and the method's usual ones.  Under a claim, these only stand in for missing defaults."""
+        defaults = self.method.hyper._field_defaults
+        usual = {name: value for name, value in self.method.usual.items() if not (self.claims and name in defaults)}
+        return usual | dict(self.hyper)
 
     @cached_property
     def words(self) -> frozenset[str]:
-        return frozenset(every_word(self.method, self.method.hypers(gamma=0.1, **self.hyper)))
+        return frozenset(every_word(self.method, self.method.hypers(gamma=0.1, **self.fixed)))
 
     @property
-    def settings(self) -> tuple[str, ...]:
-        """Those of delta, H and tau that the method has."""
-        compresses = not self.words.isdisjoint({"compress", "masked"})
-        return ("delta",) * compresses + tuple(name for name in ("H", "tau") if name in self.method.hyper._fields)
+    def compresses(self) -> bool:
+        return not self.words.isdisjoint({"compress", "masked"})
+
+    @property
+    def counts(self) -> tuple[str, ...]:
+        """Those of H and tau that the method has."""
+        return tuple(name for name in ("H", "tau") if name in self.method.hyper._fields)
 
     def claim_on(self, bed: Testbed) -> Claim | None:
         return next((claim for claim in self.claims if is_convex(claim) == bed.convex), None)
@@ -73,8 +106,21 @@ class Axis:
     values: list[float]
     fixed: Mapping[str, float]
 
-    def at(self, value: float) -> dict[str, float]:
-        return {**self.fixed, self.name: value}
+    def link_at(self, value: float) -> Link:
+        return Link(**{**self.fixed, self.name: value})
+
+    @property
+    def links(self) -> list[Link]:
+        return [self.link_at(value) for value in self.values]
+
+    @property
+    def between(self) -> list[float]:
+        """The values at which a line is drawn.  A share has no others, since it is a whole number of entries."""
+        if self.name == "delta":
+            return self.values
+        segments = math.ceil(BETWEEN * min(1, BETWEEN / max(1, len(self.values) - 1)))
+        inner = [np.geomspace(low, high, segments + 1)[1:-1] for low, high in itertools.pairwise(self.values)]
+        return sorted([*self.values, *(float(value) for values in inner for value in values)])
 
 
 def is_convex(claim: Claim) -> bool:
@@ -97,27 +143,35 @@ def claims_of(given: str | Claim | Iterable[str | Claim] | None) -> list[Claim]:
     return [claim if isinstance(claim, Claim) else known[found(claim, known, "claim")] for claim in chosen]
 
 
-def entries_of(given: MethodSpec | Iterable[MethodSpec], claimed: list[Claim]) -> list[Entry]:
-    """The named methods, and those of the claims."""
+def entries_of(
+    given: MethodSpec | Iterable[MethodSpec], claimed: list[Claim], compressor: str | Compressor | None = None
+) -> list[Entry]:
+    """The named methods, and those of the claims.  The compressor is for all that compress and name none."""
     is_pair = isinstance(given, tuple) and len(given) == 2 and isinstance(given[1], Mapping)
     methods = [_method(spec) for spec in listed([given] if is_pair else given)]
     for claim in claimed:
         if not (claim.method and claim.bound) or claim.check or claim.not_checkable:
             raise UsageError(f"the claim {claim.id} gives no bound on the runs of a method; choose one that does.")
-        if all(method.name != claim.method for method, _ in methods):
+        if all(entry.method.name != claim.method for entry in methods):
             methods.append(_method(getattr(claim.method, "given", claim.method)))
     if not 1 <= len(methods) <= MOST_METHODS:
         raise UsageError(f"compare takes 1 to {MOST_METHODS} methods, such as local_sgd and gd, not {len(methods)}.")
-    entries = [Entry(m, hyper, tuple(c for c in claimed if c.method == m.name)) for m, hyper in methods]
+    entries = [replace(entry, claims=tuple(c for c in claimed if c.method == entry.method.name)) for entry in methods]
+    takers = [entry for entry in entries if "compress" in entry.words and not entry.names_compressor]
+    if compressor is not None and not takers:
+        raise UsageError("the compressor has no effect, since no method is left to use it; add one, such as ef_sgd.")
+    entries = [replace(entry, compressor=compressor) if entry in takers else entry for entry in entries]
     for entry in entries:
         if sum(other.label == entry.label for other in entries) > 1:
             raise UsageError(f"{entry.label} is given twice; give every method once.")
+        if entry.names_compressor and not entry.compresses:
+            raise UsageError(f"{entry.method.name} does not compress; leave its compressor out.")
         if len({is_convex(claim) for claim in entry.claims}) < len(entry.claims):
             raise UsageError(f"{entry.method.name} has two claims about the same functions; compare one at a time.")
     return entries
 
 
-def _method(spec: MethodSpec) -> tuple[Method, dict[str, float]]:
+def _method(spec: MethodSpec) -> Entry:
     hyper: Mapping[str, object] = {}
     if isinstance(spec, tuple) and len(spec) == 2 and isinstance(spec[1], Mapping):
         spec, hyper = spec
@@ -141,9 +195,12 @@ def _method(spec: MethodSpec) -> tuple[Method, dict[str, float]]:
             )
     if "gamma" in hyper:
         raise UsageError(f"compare chooses gamma itself; leave it out of {method.name}.")
+    hyper = dict(hyper)
+    compressor = None if "compressor" in method.hyper._fields else hyper.pop("compressor", None)
     numbers = {name: _number(value, name) for name, value in hyper.items()}
-    checked = method.hypers(gamma=0.1, **numbers)
-    return method, {name: getattr(checked, name) for name in numbers}
+    checked = method.hypers(gamma=0.1, **{**method.usual, **numbers})
+    fixed = {name: getattr(checked, name) for name in numbers}
+    return Entry(method, fixed, (), cast("str | Compressor | None", compressor), compressor is not None)
 
 
 def _number(value: object, name: str) -> float:
@@ -158,28 +215,46 @@ def _number(value: object, name: str) -> float:
 
 def beds_of(
     given: str | Oracle | Iterable[str | Oracle] | None,
-    data: object,
+    data: str | Path | None,
     workers: int | None,
     target: float | None,
     claimed: list[Claim],
 ) -> list[Testbed]:
-    """The named problems.  By default a convex and a nonconvex one, or those that the claims are about."""
+    """The named problems.  By default the convex and the nonconvex task, or those that the claims are about."""
     if target is not None and not 0 < _number(target, "target") < 1:
         raise UsageError(f"target is a share of the first error, above 0 and below 1, not {target!r}.")
     kinds = {is_convex(claim) for claim in claimed} or {True, False}
-    specs = listed(given) or [spec for convex, spec in PROBLEMS.items() if convex in kinds]
+    chosen = [_problem(spec, data, workers) for spec in listed(given)]
+    chosen = chosen or [task for task in default_tasks(data, workers) if is_strongly_convex(task) in kinds]
     beds = []
-    for spec in specs:
-        problem = _problem(spec, data, workers)
+    for problem in chosen:
         convex = True in kinds and is_strongly_convex(problem)
-        beds.append(Testbed(problem, convex, TARGETS[convex] if target is None else _number(target, "target")))
+        usual = TARGETS if problem.name == "sigmoid" else HARD_TARGETS
+        beds.append(Testbed(problem, convex, usual[convex] if target is None else _number(target, "target")))
         if not beds[-1].values.get("G0"):
             raise UsageError(f"{problem.name} has no gradient at its start, so there is no accuracy to reach.")
     for claim in claimed:
         if all(bed.convex != is_convex(claim) for bed in beds):
-            kind = "strongly convex" if is_convex(claim) else "nonconvex"
-            raise UsageError(f"the claim {claim.id} needs a {kind} problem, such as {PROBLEMS[is_convex(claim)]!r}.")
-    return beds
+            kind, example = ("strongly convex", "logistic") if is_convex(claim) else ("nonconvex", "sigmoid")
+            raise UsageError(f"the claim {claim.id} needs a {kind} problem, such as '{example}(lam=0.02, batch=16)'.")
+    return [replace(bed, remark=_difference(bed, beds)) for bed in beds]
+
+
+def _difference(bed: Testbed, beds: list[Testbed]) -> str:
+    """The options in which it differs from other problems of its name; or else its number among them."""
+    namesakes = [other for other in beds if other.name == bed.name]
+    if len(namesakes) == 1:
+        return ""
+    options = [described(other.problem) or {} for other in namesakes]
+    names = dict.fromkeys(name for each in options for name in each)
+    differing = [name for name in names if len({str(each.get(name)) for each in options}) > 1]
+    remarks = [
+        ", ".join(f"{name}={each.get(name, getattr(other.problem, name, None))}" for name in differing)
+        for other, each in zip(namesakes, options, strict=True)
+    ]
+    place = next(place for place, other in enumerate(namesakes) if other is bed)
+    is_telling = len(set(remarks)) == len(remarks) and max(map(len, remarks)) <= MOST_IN_NAME
+    return remarks[place] if is_telling else f"number {place + 1}"
 
 
 def _problem(spec: str | Oracle, data: object, workers: int | None) -> Oracle:
@@ -197,25 +272,31 @@ def _problem(spec: str | Oracle, data: object, workers: int | None) -> Oracle:
 # --- networks ---------------------------------------------------------------------------------------------------------
 
 
-def axis_of(latency: Range | None, bandwidth: Range | None, delta: Range | None) -> Axis:
-    """The one of the three that has several values.
+def axes_of(latency: Range | None, bandwidth: Range | None, delta: Range | None) -> tuple[Axis, ...]:
+    """The one of the three that has several values; or the latency and the bandwidth, each at the other's middle.
 
-    >>> axis_of("1ms:1s:4", None, None).values
+    >>> axes_of("1ms:1s:4", None, None)[0].values
     [0.001, 0.01, 0.1, 1.0]
+    >>> [(axis.name, axis.fixed) for axis in axes_of(None, None, None)]
+    [('latency', {'bandwidth': 10000000000.0}), ('bandwidth', {'latency': 0.01})]
     """
     given = {"latency": latency, "bandwidth": bandwidth, "delta": delta}
     values = {name: _values(name, text) for name, text in given.items() if text is not None}
-    ranges = [name for name in values if len(values[name]) > 1]
-    if len(ranges) > 1:
-        raise UsageError(f"{ranges[0]} and {ranges[1]} are both ranges; give one of them a single value.")
+    fixed = {"latency": _values("latency", LATENCY)[0], "bandwidth": _values("bandwidth", BANDWIDTH)[0]}
+    fixed |= {name: each[len(each) // 2] for name, each in values.items()}
+    ranges = {name: each for name, each in values.items() if len(each) > 1}
+    if "delta" in ranges and len(ranges) > 1:
+        raise UsageError(f"{next(iter(ranges))} and delta are both ranges; give one of them a single value.")
     if not ranges and "latency" not in values:
-        values["latency"] = _values("latency", LATENCIES)
-    has_no_latency = values.get("latency") == [0]  # as the line that is fitted to a shaped link
-    name = ranges[0] if ranges else "bandwidth" if has_no_latency else "latency"
-    values = {"latency": _values("latency", LATENCY), "bandwidth": _values("bandwidth", BANDWIDTH)} | values
-    if values[name][0] == 0:
-        raise UsageError(f"{name} lies on a logarithmic axis here, so it must be above 0.")
-    return Axis(name, values.pop(name), {other: value for other, (value,) in values.items()})
+        ranges["latency"] = _values("latency", LATENCIES)
+        ranges |= {} if "bandwidth" in values else {"bandwidth": _values("bandwidth", BANDWIDTHS)}
+    if not ranges:
+        name = "bandwidth" if fixed["latency"] == 0 else "latency"  # as in the line that is fitted to a shaped link
+        ranges[name] = [fixed[name]]
+    for name, each in ranges.items():
+        if each[0] == 0:
+            raise UsageError(f"{name} lies on a logarithmic axis here, so it must be above 0.")
+    return tuple(Axis(name, each, {k: v for k, v in fixed.items() if k != name}) for name, each in ranges.items())
 
 
 def _share(value: Amount, name: str) -> float:

@@ -1,10 +1,59 @@
-"""What a comparison has found, as plain data.  Seconds are inf if the accuracy is not reached, and NaN if unknown."""
+"""What a comparison has found, as plain data.  Seconds are inf if the accuracy is never reached, and NaN if unknown."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import Generic, TypeVar
+
+CLOSE = 2  # the factor within which a prediction counts as right
+Value = TypeVar("Value")
+
+
+@dataclass(frozen=True)
+class Pending(Generic[Value]):
+    """A value that is computed when it is first read.  Data and copies have ``unknown`` until then."""
+
+    compute: Callable[[], Value]
+    unknown: Value
+
+    def __reduce__(self) -> tuple[Callable[[Value], Value], tuple[Value]]:
+        return _itself, (self.unknown,)
+
+
+def _itself(value: Value) -> Value:
+    return value
+
+
+class OnDemand(Generic[Value]):
+    """A field of a dataclass that may be given a :class:`Pending` value."""
+
+    def __init__(self, default: Value) -> None:
+        self._default = default
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __set__(self, result: object, value: Value | Pending[Value]) -> None:
+        vars(result)[self._name] = value
+
+    def __get__(self, result: object, owner: type | None = None) -> Value:
+        if result is None:
+            return self._default
+        if isinstance(value := vars(result)[self._name], Pending):
+            vars(result)[self._name] = value.compute()
+        return vars(result)[self._name]
+
+
+class Outcome(StrEnum):
+    """The verdict on one bound."""
+
+    CONTRADICTED = "contradicted"  # by a concrete run
+    CONSISTENT = "consistent"
+    INCONCLUSIVE = "inconclusive"  # a limit of the search has stopped a growing constant
+    UNTESTED = "untested"
 
 
 class Growth(StrEnum):
@@ -12,7 +61,7 @@ class Growth(StrEnum):
 
     AGREES = "agrees"
     FLATTER = "flatter"  # the theorem may be loose, or the function not hard enough
-    STEEPER = "steeper"  # the only one that speaks against the theorem
+    STEEPER = "steeper"  # between two sizes of the letter, which contradicts no theorem
     UNCLEAR = "unclear"
     SILENT = "no bound"  # the bound does not apply there, or promises nothing
     UNREACHED = "not reached"  # by any run
@@ -21,10 +70,10 @@ class Growth(StrEnum):
 class Basis(StrEnum):
     """Where the bound of a method comes from."""
 
-    THEOREM = "theorem"  # in letters, and proved
+    THEOREM = "theorem"  # for all parameters, and proved
     CLAIM = "claim"
     ORDER = "order"  # a claim with unknown constants
-    RATE = "rate"  # at numbers
+    RATE = "rate"  # for given parameter values
     RUNS = "runs"  # there is no bound
 
 
@@ -36,10 +85,14 @@ class Point:
     ----------
     value : of the latency, the bandwidth or delta.
     tuned, tuned_low, tuned_high : on the data, at the best settings and step size; 95 % of the draws of the seeds.
-    settings, gamma : with which the bound needs the fewest seconds.
+    predicted, predicted_settings, predicted_gamma : on the problem's quadratic model, at the model's best choice.
+    at_prediction : on the data, at that choice.
+    prediction_failed : those two differ by more than a factor of 1.5, or tuned runs are twice as fast.
+    forced : what an explicit function of the bound's class forces, at the best choice for it.
+    settings, gamma, pace : with which the bound needs the fewest seconds, and the seconds of such a step.
     regime : what limits these seconds: compute, latency or bandwidth.
     bound, at_numbers : by the bound, and by ``rate`` at the same settings and step size.
-    hard, data : runs at these settings and this step size.
+    hard, data : runs at these settings and this step size.  They are made when they are first read.
     """
 
     value: float
@@ -52,9 +105,16 @@ class Point:
     gamma: float = math.nan
     regime: str = ""
     bound: float = math.nan
-    at_numbers: float = math.nan
-    hard: float = math.nan
-    data: float = math.nan
+    at_numbers: OnDemand[float] = OnDemand(math.nan)
+    hard: OnDemand[float] = OnDemand(math.nan)
+    data: OnDemand[float] = OnDemand(math.nan)
+    pace: float = math.nan
+    forced: float = math.nan
+    predicted: float = math.nan
+    predicted_settings: dict[str, float] = field(default_factory=dict)
+    predicted_gamma: float = math.nan
+    at_prediction: float = math.nan
+    prediction_failed: bool = False
 
 
 @dataclass(frozen=True)
@@ -95,7 +155,7 @@ class Gap:
     proof : the bound over the run on the hard function.
     short_step : what a tuned step size gains on the hard function.
     easy_data : what the data and their own best settings gain beyond that.
-    at_numbers : the part of ``proof`` that is left by ``rate`` at numbers.
+    at_numbers : the part of ``proof`` that is left by ``rate`` for these parameter values.
     """
 
     value: float
@@ -111,7 +171,7 @@ class Gap:
 
 @dataclass(frozen=True)
 class Statement:
-    """A bound in letters on a quantity.
+    """A bound for all parameters on a quantity.
 
     Attributes
     ----------
@@ -136,13 +196,20 @@ class Study:
 
     Attributes
     ----------
-    accuracy : in words.
-    origin : the claim's id; or why there is no theorem in letters.
+    method, title : as the user has written it, and with its usual name.
+    accuracy, bound_accuracy : in words; that of the runs and the prediction, and that of the worst case.
+    origin : the claim's id; or why there is no theorem for all parameters.
+    compressor : in words; empty if the method has none.
+    defaults : the hyper-parameters that nobody has chosen.
     fixed : hyper-parameters that the bound sets to other values than their defaults.
-    line : the bound's seconds and regime, also between the points.
+    line, predicted_line : the bound's seconds and regime, and the predicted seconds; also between the points.
+    shortfall : why runs have no time on some network.
     unmet : conditions of the bound that the problem violates.
-    runs_tested, runs_on_data : runs at the bound's step size that were held against it; all, and those on the data.
+    least_promised : the best accuracy of a bound that does not promise the wanted one, as a share of the first error.
+    outcome, finding, evidence : the verdict on the bound, its sentence, and its data with the witness.
+    runs_tested, runs_on_data : sampled runs that were held against the bound; all, and those on the data.
     objections : what speaks against the bound.
+    exponents, gap : why the bound lies above the runs.  They are computed when they are first read.
     """
 
     method: str
@@ -155,20 +222,35 @@ class Study:
     statement: Statement | None = None
     fixed: dict[str, str] = field(default_factory=dict)
     line: list[tuple[float, float, str]] = field(default_factory=list)
-    exponents: list[Exponent] = field(default_factory=list)
-    gap: Gap | None = None
+    exponents: OnDemand[Sequence[Exponent]] = OnDemand(())
+    gap: OnDemand[Gap | None] = OnDemand(None)
     unmet: list[str] = field(default_factory=list)
     runs_tested: int = 0
     runs_on_data: int = 0
     objections: list[str] = field(default_factory=list)
+    title: str = ""
+    bound_accuracy: str = ""
+    compressor: str = ""
+    defaults: dict[str, float] = field(default_factory=dict)
+    predicted_line: list[tuple[float, float]] = field(default_factory=list)
+    why_no_prediction: str = ""
+    why_not_forced: str = ""
+    shortfall: str = ""
+    least_promised: float = math.nan
+    outcome: Outcome = Outcome.UNTESTED
+    finding: str = ""
+    evidence: dict[str, object] = field(default_factory=dict)
+
+    @property
+    def is_claim(self) -> bool:
+        return self.basis in (Basis.CLAIM, Basis.ORDER)
 
     @property
     def is_doubtful(self) -> bool:
-        """Whether some runs never reach the accuracy, and unknown constants leave open whether they should."""
-        return any(exponent.growth is Growth.UNREACHED for exponent in self.exponents) and self.basis is Basis.ORDER
+        """Whether the search has left a doubt, or a claim was not tested at all."""
+        return self.outcome is Outcome.INCONCLUSIVE or (self.is_claim and self.outcome is Outcome.UNTESTED)
 
     @property
     def is_tested(self) -> bool:
-        """Whether anything could have spoken against a bound, and no doubt is left."""
-        is_clear = (exponent.is_measured and exponent.growth is not Growth.UNCLEAR for exponent in self.exponents)
-        return bool(self.runs_tested or any(is_clear)) and not self.is_doubtful
+        """Whether a run could have spoken against the bound, and no doubt is left."""
+        return self.outcome in (Outcome.CONSISTENT, Outcome.CONTRADICTED)

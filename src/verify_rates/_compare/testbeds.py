@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 from functools import cached_property
 
 import numpy as np
 
+from verify_rates._compare.words import problem_in_words
 from verify_rates.errors import Unsupported
 from verify_rates.problems._hard import Hard
 from verify_rates.problems.base import Problem
 from verify_rates.solvers.oracle import Oracle
+from verify_rates.theory.quadratic._prediction import QuadraticModel, quadratic_model
 
-TARGETS = {True: 0.01, False: 0.05}  # share of the first error, with and without strong convexity
+HARD_TARGETS = {True: 0.01, False: 0.05}  # share of the first error, with and without strong convexity
 FLAT_CURVATURE = 0.1  # of L, where the class has no mu
 # Noise in the flat coordinates costs most distance, and noise in the steep ones most gradient.
 FLAT_SHARES = {True: 0.6, False: 0.2}
@@ -29,7 +32,8 @@ class Testbed:
     ----------
     convex : the class is that of strongly convex functions; otherwise that of smooth ones.
     target : the accuracy, as a share of the first error.
-    sparsifier : the compressor that keeps the share delta of the entries.
+    is_hard : it is our own hard function, and not the user's problem.
+    remark : what tells it from another problem of the same name.
     """
 
     __test__ = False  # for pytest
@@ -37,12 +41,32 @@ class Testbed:
     problem: Oracle
     convex: bool
     target: float
-    sparsifier: str = "topk"
+    is_hard: bool = False
+    remark: str = ""
+
+    @property
+    def name(self) -> str:
+        name = problem_in_words(self.problem)
+        return f"{name} ({self.remark})" if self.remark else name
+
+    @property
+    def model(self) -> QuadraticModel:
+        """The problem's quadratic model.  Unsupported says why there is none."""
+        if isinstance(self._model, Unsupported):
+            raise self._model
+        return self._model
+
+    @cached_property
+    def _model(self) -> QuadraticModel | Unsupported:
+        try:
+            return quadratic_model(self.problem)
+        except Unsupported as why:
+            return why
 
     @cached_property
     def identity(self) -> list[object]:
         """What tells it from the others of a comparison."""
-        return [described(self.problem) or self.problem.name, self.convex, self.target, self.sparsifier]
+        return [described(self.problem) or self.problem.name, self.convex, self.target, self.is_hard]
 
     @cached_property
     def start(self) -> np.ndarray:
@@ -71,8 +95,8 @@ class Testbed:
             return math.log(1 / self.target) / (2 * gamma * self.values["mu"])
         return self.values.get("F0", self.values["G0"] / self.values.get("L", 1.0)) / (gamma * eps)
 
-    def twin(self) -> Testbed:
-        """The hard function of the same class, with the same start."""
+    def twin(self, within: Collection[str] = ("D", "F0")) -> Testbed:
+        """The hard function of the same class.  It starts as far away as the letters ``within`` allow."""
         values = self.values
         everywhere = values.get("zeta2_sup")
         at_minimiser = values.get("zeta2_star", AT_MINIMISER * (everywhere or 0.0))
@@ -86,8 +110,10 @@ class Testbed:
             zeta2_sup=None if everywhere is None else max(everywhere, at_minimiser),
             flat=FLAT_SHARES[self.convex],
         )
-        distance = min(values.get("D", math.inf), values.get("F0", math.inf) / unit.value(unit.start))
-        return Testbed(_with_cheap_noise(replace(unit, radius=math.sqrt(distance))), self.convex, self.target, "randk")
+        of_unit = {"D": 1.0, "F0": unit.value(unit.start), "G0": np.sum(unit.grads(unit.start).mean(axis=0) ** 2)}
+        distance = min(values[letter] / size for letter, size in of_unit.items() if letter in within)
+        problem = _with_cheap_noise(replace(unit, radius=math.sqrt(distance)))
+        return Testbed(problem, self.convex, self.target, is_hard=True)
 
 
 def described(problem: Oracle) -> dict[str, object] | None:
@@ -105,14 +131,14 @@ def is_strongly_convex(problem: Oracle) -> bool:
 
 
 def hard_testbed(
-    convex: bool, target: float, *, n: int, d: int, mu: float, noise: float, heterogeneity: float
+    convex: bool, target: float, *, n: int, d: int, mu: float = FLAT_CURVATURE, noise: float, heterogeneity: float
 ) -> Testbed:
     """The hard function with L = 1 at the distance 1.  Noise and heterogeneity count in units of the accuracy."""
-    quiet = Hard(n=n, d=d, mu=mu, flat=FLAT_SHARES[convex])
+    quiet = Hard(n=n, d=max(d, LEAST_DIMENSION), mu=mu, flat=FLAT_SHARES[convex])
     unit = target * (mu if convex else Testbed(quiet, convex, target).values["G0"])
     zeta2 = heterogeneity * unit
     problem = replace(quiet, noise=None, sigma2=noise * unit, zeta2_star=zeta2, zeta2_sup=zeta2 / AT_MINIMISER)
-    return Testbed(_with_cheap_noise(problem), convex, target, "randk")
+    return Testbed(_with_cheap_noise(problem), convex, target, is_hard=True)
 
 
 def _with_cheap_noise(problem: Hard) -> Hard:

@@ -1,33 +1,56 @@
-"""A comparison as text: the verdict, a short table, and the details."""
+"""A comparison in sentences: the verdict, the winners, how well theory predicted them, and the notes."""
 
 from __future__ import annotations
 
+import itertools
 import math
+import statistics
 import textwrap
-from collections import Counter
-from collections.abc import Iterator, Sequence
-from itertools import groupby
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Protocol
 
-from verify_rates._compare.result import Basis, Gap, Growth, Study
-from verify_rates._compare.words import counted, settings_in_words, short, value_in_words
+from verify_rates._compare.result import CLOSE, Basis, Outcome, Point, Study
+from verify_rates._compare.words import counted, in_a_row, percent, short, value_in_words
 
 CONSISTENT, DISAGREES, INCONCLUSIVE = "consistent", "disagrees", "inconclusive"
 WIDTH = 116
-BOUNDS = {Basis.THEOREM: "proved", Basis.CLAIM: "claimed", Basis.ORDER: "order", Basis.RATE: "rate"}
-_GROWTHS = {
-    Growth.AGREES: "agree",
-    Growth.STEEPER: "are steeper",
-    Growth.FLATTER: "are flatter",
-    Growth.UNCLEAR: "are unclear",
-}
-_UNMEASURED = {
-    Growth.SILENT: "its bound promises nothing there",
-    Growth.UNREACHED: "no run on the hard function reaches the accuracy there",
-}
-_ONE = {"agree": "agrees", "are steeper": "is steeper", "are flatter": "is flatter", "are unclear": "is unclear"}
+TIE = 1.1  # a method within this factor of the fastest is as fast, since seeds differ that much
+MOST_PAIRS = 3  # that are named for the worst case
+
+
+class Sweep(Protocol):
+    """The studies of all problems and methods, over one range of networks."""
+
+    @property
+    def axis(self) -> str: ...
+    @property
+    def values(self) -> Sequence[float]: ...
+    @property
+    def fixed(self) -> Mapping[str, float]: ...
+    @property
+    def studies(self) -> Sequence[Study]: ...
+
+
+def kind(study: Study) -> str:
+    return "strongly convex" if study.convex else "nonconvex"
+
+
+def by_problem(studies: Sequence[Study]) -> list[list[Study]]:
+    """The studies of each problem.  They follow each other, with the methods in the same order."""
+    count = len({study.method for study in studies})
+    return [list(studies[start : start + count]) for start in range(0, len(studies), count)]
+
+
+def wrapped(sentence: str) -> str:
+    """As an item of a list."""
+    return textwrap.fill(sentence, WIDTH, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False)
+
+
+# --- the verdict ------------------------------------------------------------------------------------------------------
 
 
 def verdict(studies: Sequence[Study]) -> str:
+    """Every claim has its own verdict, and no other method vouches for it."""
     if any(study.objections for study in studies):
         return DISAGREES
     is_tested = any(study.is_tested for study in studies)
@@ -39,187 +62,169 @@ def objections(studies: Sequence[Study]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def kind(study: Study) -> str:
-    return "strongly convex" if study.convex else "nonconvex"
+def head(studies: Sequence[Study]) -> list[str]:
+    """The verdict, and what it rests on."""
+    return [_first_line(studies), *map(wrapped, dict.fromkeys(_findings(studies)))]
 
 
 def _bound_name(study: Study) -> str:
-    is_claim = study.basis in (Basis.CLAIM, Basis.ORDER)
-    return f"{study.method} against {study.origin}" if is_claim else f"{study.method}, {kind(study)}"
+    return f"{study.method} against {study.origin}" if study.is_claim else f"{study.method}, {kind(study)}"
 
 
-# --- the verdict ------------------------------------------------------------------------------------------------------
-
-
-def head(studies: Sequence[Study]) -> list[str]:
-    """The verdict, and what it rests on."""
-    return [first_line(studies), *(_wrapped(sentence) for sentence in reasons(studies))]
-
-
-def first_line(studies: Sequence[Study]) -> str:
+def _first_line(studies: Sequence[Study]) -> str:
     found = verdict(studies)
     if found == DISAGREES:
-        return f"disagrees: the runs speak against {counted(sum(bool(s.objections) for s in studies), 'bound')}"
-    if any(study.is_doubtful for study in studies):
-        return "inconclusive: some runs never reach the accuracy, and the bound's constants are unknown"
-    if found == INCONCLUSIVE:
-        return "inconclusive: no bound could be held against the runs"
-    passed = ["no run lies above its bound"] * any(study.runs_tested for study in studies)
-    if any(exponent.is_measured for study in studies for exponent in study.exponents):
-        passed.append("no exponent speaks against a bound")
-    return f"consistent: {', and '.join(passed)}"
+        return f"disagrees: runs contradict {counted(len({_bound_name(s) for s in studies if s.objections}), 'bound')}"
+    if found == CONSISTENT:
+        return "consistent: no run lies above its bound"
+    if doubtful := {_bound_name(study) for study in studies if study.is_doubtful}:
+        return f"inconclusive: the test of {counted(len(doubtful), 'bound')} is open"
+    return "inconclusive: no bound was tested"
 
 
-def reasons(studies: Sequence[Study]) -> Iterator[str]:
-    """Sentences on what was found, what was tested and what was not."""
+def _findings(studies: Sequence[Study]) -> Iterator[str]:
     yield from (f"{objection}." for objection in objections(studies))
-    if runs := sum(study.runs_tested for study in studies):
-        on_data = sum(study.runs_on_data for study in studies)
-        where = f"{on_data} on the data, and {runs - on_data} on a hard function"
-        yield f"Tested: {counted(runs, 'setting')} at the bounds' own step sizes; {where}."
-    growths = Counter(exponent.growth for study in studies for exponent in study.exponents if exponent.is_measured)
-    if growths:
-        parts = [
-            f"{growths[g]} {_ONE[verb] if growths[g] == 1 else verb}" for g, verb in _GROWTHS.items() if growths[g]
-        ]
-        yield f"Tested: {counted(growths.total(), 'exponent')} of tuned runs on the hard function; {', '.join(parts)}."
-    if growths[Growth.FLATTER]:
-        yield "A flatter exponent is no fault: the bound is loose there, or another function is harder."
-    if growths[Growth.STEEPER]:
-        yield "A steeper exponent is evidence from two sizes of a letter, and no counterexample; `check` looks for one."
-    yield from _remarks(studies)
-    if verdict(studies) == CONSISTENT:
-        yield "Not tested: other functions and parameters. This is no proof. Seconds are steps times a modelled pace."
-
-
-def _remarks(studies: Sequence[Study]) -> Iterator[str]:
-    """A remark names its problems unless it holds on all."""
-    problems: dict[str, list[str]] = {}
+    proved = {_bound_name(s) for s in studies if s.outcome is Outcome.CONSISTENT and not s.is_claim}
     for study in studies:
-        for remark in _limits(study):
-            problems.setdefault(remark, []).append(study.problem)
-    for remark, where in problems.items():
-        is_general = len(where) >= len(by_problem(studies)) or remark.endswith(".")
-        yield f"Note: {remark.removesuffix('.')}." if is_general else f"Note, for {' and '.join(where)}: {remark}."
+        if study.basis is Basis.RUNS and study.origin:
+            yield f"{study.method} has runs alone on {kind(study)} functions: {study.origin}."
+        elif study.finding and not study.objections and _bound_name(study) not in proved:
+            yield f"{_bound_name(study)}: {study.outcome}; {study.finding}."
+    if proved:
+        yield f"Runs on hard functions were held against {counted(len(proved), 'proved bound')}; see the details."
 
 
-def _limits(study: Study) -> Iterator[str]:
-    """Those that end with a full stop are about no problem."""
-    name = study.method
-    if study.fixed:
-        yield f"{name} runs with {', '.join(map(' = '.join, study.fixed.items()))}, as its bound requires"
-    if study.basis is Basis.ORDER:
-        yield f"{study.origin} has unknown constants, so only its exponents count. The table sets them to 1."
-    elif study.basis is Basis.RATE:
-        yield f"{name} has `rate` at numbers, and no exponent is tested: {study.origin}"
-    elif study.basis is Basis.RUNS:
-        yield f"{name} has runs alone, and nothing is tested: {study.origin}"
-    if study.unmet:
-        yield f"the bound of {name} needs {', '.join(study.unmet)}, so only the hard function tests it"
-    elif study.statement and all(math.isinf(point.bound) for point in study.points):
-        yield f"the bound of {name} does not promise this accuracy, so only the hard function tests it"
-    for growth, reason in _UNMEASURED.items():
-        if letters := [exponent.name for exponent in study.exponents if exponent.growth is growth]:
-            yield f"no exponent of {name} in {', '.join(letters)} is tested, since {reason}"
-    if study.statement and study.statement.compressor == "unbiased":
-        yield f"{name} runs with scaled rand-k, since its bound needs an unbiased compressor"
-    if any(math.isinf(point.tuned) for point in study.points):
-        yield f"{name} does not reach the accuracy in runs, at any step size that was tried"
+# --- the winners ------------------------------------------------------------------------------------------------------
 
 
-def _wrapped(sentence: str) -> str:
-    return textwrap.fill(sentence, WIDTH, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False)
-
-
-# --- the table --------------------------------------------------------------------------------------------------------
-
-
-def by_problem(studies: Sequence[Study]) -> list[list[Study]]:
-    """The studies of each problem.  They follow each other, with the methods in the same order."""
-    count = len({study.method for study in studies})
-    return [list(studies[start : start + count]) for start in range(0, len(studies), count)]
-
-
-def table(axis: str, values: Sequence[float], network: str, studies: Sequence[Study]) -> str:
-    lines = [*head(studies), "", f"Network: {network}."]
-    for group in by_problem(studies):
-        lines += ["", title(group), *_aligned(rows(axis, values, group), left=2)]
-        lines += [f"  {sentence}" for sentence in gaps(axis, group)]
+def summary(sweeps: Sequence[Sweep]) -> str:
+    """The verdict; then for each problem the fastest method, and what theory says."""
+    lines = head(sweeps[0].studies)
+    for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
+        networks = [list(points) for group in groups for points in zip(*(s.points for s in group), strict=True)]
+        sentences = [*_winners(sweeps, groups), *_predictions(networks), *_worst_cases(groups[0], networks)]
+        if sentences:
+            lines += ["", f"{groups[0][0].problem} ({kind(groups[0][0])}):", *map(wrapped, sentences)]
     return "\n".join(lines)
 
 
-def title(group: Sequence[Study]) -> str:
-    """The problem and the accuracy."""
-    usual, _ = Counter(study.accuracy for study in group).most_common(1)[0]
-    others = [f";\n  for {study.method}, until {study.accuracy}" for study in group if study.accuracy != usual]
-    return f"{group[0].problem}: seconds until {usual}{''.join(others)}"
+def _fastest(seconds: Sequence[float]) -> list[int]:
+    """The places of the fastest method and of those that are as fast."""
+    least = min((each for each in seconds if math.isfinite(each)), default=math.nan)
+    return [place for place, each in enumerate(seconds) if each <= TIE * least]
 
 
-def rows(axis: str, values: Sequence[float], group: Sequence[Study]) -> list[list[str]]:
-    """The cells of one problem's table."""
-    cells = [[axis, "", *(value_in_words(axis, value) for value in values)]]
-    for study in group:
-        bounds = {} if study.basis is Basis.RUNS else {BOUNDS[study.basis]: [p.bound for p in study.points]}
-        if sum(math.isfinite(point.at_numbers) for point in study.points) > 1:
-            bounds["rate"] = [point.at_numbers for point in study.points]
-        curves = bounds | {"tuned runs": [point.tuned for point in study.points]}
-        for place, (name, seconds) in enumerate(curves.items()):
-            cells.append(["" if place else study.method, name, *map(short, seconds)])
-    return cells
+def _winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
+    if len(groups[0]) == 1:
+        return
+    where: dict[tuple[int, ...], list[str]] = {}
+    for sweep, group in zip(sweeps, groups, strict=True):
+        winners = [tuple(_fastest([study.points[k].tuned for study in group])) for k in range(len(sweep.values))]
+        for places, stretch in itertools.groupby(zip(winners, sweep.values, strict=True), key=lambda pair: pair[0]):
+            values = [value_in_words(sweep.axis, value) for _, value in stretch]
+            span = values[0] if len(values) == 1 else f"{values[0]} to {values[-1]}"
+            where.setdefault(places, []).append(
+                f"at {'a share' if sweep.axis == 'delta' else 'a ' + sweep.axis} of {span}"
+            )
+    is_everywhere = len(where) == 1 and len(sweeps[0].values) > 1
+    for places, spans in where.items():
+        names = in_a_row([groups[0][place].title for place in places])
+        wins = "is the fastest" if len(places) == 1 else "are the fastest, within 10 %,"
+        if places:
+            yield f"{names} {wins} {'on every network' if is_everywhere else in_a_row(spans)}."
 
 
-def gaps(axis: str, group: Sequence[Study]) -> list[str]:
-    """Why the bounds lie above the tuned runs."""
-    explained = [(study.method, study.gap) for study in group if study.gap]
-    if not explained:
-        return []
-    where = f"Bound over tuned runs at {'delta ' * (axis == 'delta')}{value_in_words(axis, explained[0][1].value)}:"
-    return [where, *_aligned([[method, _product(gap)] for method, gap in explained], left=2)]
+def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
+    points = [point for network in networks for point in network]
+    ratios = [point.predicted / point.tuned for point in points if math.isfinite(point.tuned)]
+    ratios = [ratio for ratio in ratios if not math.isnan(ratio)]
+    if not ratios:
+        return
+    close = sum(1 / CLOSE <= ratio <= CLOSE for ratio in ratios)
+    sentence = f"Theory predicts {close} of {counted(len(ratios), 'measured time')} within a factor of {CLOSE}"
+    if math.isfinite(median := statistics.median(ratios)):
+        sentence += f"; the median of predicted over measured is {median:.2f}"
+    yield f"{sentence}."
+    known = [network for network in networks if len(network) > 1 and not any(math.isnan(p.predicted) for p in network)]
+    if known:
+        named = [min(range(len(network)), key=lambda k: network[k].predicted) for network in known]
+        right = sum(k in _fastest([p.tuned for p in network]) for k, network in zip(named, known, strict=True))
+        yield f"It names a fastest method on {right} of {counted(len(known), 'network')}."
+    if failed := sum(point.prediction_failed for point in points):
+        yield (
+            f"The prediction failed in {counted(failed, 'case')}, marked ! below: "
+            "runs at the model's own choice differ from it by more than 1.5 times, or tuned runs are twice as fast."
+        )
 
 
-def _product(gap: Gap) -> str:
-    factors = {"proof": gap.proof, "short step": gap.short_step, "easy data": gap.easy_data}
-    product = " x ".join(f"{_two_digits(size)} {cause}" for cause, size in factors.items())
-    sharp = f"; with `rate` at numbers the proof costs {gap.at_numbers:.2f}" if math.isfinite(gap.at_numbers) else ""
-    return f"{_two_digits(gap.total)} = {product}{sharp}"
+def upper_edge(point: Point) -> float:
+    """The bound, or the rate for its parameter values if that is known and sharper."""
+    sharper = vars(point)["at_numbers"]
+    return sharper if isinstance(sharper, float) and sharper < point.bound else point.bound
 
 
-def _two_digits(number: float) -> str:
-    return short(float(f"{number:.2g}"))
+def _worst_cases(group: Sequence[Study], networks: Sequence[Sequence[Point]]) -> Iterator[str]:
+    """One method beats another only where its proved time lies below what a function forces on the other."""
+    with_band = [k for k, study in enumerate(group) if any(math.isfinite(point.forced) for point in study.points)]
+    pairs = [
+        (a, b) for a, b in itertools.permutations(with_band, 2) if group[a].bound_accuracy == group[b].bound_accuracy
+    ]
+    pairs = [(a, b) for a, b in pairs if not group[a].is_claim]
+    if not pairs:
+        return
+    wins = {(a, b): sum(upper_edge(network[a]) < network[b].forced for network in networks) for a, b in pairs}
+    parted = sorted((pair for pair in pairs if wins[pair]), key=lambda pair: -wins[pair])
+    if not parted:
+        yield "In the worst case the bands overlap, so it favours no method."
+        return
+    named = [f"{group[a].title} beats {group[b].title} on {wins[a, b]}" for a, b in parted[:MOST_PAIRS]]
+    more = ", and other bands part too" if len(parted) > MOST_PAIRS else ""
+    yield f"In the worst case, of {counted(len(networks), 'network')}, {in_a_row(named)}{more}."
 
 
-def _aligned(cells: Sequence[Sequence[str]], left: int) -> list[str]:
-    """The first ``left`` columns stand left, and the others right."""
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    lines = []
-    for row in cells:
-        padded = [cell.ljust(widths[k]) if k < left else cell.rjust(widths[k]) for k, cell in enumerate(row)]
-        lines.append(f"  {'  '.join(padded)}".rstrip())
-    return lines
+# --- the notes --------------------------------------------------------------------------------------------------------
 
 
-# --- the details ------------------------------------------------------------------------------------------------------
+def notes(studies: Sequence[Study], network: str) -> str:
+    """What was modelled, what was left at its default, and what is missing.  A note names its problem if it must."""
+    problems: dict[str, list[str]] = {}
+    for study in studies:
+        for note in (*_how_it_ran(study), *_what_is_missing(study)):
+            problems.setdefault(note, []).append(study.problem)
+    lines = [f"Steps are measured, and their seconds are modelled: {network}."]
+    if any(math.isfinite(point.forced) for study in studies for point in study.points):
+        lines.append("The worst case lies between what an explicit function forces and the bound.")
+    for note, where in problems.items():
+        is_general = len(where) >= len(by_problem(studies))
+        lines.append(f"{note}." if is_general else f"On {in_a_row(where)}: {note}.")
+    return "\n".join(["Notes:", *map(wrapped, lines)])
 
 
-def details(axis: str, study: Study) -> str:
-    lines = [f"{study.method}, {study.problem}"]
-    if statement := study.statement:
-        lines.append(f"  after k rounds, {statement.quantity} is at most {statement.bound}")
-        compressor = [f"the compressor is {statement.compressor}"] if statement.compressor else []
-        lines.append(f"  if {', '.join([*statement.region, *compressor])}")
-        lines.append(textwrap.indent(statement.seconds, "  "))
-    cells = [[axis, "limited by", "settings", "tuned settings", "bound", "rate", "hard", "data", "tuned"]]
-    for point in study.points:
-        settings = [settings_in_words(each) or "-" for each in (point.settings, point.tuned_settings)]
-        seconds = map(short, (point.bound, point.at_numbers, point.hard, point.data, point.tuned))
-        cells.append([value_in_words(axis, point.value), point.regime or "-", *settings, *seconds])
-    lines += _aligned(cells, left=4)
-    cells = [["exponent in", "", "bound", "tuned runs", "95 % of draws"]]
-    for e in study.exponents:
-        bound = " to ".join(name for name, _ in groupby(map(_exponent, sorted((e.near, e.bound)))))
-        cells.append([e.name, e.growth, bound, _exponent(e.measured), f"{_exponent(e.low)} to {_exponent(e.high)}"])
-    return "\n".join(lines + (_aligned(cells, left=2) if study.exponents else []))
+def _how_it_ran(study: Study) -> Iterator[str]:
+    parts = [study.compressor] if study.compressor else []
+    if study.defaults:
+        values = ", ".join(f"{name} = {value:g}" for name, value in study.defaults.items())
+        parts.append(f"the default{'s' * (len(study.defaults) > 1)} {values}")
+    if study.fixed:
+        parts.append(f"{', '.join(map(' = '.join, study.fixed.items()))}, as its bound requires")
+    if parts:
+        yield f"{study.title} runs with {' and '.join(parts)}"
 
 
-def _exponent(number: float) -> str:
-    return "-" if math.isnan(number) else f"{round(number, 2) + 0.0:.2f}"
+def _what_is_missing(study: Study) -> Iterator[str]:
+    name = study.title
+    if study.shortfall:
+        yield f"{name} does not reach the accuracy on every network: {study.shortfall}"
+    if study.why_no_prediction:
+        yield f"{name} has no prediction: {study.why_no_prediction}"
+    if study.why_not_forced:
+        yield f"The worst case of {name} has no lower edge: {study.why_not_forced}"
+    if study.basis is Basis.ORDER:
+        yield f"The claim {study.origin} has unknown constants, which the table sets to 1"
+    elif study.basis is Basis.RATE:
+        yield f"The bound of {name} is `rate` for the chosen parameter values: {study.origin}"
+    if study.unmet:
+        yield f"The bound of {name} needs {', '.join(study.unmet)}, which this problem does not meet"
+    elif math.isfinite(study.least_promised):
+        least = percent(float(short(study.least_promised)))
+        yield f"The bound of {name} does not promise this accuracy; at best it promises {least} of the first error"

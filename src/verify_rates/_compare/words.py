@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,6 +13,8 @@ from verify_rates.theory.letters.units import with_prefix
 if TYPE_CHECKING:
     from sympy import Rel
 
+YEAR = 365.25 * 86400
+_LONG_UNITS = (("y", YEAR), ("d", 86400.0), ("h", 3600.0), ("s", 1.0))
 _PARTS_OF_A_SECOND = (("s", 1.0), ("ms", 1e-3), ("us", 1e-6))
 
 
@@ -26,6 +28,18 @@ def short(number: float) -> str:
         return "-" if math.isnan(number) else "never"
     rounded = float(f"{number:.3g}")
     return f"{rounded:.0f}" if 100 <= rounded < 1e7 else f"{rounded:g}"
+
+
+def duration(seconds: float) -> str:
+    """A long time in its own unit.
+
+    >>> duration(50.0), duration(21300.0), duration(3.62e7), duration(math.inf)
+    ('50 s', '5.92 h', '1.15 y', 'never')
+    """
+    if not math.isfinite(seconds):
+        return short(seconds)
+    unit, size = next((pair for pair in _LONG_UNITS if seconds >= pair[1]), _LONG_UNITS[-1])
+    return f"{short(seconds / size)} {unit}"
 
 
 def value_in_words(axis: str, value: float) -> str:
@@ -57,6 +71,16 @@ def problem_in_words(problem: Oracle) -> str:
     """Its name, and that of its data."""
     data = getattr(problem, "data", None)
     return f"{problem.name} on {Path(data).name}" if isinstance(data, str | Path) else problem.name
+
+
+def percent(share: float) -> str:
+    """As ``0.1 %``."""
+    return f"{100 * share:g} %"
+
+
+def in_a_row(parts: Sequence[str]) -> str:
+    """As ``a, b and c``."""
+    return " and ".join([", ".join(parts[:-1]), parts[-1]]) if len(parts) > 1 else "".join(parts)
 
 
 def counted(count: int, noun: str) -> str:

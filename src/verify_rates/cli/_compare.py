@@ -1,4 +1,4 @@
-"""``compare``: runs beside their bounds, over a range of networks."""
+"""``compare``: measured, predicted and worst-case times, over a range of networks."""
 
 from __future__ import annotations
 
@@ -30,8 +30,11 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @main.command()
 @click.argument("methods", nargs=-1)
 @click.option("--latency", type=Measured("latency"), help="One value, or a range as 1ms:10s:5 (the default).")
-@click.option("--bandwidth", type=Measured("bandwidth"), help="As 10Gbit/s (the default), or 10Mbit/s:10Gbit/s:4.")
+@click.option(
+    "--bandwidth", type=Measured("bandwidth"), help="One value, or a range as 100Mbit/s:100Gbit/s:4 (the default)."
+)
 @click.option("--delta", help="Share of the entries sent, as 0.1 or 0.05:1:5 (default: each method's best).")
+@click.option("--compressor", help="As scaled_sign, rounded:8 or low_rank:2 (default: the method's own, or top-k).")
 @click.option("--network", "measured", multiple=True, metavar="FILE", help="A measured link, for what is not given.")
 @click.option("--compute", type=Measured("slowest"), help="Time of one gradient (default: 10ms).")
 @click.option("--size", type=Measured("size"), help="One uncompressed vector (default: 50MB).")
@@ -41,19 +44,25 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--link", help="fifo (the default); blocking: the latency holds the link as well.")
 @click.option("--topology", help="The graph of methods that gossip (default: ring).")
 @click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
-@click.option("--problem", multiple=True, help="A problem, or several (default: two logistic regressions).")
-@click.option("--data", metavar="FILE", help="LIBSVM file, breast_cancer (the default) or digits.")
-@click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: 0.01; nonconvex 0.05).")
-@click.option("--claim", multiple=True, metavar="ID", help="Hold the runs against this claim instead of the theorem.")
-@click.option("--rates", is_flag=True, help="Show 'rate' at numbers at every point.")
+@click.option("--problem", multiple=True, help="A problem, or several (default: the logistic and the sigmoid loss).")
+@click.option("--data", metavar="FILE", help="LIBSVM file, breast_cancer or digits (default: digits_squares).")
+@click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: by the problem).")
+@click.option("--claim", multiple=True, metavar="ID", help="Test and draw this claim instead of the theorem.")
+@click.option("--worst-case/--no-worst-case", default=True, help="Leaving out the bounds saves time.")
+@click.option("--rates", is_flag=True, help="Also ask 'rate' for the parameter values of every point.")
 @click.option(
     "--formula-seconds", type=Value(least=0), help="CPU seconds to search for each theorem that is not stored."
 )
-@click.option("--details", is_flag=True, help="Also print the theorems in seconds, the settings and the exponents.")
-@click.option("--plot", type=PICTURE, metavar="FILE", help="Draw the seconds; FILE.gap.* and the data go beside it.")
+@click.option("--details", is_flag=True, help="Also print the theorems and the settings, and explain the gap (slow).")
+@click.option(
+    "--plot",
+    type=PICTURE,
+    metavar="FILE",
+    help="Draw the seconds. The data go beside it, and FILE.gap.* with --details.",
+)
 @click.option("--venue", default="icml", show_default=True, help="Whose page the figures fit.")
 @click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorems side by side.")
-@click.option("--seeds", type=COUNT, help="Runs of a short setting (default: 8).")
+@click.option("--seeds", type=COUNT, help="Fresh runs that measure a time (default: 8).")
 @click.option("--seed", type=NATURAL, help="The number that all runs share (default: 0).")
 @click.option("--engine", help="numba (the default), numpy or cupy.")
 @click.option("--jobs", type=COUNT, help="Processes at once (default: 1).")
@@ -71,14 +80,14 @@ def compare(
     as_json: bool,
     **options: Any,  # Any: they are passed on
 ) -> int:
-    """Set runs beside their bounds, over a range of latency, bandwidth or compression.
+    """Measure, predict and bound the time of methods on slow networks.
 
-    Example: compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot figure.pdf
+    Example: compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.pdf
 
     A method may fix its parameters, as 'slowmo(beta=0.5)'. The step size, H, tau and delta are chosen for each network.
     Finished runs are kept, so the same command continues after an interrupt.
 
-    Exits with 1 if the runs disagree with a bound, and with 4 if the verdict is inconclusive.
+    Exits with 1 if a run contradicts a bound, and with 4 if the verdict is inconclusive.
     """
     load_all(files)
     given = {name: value for name, value in options.items() if value not in (None, ())}
@@ -86,25 +95,27 @@ def compare(
     if plot:
         figures.style(venue)  # refuses an unknown one before the work
     result = call.compare(list(methods), **given)
+    explained = f"\n\n{result.details()}" if details else ""
     if as_json:
         print_json(result.to_dict())
     else:
-        click.echo(f"{result}\n\n{result.details()}" if details else str(result))
-    written = [*_figures(result, plot, venue), *_theorems(result, latex)]
+        click.echo(f"{result}{explained}")
+    written = [*_figures(result, plot, venue, details), *_theorems(result, latex)]
     if written and not as_json:
         click.echo(f"\nThe verdict is '{result.verdict}'. Wrote {', '.join(written)}.")
     return EXIT_CODES[result.verdict]
 
 
-def _figures(result: Comparison, plot: str | None, venue: str) -> Iterator[str]:
+def _figures(result: Comparison, plot: str | None, venue: str, with_gap: bool) -> Iterator[str]:
     if plot is None:
         return
     result.plot(plot, venue=venue)
     yield plot
     gap, data = Path(plot).with_suffix(f".gap{Path(plot).suffix}"), Path(plot).with_suffix(".data.json")
     with suppress(Unsupported):  # there are runs alone, as the verdict says
-        result.plot_gap(gap, venue=venue)
-        yield str(gap)
+        if with_gap:
+            result.plot_gap(gap, venue=venue)
+            yield str(gap)
     data.write_text(result.to_json(), encoding="utf-8")
     yield str(data)
 

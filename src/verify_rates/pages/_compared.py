@@ -13,7 +13,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import ModuleType
 
-from verify_rates._compare import text
 from verify_rates._compare.comparison import Comparison
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
@@ -65,10 +64,10 @@ def section(slug: str, module: ModuleType) -> str:
     parts = [
         "## Runs beside bounds",
         f"    {_command(module.COMPARED)}",
-        f"![{slug}: seconds to an accuracy, by the bounds and in runs]({figure_name(slug)})",
-        'A "proved" curve is our own theorem of the method, or our own rate, and not the paper\'s bound.'
+        f"![{slug}: seconds to an accuracy, as measured, as predicted and in the worst case]({figure_name(slug)})",
+        'A "proved" worst case is our own theorem of the method, or our own rate, and not the paper\'s bound.'
         " [The manual](../compare.md) explains the figure and the table.",
-        f"```text\n{text.table(result.axis, result.values, result.network, result.studies)}\n```",
+        f"```text\n{result}\n```",
     ]
     return "\n\n".join(parts)
 

@@ -1,0 +1,145 @@
+"""What the studies of a comparison share, and what the three answers of one study share."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+import numpy as np
+
+from verify_rates._compare.judge import Judge
+from verify_rates._compare.kept import Kept
+from verify_rates._compare.lattice import COUNTS, Choice, Lattice, Link, Paces
+from verify_rates._compare.messages import Messages
+from verify_rates._compare.question import Axis, Entry
+from verify_rates._compare.runner import Runner
+from verify_rates._compare.testbeds import Testbed
+from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._seconds.network import Network
+
+RANDOM_WORDS = frozenset({"chance", "sample", "each"})
+NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
+SHORTER = 0.95  # a share is worth trying if its message is shorter than this share of the last one
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The arguments of a comparison beside its methods and problems.
+
+    Attributes
+    ----------
+    axes : one or two ranges of networks.
+    network : arguments of a time line, but for the latency, the bandwidth and the workers.
+    runs : arguments of the runs: the engine, and the topology or the sample.
+    worst_case : bounds are wanted.
+    rates : ``rate`` is wanted for the parameter values of every point.
+    formula_seconds : for the search of a theorem that is not stored.
+    """
+
+    axes: tuple[Axis, ...]
+    network: Mapping[str, object] = field(default_factory=dict)
+    runs: Mapping[str, object] = field(default_factory=dict)
+    seeds: int = 8
+    seed: int = 0
+    worst_case: bool = True
+    rates: bool = False
+    formula_seconds: float | None = None
+
+    def runs_of(self, entry: Entry) -> dict[str, object]:
+        """The arguments that mean something to this method."""
+        unused = {"topology"} if "gossip" not in entry.words else set()
+        return {name: value for name, value in self.runs.items() if name not in unused}
+
+    def workers_of(self, entry: Entry) -> dict[str, object]:
+        """Its topology and its sample, where it has them."""
+        return {name: given for name, given in self.runs_of(entry).items() if name != "engine"}
+
+    def network_of(self, entry: Entry, bed: Testbed) -> Network:
+        """The first network."""
+        first = self.axes[0].links[0]
+        link = {"latency": first.latency, "bandwidth": first.bandwidth}
+        return Network(**self.network, **link, **self.workers_of(entry), n=bed.problem.n)
+
+
+@dataclass(frozen=True)
+class Subject:
+    """One method on one testbed, with its compressor and its bound for all parameters.
+
+    ``constants`` are the letters of that bound which describe the compressor and the graph.
+    """
+
+    entry: Entry
+    bed: Testbed
+    plan: Plan
+    kept: Kept
+    messages: Messages | None = None
+    law: Law | None = None
+    constants: Mapping[str, float] = field(default_factory=dict)
+
+    @cached_property
+    def runner(self) -> Runner:
+        """It measures the task's error at the last iterate."""
+        options = self.plan.runs_of(self.entry)
+        return Runner(
+            self.entry.method,
+            "distance" if self.bed.convex else "grad_norm",
+            "last",
+            messages=self.messages,
+            tosses_coins=bool(RANDOM_WORDS & self.entry.words or {"sampled", "topology"} & options.keys()),
+            options=options,
+            seeds=self.plan.seeds,
+            seed=self.plan.seed,
+            kept=self.kept,
+        )
+
+    @cached_property
+    def judge(self) -> Judge:
+        """Its runs measure what the bound is on."""
+        runner = self.runner if self.bed.convex else replace(self.runner, take="mean")
+        if self.law:
+            runner = replace(runner, measure=self.law.measure, take=self.law.take)
+        return Judge(runner, self.law, self.entry.fixed, self.constants)
+
+    @cached_property
+    def paces(self) -> Paces:
+        network = self.plan.network_of(self.entry, self.bed)
+        if self.messages:
+            network = network.with_messages(self.messages.timed)
+        return Paces(self.entry.method, network, self.complete)
+
+    def complete(self, choice: Choice) -> dict[str, float]:
+        """The choice with the other hyper-parameters, as the user and the bound fix them."""
+        return self.judge.complete(self.bed.values, choice.settings)
+
+    def lattice(self, link: Link) -> Lattice:
+        """The choices that runs have on this network."""
+        values: dict[str, list[float]] = dict(self._counts)
+        if self.messages and self.messages.is_sparse:
+            shares = self._shares if link.delta is None else self.messages.shares(self.bed.problem.d, [link.delta])
+            values = {"delta": shares} | values
+        return Lattice(values, self.paces, link)
+
+    def line(self, axis: Axis, steps: Mapping[Choice, float]) -> list[tuple[float, float]]:
+        """The fewest seconds that these steps give, also between the networks of the axis."""
+        line = []
+        for value in axis.between:
+            lattice = self.lattice(axis.link_at(value))
+            best = lattice.best_of(steps)
+            line.append((value, np.inf if best is None else steps[best] * lattice.pace(best)))
+        return line
+
+    @cached_property
+    def _counts(self) -> dict[str, list[float]]:
+        free: dict[str, list[float]] = {"H": [*COUNTS], "tau": [0, *COUNTS]}
+        fixed = {**(self.law.numbers if self.law else {}), **self.entry.fixed}
+        return {name: [fixed[name]] if name in fixed else free[name] for name in self.entry.counts}
+
+    @cached_property
+    def _shares(self) -> list[float]:
+        """With their indices, large shares are as long as whole vectors.  These are left out."""
+        assert self.messages is not None
+        shares = self.messages.shares(self.bed.problem.d, [1 / count for count in COUNTS])
+        mildest = Lattice({"delta": shares[:1], **self._counts}, self.paces, NARROW_LINK).mildest
+        lengths = [self.paces(NARROW_LINK, mildest._replace(delta=share)) for share in shares]
+        return [shares[0], *(share for share, own in zip(shares, lengths, strict=True) if own < SHORTER * lengths[0])]

@@ -1,0 +1,142 @@
+"""The step size at which runs reach an accuracy soonest.
+
+The search climbs at one length of the runs.  Of two runs that fail, the more accurate one is the better.  If the best
+one fails too, the runs become longer.  It reads no theorem, so a wrong one cannot mislead it.
+"""
+
+from __future__ import annotations
+
+import math
+from enum import StrEnum
+from typing import NamedTuple
+
+from verify_rates._compare.runner import MOST_STEPS, Run, Runner, Settings, lag_of
+from verify_rates._compare.testbeds import Testbed
+
+FIRST_LAGS = 100  # the first length of the runs if nothing is known, in the steps that a gradient is under way
+LONGER = 4  # factor between two lengths
+GAIN = 0.97  # another step size is better if it has less than this share of the steps, or of the error
+MOST_HALVINGS = 24  # of the step size, in either direction
+STALLED = 0.8  # longer runs have not helped if they keep this share of the error
+SETTLED = 10  # times the steps of exact gradient descent; after them, slowness no longer explains an error
+LEAST_PATIENCE = 20_000  # steps, before nonconvex runs that have stalled are given up
+UNMOVED = 0.5  # share of the first error; a run above it says nothing about the best step size
+LUCKY = 1.25  # if fresh seeds need this many times the steps of the search, shorter step sizes are measured too
+PATIENCE = 3  # times the expected steps that fresh seeds get
+
+
+class Ending(StrEnum):
+    """How a search has ended.  Only divergence and a floor mean that the accuracy is never reached."""
+
+    REACHED = "reached"
+    CUT = "cut"
+    FLOOR = "floor"
+    DIVERGES = "diverges"
+
+
+class Start(NamedTuple):
+    """Where a search begins.  ``is_close``: the step size is probably within a factor of 2 of the best."""
+
+    gamma: float
+    steps: float
+    is_close: bool
+
+
+class Tuned(NamedTuple):
+    """The best step size and its run, which was given ``horizon`` steps."""
+
+    gamma: float
+    run: Run
+    horizon: float
+    ending: Ending
+
+
+def blind_start(runner: Runner, bed: Testbed, settings: Settings) -> Start:
+    """For a search without a prediction.  Long steps fail quickly, so it comes from above."""
+    gamma = runner.unit_step(bed, settings) / (1 + settings.get("tau", 0))
+    return Start(gamma, FIRST_LAGS * lag_of(settings), is_close=False)
+
+
+def searched(runner: Runner, bed: Testbed, settings: Settings, eps: float, start: Start, most: float) -> Tuned:
+    """The best step size to a factor of sqrt(2), among runs of at most ``most`` steps."""
+    most = min(most, MOST_STEPS)
+    gamma = start.gamma
+    horizon = min(most, 2 * start.steps)
+    levels: list[float] = []
+    while True:
+        climb = _Climb(runner, bed, settings, eps, gamma, horizon)
+        best, run = climb.best((0.5,) if start.is_close else (1, 0.5))
+        levels.append(run.level)
+        if run.steps < math.inf or run.diverged:
+            return Tuned(best, run, horizon, Ending.DIVERGES if run.diverged else Ending.REACHED)
+        has_stalled = len(levels) > 2 and levels[-1] > STALLED * levels[-3]
+        if has_stalled and bed.convex and _has_settled(runner, bed, settings, eps, best, horizon):
+            return Tuned(best, run, horizon, Ending.FLOOR)
+        if horizon >= most or (has_stalled and not bed.convex and horizon >= LEAST_PATIENCE):
+            return Tuned(best, run, horizon, Ending.CUT)
+        gamma = best if run.level < UNMOVED else start.gamma
+        horizon = min(most, LONGER * horizon)
+
+
+def confirmed(runner: Runner, bed: Testbed, settings: Settings, eps: float, found: Tuned) -> Tuned:
+    """What fresh seeds measure at the step size that a search has found, or just below it."""
+    if found.ending is not Ending.REACHED:
+        return found
+    horizon = PATIENCE * found.run.steps
+    runs = {}
+    for gamma in (found.gamma * 2 ** (-half / 2) for half in range(4)):
+        runs[gamma] = runner.run(bed, settings, gamma, eps, horizon, fresh=True)
+        fewest = min(run.steps for run in runs.values())
+        if fewest <= LUCKY * found.run.steps or fewest < runs[gamma].steps:
+            break
+    best = min(runs, key=lambda gamma: (runs[gamma].steps, runs[gamma].level))
+    return Tuned(best, runs[best], horizon, Ending.REACHED if runs[best].steps < math.inf else Ending.CUT)
+
+
+def _has_settled(runner: Runner, bed: Testbed, settings: Settings, eps: float, gamma: float, horizon: float) -> bool:
+    as_gradient_step = gamma / runner.unit_step(bed, settings) / bed.values.get("L", 1.0)
+    return horizon >= SETTLED * bed.settling_steps(as_gradient_step, eps)
+
+
+class _Climb:
+    """A local search over the step sizes ``gamma * 2**place``, with runs of one length."""
+
+    def __init__(
+        self, runner: Runner, bed: Testbed, settings: Settings, eps: float, gamma: float, horizon: float
+    ) -> None:
+        self.runner = runner
+        self.bed = bed
+        self.settings = settings
+        self.eps = eps
+        self.gamma = gamma
+        self.horizon = horizon
+        self.runs: dict[float, Run] = {}
+
+    def best(self, strides: tuple[float, ...]) -> tuple[float, Run]:
+        """The step size and its run."""
+        place = 0.0
+        while self._run(place).diverged and place > -MOST_HALVINGS:
+            place -= 1
+        for stride in strides:
+            first = place
+            for move in (stride, -stride):
+                while abs(place + move) <= MOST_HALVINGS and self._is_better(place + move, place):
+                    place += move
+                if place != first:
+                    break
+        return self.gamma * 2**place, self._run(place)
+
+    def _is_better(self, place: float, other: float) -> bool:
+        known = self._run(other)
+        run = self._run(place)
+        if min(run.steps, known.steps) < math.inf:
+            return run.steps < GAIN * known.steps
+        return run.level < GAIN * known.level
+
+    def _run(self, place: float) -> Run:
+        """A run that is slower than the best one so far is given up."""
+        if place not in self.runs:
+            horizon = min([self.horizon, *(run.steps for run in self.runs.values())])
+            gamma = self.gamma * 2**place
+            self.runs[place] = self.runner.run(self.bed, self.settings, gamma, self.eps, horizon, fresh=False)
+        return self.runs[place]

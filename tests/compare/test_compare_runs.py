@@ -1,0 +1,200 @@
+"""The three answers of ``compare``: each method runs as itself, is predicted, and has its worst case as a band."""
+
+import math
+import pickle
+from typing import NamedTuple
+
+import networkx as nx
+import numpy as np
+import pytest
+
+import verify_rates as vr
+from verify_rates._compare import runner
+from verify_rates._compare.comparison import Comparison
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.topologies import get_topology
+from verify_rates.theory.quadratic._prediction import Forecast, Prediction
+
+pytestmark = pytest.mark.slow
+
+HARD = "hard(d=16, sigma2=0.05, zeta2_star=0.01)"
+SLOW_LINK = {"latency": "1ms", "bandwidth": "100Mbit/s"}
+
+
+class State(NamedTuple):
+    x: vr.Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+
+
+def copy_of_gd(s, w, h, t):
+    return State(x=s.x - h.gamma * vr.mean(w, vr.grad(w, s.x)))
+
+
+def climbs(s, w, h, t):
+    return State(x=2 * s.x - h.gamma * vr.mean(w, vr.grad(w, s.x)) / 1000)
+
+
+def shrinks(s, w, h, t):
+    return State(x=s.x - h.gamma * (vr.mean(w, vr.grad(w, s.x)) + 0.5 * s.x))
+
+
+@pytest.fixture(autouse=True)
+def no_kept_runs(monkeypatch, tmp_path):
+    monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path / "kept")
+
+
+def runs(methods, problem=HARD, **options):
+    return vr.compare(methods, problem=problem, **{"latency": "100ms", "worst_case": False, "seeds": 3} | options)
+
+
+def first_point(result):
+    return result.studies[0].points[0]
+
+
+def with_a_large_column(seed, factor):
+    rng = np.random.default_rng(seed)
+    rows = rng.normal(size=(24, 3))
+    labels = np.sign(rows[:, 0] + 0.5 * rng.normal(size=24))
+    rows[:, 2] *= factor
+    return rows, labels
+
+
+def test_by_default_both_ranges_get_three_answers():
+    result = vr.compare(["gd", "local_sgd"], problem=HARD)
+    assert (result.axis, result.over_bandwidth.axis) == ("latency", "bandwidth")
+    for sweep in result.sweeps:
+        for point in (point for study in sweep.studies for point in study.points):
+            assert 0.5 < point.predicted / point.tuned < 2
+            assert point.forced <= point.bound <= 30 * point.forced
+    text = " ".join(str(result).split())
+    assert text.startswith("consistent") and "Local SGD is the fastest" in text and "seconds are modelled" in text
+    assert len(result.plot().axes) == 4
+    assert str(Comparison.from_dict(result.to_dict())) == str(result)
+
+
+def test_the_measured_seconds_are_those_of_a_run_at_the_pace_of_the_time_line():
+    point = first_point(runs("local_sgd(H=4)", problem="hard(zeta2_star=0.001)"))
+    history = vr.simulate(
+        "local_sgd",
+        "hard(zeta2_star=0.001)",
+        {"gamma": point.tuned_gamma, "H": 4},
+        steps=400,
+        every=4,
+        measures=["distance"],
+    )
+    line = vr.timeline("local_sgd", {"H": 4}, compute="10ms", latency="100ms", bandwidth="10Gbit/s", size="50MB", n=4)
+    assert point.tuned == pytest.approx(history.reached(0.01) * line.seconds_per_step)
+
+
+def test_a_wrong_prediction_is_marked_and_does_not_move_the_measurement(monkeypatch):
+    right = first_point(runs("gd", seed=1))
+    best = Forecast.best
+    monkeypatch.setattr(
+        Forecast, "best", lambda self, eps: Prediction(best(self, eps).gamma / 8, best(self, eps).steps)
+    )
+    result = runs("gd", seed=2)
+    assert first_point(result).prediction_failed and not right.prediction_failed
+    assert first_point(result).tuned == pytest.approx(right.tuned, rel=0.4)
+    assert "The prediction failed in 1 case" in str(result)
+    assert "prediction failed" in [text.get_text() for text in result.plot().legends[0].get_texts()]
+
+
+def test_a_copy_of_a_method_gets_its_bound():
+    result = vr.compare([Method("copy_of_gd", copy_of_gd, State, Hyper), "gd"], latency="100ms", problem=HARD)
+    copy, own = (study.points[0] for study in result.studies)
+    assert copy.tuned == own.tuned and 2 / 3 < copy.bound / own.bound < 1.5
+
+
+@pytest.mark.parametrize(
+    ("method", "options", "compressor"),
+    [
+        ("signsgd_mv", {}, "sign"),
+        ("ef_sgd", {"compressor": "scaled_sign"}, "scaled_sign"),
+        ("ef_sgd(compressor=qsgd:4)", {}, "qsgd(levels=4)"),
+    ],
+)
+def test_a_method_runs_and_is_timed_with_its_compressor(method, options, compressor):
+    result = runs(method, problem="hard(sigma2=0.01)", **SLOW_LINK, **options)
+    line = vr.timeline(method.partition("(")[0], compute="10ms", **SLOW_LINK, size="50MB", n=4, compressor=compressor)
+    steps = first_point(result).tuned / line.seconds_per_step
+    assert steps == pytest.approx(round(steps)) and first_point(result).tuned_settings == {}
+    assert f"runs with the compressor {compressor}" in " ".join(str(result).split())
+
+
+def test_a_bound_takes_the_constant_of_a_quantiser_or_says_that_it_cannot():
+    covered = vr.compare("ef_sgd", problem=HARD, **SLOW_LINK, compressor="scaled_sign")
+    assert first_point(covered).settings == {"delta": 1 / 16} and math.isfinite(first_point(covered).bound)
+    outside = vr.compare("ef_sgd", problem=HARD, **SLOW_LINK, compressor="sign")
+    assert "needs a contractive compressor" in " ".join(str(outside).split())
+
+
+def test_a_count_of_entries_is_timed_as_its_share():
+    as_count, as_share = runs("ef_sgd", **SLOW_LINK, compressor="topk:1"), runs("ef_sgd", **SLOW_LINK, delta=1 / 16)
+    assert first_point(as_count).tuned == first_point(as_share).tuned
+
+
+def test_the_answer_names_what_was_left_at_a_default():
+    assert "SlowMo runs with the defaults alpha = 1, beta = 0.7" in str(runs("slowmo"))
+
+
+def test_a_mask_moves():
+    problem = "logistic(lam=0.1, shards=label, n=4, samples=80)"
+    result = runs("loscar(H=2, Q=1)", problem=problem, delta=0.2, target=1e-5)
+    assert math.isfinite(first_point(result).tuned) and "a random mask" in str(result)
+
+
+def test_a_step_size_that_is_a_length_does_not_change_with_the_scale():
+    plain, scaled = (first_point(runs("adam", problem=f"hard(L={L}, mu={L / 10})")) for L in (1, 10_000))
+    assert scaled.tuned == pytest.approx(plain.tuned, rel=0.1)
+
+
+@pytest.mark.parametrize(("step", "says"), [(climbs, "diverge at every step size"), (shrinks, "the error stays at")])
+def test_never_is_said_of_divergence_and_of_a_floor(step, says):
+    result = runs(Method(step.__name__, step, State, Hyper), problem="hard", engine="numpy")
+    assert first_point(result).tuned == math.inf and says in " ".join(str(result).split())
+
+
+def test_never_is_not_said_of_a_run_that_was_cut():
+    result = runs("gd", problem="logistic(lam=0.02)", data=with_a_large_column(0, 5000))
+    assert math.isnan(first_point(result).tuned) and "cut at 400,000 steps" in " ".join(str(result).split())
+
+
+def test_the_hard_function_starts_as_far_away_as_the_data():
+    result = vr.compare("gd", problem="logistic(lam=0.02)", data=with_a_large_column(1, 150), latency="10ms", seeds=3)
+    assert first_point(result).hard >= first_point(result).data
+
+
+def test_a_bound_with_a_floor_says_which_accuracy_it_promises():
+    result = vr.compare("ef21", problem="hard(sigma2=1)", latency="100ms", seeds=3)
+    assert first_point(result).bound == math.inf and "at best it promises" in " ".join(str(result).split())
+
+
+def test_a_graph_gets_no_kept_runs_of_another(tmp_path):
+    problem = "hard(zeta2_star=1)"
+    for graph in (nx.path_graph(4), nx.star_graph(3)):
+        file = tmp_path / "graph.txt"
+        file.write_text("".join(f"{a} {b}\n" for a, b in graph.edges))
+        points = [
+            first_point(vr.compare("gossip_sgd", problem=problem, topology=one, latency="10ms"))
+            for one in (graph, file)
+        ]
+        assert len({(point.tuned, point.bound) for point in points}) == 1
+        s = np.abs(np.linalg.eigvalsh(get_topology(graph).W)[:-1]).max()
+        assert points[0].gamma <= 1 - s
+
+
+def test_problems_of_one_name_are_told_apart():
+    result = runs("gd", problem=["hard(sigma2=0.01)", "hard(sigma2=0.02)"])
+    assert [study.problem for study in result.studies] == ["hard (sigma2=0.01)", "hard (sigma2=0.02)"]
+
+
+def test_the_gap_costs_runs_only_when_it_is_read(monkeypatch):
+    result = vr.compare("gd", problem=HARD, latency="100ms")
+    with monkeypatch.context() as patch:
+        patch.setattr(runner, "simulate", None)
+        copy = pickle.loads(pickle.dumps(result))
+        assert str(copy) == str(result) and result.to_dict()["studies"][0]["gap"] is None
+    assert result.studies[0].gap.total > 1 and result.to_dict()["studies"][0]["gap"]
