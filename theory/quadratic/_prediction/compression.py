@@ -1,19 +1,21 @@
 """A compressor as a factor and white noise.
 
-For random-k and for unbiased compressors that is exact in its mean.  Top-k and signs are treated as if their input
-were a Gaussian vector.
+The two numbers are measured on Gaussian vectors.  Those of random-k hold for every vector.  Top-k and signs are not
+linear in their mean, so for them this is an approximation.
 """
 
 from __future__ import annotations
 
+import math
 from typing import NamedTuple
 
 import numpy as np
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers.compressors.common import RandK
 from verify_rates.solvers.oracle import Compressor
 
-ENTRIES = 2**16  # of the Gaussian vectors together; the two numbers then err by about 1%
+ENTRIES = 2**16  # of the Gaussian vectors together; the two numbers then err by a few percent at most
 MOST_VECTORS = 2**10
 SCALE = 2.0**-10  # a power of two, so that rounding to a grid scales too
 
@@ -32,25 +34,35 @@ def linearised(compressor: Compressor, d: int) -> Linearised:
     >>> [round(number, 2) for number in linearised(get_compressor("scaled_sign"), 1000)]  # 2/pi, and (1 - 2/pi) 2/pi
     [0.64, 0.23]
     """
-    vectors = np.random.default_rng(0).standard_normal((min(MOST_VECTORS, -(-ENTRIES // d)), d))
+    constants = compressor.constants(d)
+    if isinstance(compressor, RandK):
+        return Linearised(1.0, constants["omega"]) if compressor.scaled else _coin(constants["delta"])
+    vectors = np.random.default_rng(0).standard_normal(_shape(d))
     messages = _messages(compressor, vectors)
     if not np.allclose(_messages(compressor, SCALE * vectors) / SCALE, messages):
         raise Unsupported(
             f"the compressor {compressor.name} has no prediction, since its messages do not scale with the vectors."
         )
     energy = np.sum(vectors**2)
-    is_unbiased = "omega" in compressor.constants(d)
-    factor = 1.0 if is_unbiased else float(np.sum(messages * vectors) / energy)
+    factor = 1.0 if "omega" in constants else float(np.sum(messages * vectors) / energy)
     return Linearised(factor, float(np.sum((messages - factor * vectors) ** 2) / energy))
 
 
 def mask_of(compressor: Compressor, d: int) -> Linearised:
-    """The same for the mask that the compressor draws.  Raises Unsupported if some entries are never on it."""
-    kept = _messages(compressor, np.ones((min(MOST_VECTORS, -(-ENTRIES // d)), d))) != 0
+    """The same for the mask that the compressor draws.  Raises Unsupported if it is always the same."""
+    kept = _messages(compressor, np.ones(_shape(d))) != 0
     share = float(kept.mean())
     if share < 1 and np.all(kept == kept[0]):
         raise Unsupported(f"a mask by {compressor.name} has no prediction, since it is the same in every step.")
-    return Linearised(share, share * (1 - share))
+    return _coin(share)
+
+
+def _coin(chance: float) -> Linearised:
+    return Linearised(chance, chance * (1 - chance))
+
+
+def _shape(d: int) -> tuple[int, int]:
+    return min(MOST_VECTORS, math.ceil(ENTRIES / d)), d
 
 
 def _messages(compressor: Compressor, vectors: np.ndarray) -> np.ndarray:

@@ -16,10 +16,13 @@ from verify_rates.theory.quadratic._prediction.maps import Map
 RECORDS = 8  # times between a number of rounds and its double
 STAYS = 1.5  # an accuracy is reached at time t if the error's mean from t to STAYS t is below it too
 DIVERGED = 1e12  # multiple of the first error
+SETTLED = 1e-4  # an error that moves by this share while the time doubles is at its floor
 _TINY = 1e-300
 
+Responses = Iterator[tuple[np.ndarray, np.ndarray]]
 
-def responses(round_: Map, start: np.ndarray, rows: np.ndarray) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+
+def responses(round_: Map, start: np.ndarray, rows: np.ndarray) -> Responses:
     """Times in rounds, and what the rows read then, (1 + sources, times, rows).  Each item doubles the time.
 
     The first response is that to the start.  The others are those to each source, at the strength 1 in every round.
@@ -52,7 +55,7 @@ def with_channels(times: np.ndarray, values: np.ndarray) -> np.ndarray:
     strengths = np.linalg.solve(np.eye(len(loop)) - loop, free[:, 1:].ravel())
     errors = free[:, 0] + weights[:, 0].reshape(count, -1) @ strengths
     own_gains = np.abs(np.linalg.eigvals(weights[np.arange(count), 1:, np.arange(count)])).max(axis=1)
-    return np.append(values[0, 0, 0], np.where(own_gains < 1, errors, np.inf))
+    return np.append(values[0, 0, 0], np.where(np.maximum.accumulate(own_gains) < 1, errors, np.inf))
 
 
 def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
@@ -69,22 +72,30 @@ def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
     return math.inf
 
 
-def needed_rounds(parts: list[Iterator[tuple[np.ndarray, np.ndarray]]], eps: float, most: float) -> float:
-    """The arrival of the error whose parts have these responses; inf if it takes more than about ``most`` rounds."""
-    all_times, all_values = [], []
+def joined(parts: list[Responses]) -> Responses:
+    """The sum of the parts' responses, each time from the time 0 on.  They end where they overflow."""
+    times, values = [], []
     for items in zip(*parts, strict=True):
-        all_times.append(items[0][0])
-        all_values.append(sum(values for _, values in items))
-        times, values = np.concatenate(all_times), np.hstack(all_values)
-        is_bounded = np.isfinite(values).all(axis=(0, 2)) & (values[0, :, 0] <= DIVERGED * max(values[0, 0, 0], eps))
-        count = int(np.logical_and.accumulate(is_bounded).sum())
-        times, values = times[:count], values[:, :count]
-        is_lost = not is_bounded.all() or values[1, -1, 0] > eps or times[-1] > STAYS * most
-        if arrival(times, values[0, :, 0] + values[1, :, 0], eps) < math.inf:  # the channels can only add to it
+        times.append(items[0][0])
+        values.append(sum(part for _, part in items))
+        if not np.isfinite(values[-1]).all():
+            return
+        yield np.concatenate(times), np.hstack(values)
+
+
+def needed_rounds(so_far: Responses, eps: float, most: float) -> float:
+    """The arrival of the error with these joined responses; inf if it takes more than about ``most`` rounds."""
+    for times, values in so_far:
+        of_start, of_noise = values[:2, :, 0]
+        if of_start[-1] > DIVERGED * max(of_start[0], eps):
+            break
+        if arrival(times, of_start + of_noise, eps) < math.inf:  # the channels can only add to it
             errors = with_channels(times, values)
             if (found := arrival(times, errors, eps)) < math.inf:
                 return found
-            is_lost = is_lost or not errors[-1] < errors[-1 - min(RECORDS, count - 1)]
-        if is_lost:
+            has_settled = len(errors) > RECORDS and np.ptp(errors[-RECORDS:]) <= SETTLED * errors[-1]
+            if has_settled or not errors[-1] <= DIVERGED * max(errors[0], eps):
+                break
+        if of_noise[-1] > eps or times[-1] > STAYS * most:
             break
     return math.inf

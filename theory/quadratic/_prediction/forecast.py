@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from functools import reduce
 from typing import NamedTuple
 
@@ -17,7 +17,7 @@ from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.traced.graph import Hyper
-from verify_rates.theory.quadratic._prediction.curve import needed_rounds, responses
+from verify_rates.theory.quadratic._prediction.curve import Responses, joined, needed_rounds, responses, with_channels
 from verify_rates.theory.quadratic._prediction.heterogeneity import settled_offsets
 from verify_rates.theory.quadratic._prediction.maps import AllMoments, Branches, Layout, Map, Part
 from verify_rates.theory.quadratic._prediction.model import QuadraticModel
@@ -34,7 +34,7 @@ MOST_READINGS = 200  # to find out how the steps repeat
 MOST_EARLY_ROUNDS = 4  # that differ from the later ones
 NODES = (8, 24)  # the fewest and the most
 WORK = 10**6  # nodes times the cube of a map's size, between these two ends
-PLACES = (-30, 12)  # the step sizes are 2**place over the largest curvature
+PLACES = (-24, 12)  # the step sizes are 2**place over the largest curvature
 MOVES = (2, 1, 1 / 2, 1 / 4)  # of the place
 
 POWERS = {"distance": 0, "grad_norm": 2}  # of the curvature, as a mode's weight in the error
@@ -87,6 +87,15 @@ class Forecast:
         if (nodes := _affordable_nodes(self._read(self.hyper)[0])) < len(self.setup.modes.curvatures):
             self.setup = Setup(recursion, Modes(model, W, nodes), *links, size)
 
+    @np.errstate(all="ignore")
+    def errors(self, gamma: float, steps: int) -> tuple[np.ndarray, np.ndarray]:
+        """Some steps, of which the last is at least ``steps``, and the expected errors after them."""
+        for rounds, values in self._responses(gamma):
+            times = _length(self.early) + _length(self.round) * rounds
+            if rounds[-1] and times[-1] >= steps:
+                return times, with_channels(rounds, values)
+        return np.array([steps]), np.array([math.inf])
+
     def steps(self, gamma: float, eps: float) -> float:
         """The steps, in whole rounds, until the expected error reaches eps and stays there; inf if it never does."""
         return self._in_whole_rounds(self._rounds(gamma, eps, math.inf))
@@ -119,12 +128,12 @@ class Forecast:
         layout = Layout(self.setup, [reading for step in readings.values() for reading in step])
         return layout, {t: [(reading, layout.matrix(reading)) for reading in step] for t, step in readings.items()}
 
-    def _responses(self, gamma: float) -> list[Iterator[tuple[np.ndarray, np.ndarray]]]:
-        """Those of each part of the second moments, from the end of the early rounds on.  None if the run diverges."""
+    def _responses(self, gamma: float) -> Responses:
+        """The joined responses, from the end of the early rounds on.  There are none if the workers drift apart."""
         layout, steps = self._read(self.hyper._replace(gamma=gamma))
         offsets = settled_offsets(self.setup.modes, *self._expected_round(layout, steps))
         if offsets is None:
-            return []
+            return iter(())
         covariances, weights = self._start(layout, offsets), self._weights(layout)
 
         def composed(part: Part, stretches: Stretches) -> Map:
@@ -136,7 +145,7 @@ class Forecast:
             early = composed(part, self.early)
             return early.moved(part.moments(covariances)) + early.added[0]
 
-        return [responses(composed(part, self.round), start(part), part.rows(weights)) for part in layout.parts]
+        return joined([responses(composed(part, self.round), start(part), part.rows(weights)) for part in layout.parts])
 
     def _expected_round(self, layout: Layout, steps: dict[int, Branches]) -> tuple[np.ndarray, float]:
         """The expected matrix of a round, and the expected number of its gradients."""

@@ -5,6 +5,7 @@ Worker i's gradient at ``x* + y`` is ``u_i + H_i y`` plus noise.  A mode is an e
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 
 import numpy as np
@@ -23,6 +24,7 @@ MOST_ITERATIONS = 3000  # of the search for a stationary point
 AT_REST = 1e-3  # the gradient's norm at such a point, as a share of that at the start
 DIFFERENCE = 1e-5  # the length of a finite difference, as a share of the distance from the start
 ROUGH = 0.1  # the relative error of a finite difference that shows a kink
+ROUNDING = 1e-6  # a finite difference of the noise that is below this share of the curvature counts as 0
 FLAT = 1e-9  # smaller curvatures are raised to this share of the largest one
 DRAWS = 2000  # of stochastic gradients, by all workers together; a variance then errs by about 3%
 SEED = 0
@@ -86,6 +88,7 @@ def quadratic_model(problem: Oracle) -> QuadraticModel:
     gradients = problem.grads(minimiser)
     noise, changes = _noise(problem, minimiser, basis, length)
     growth = np.mean(changes**2, axis=0)
+    growth[growth < (ROUNDING * curvatures[-1]) ** 2] = 0
     sizes = np.mean(noise**2, axis=0) + np.mean(gradients**2 + problem.grads(start) ** 2, axis=0)
     return QuadraticModel(
         curvatures=np.maximum(curvatures, FLAT * curvatures[-1]),
@@ -148,7 +151,7 @@ def _noise(problem: Oracle, x: np.ndarray, basis: np.ndarray, length: float) -> 
     if not problem.stochastic:
         return np.zeros((1, problem.d)), np.zeros((1, problem.d))
     here, there = (generators(problem.n, SEED, 0)[0] for _ in range(2))  # the same draws at both points
-    signs = np.random.default_rng(SEED).choice([-1.0, 1.0], (-(-DRAWS // problem.n), problem.d))
+    signs = np.random.default_rng(SEED).choice([-1.0, 1.0], (math.ceil(DRAWS / problem.n), problem.d))
     exact = problem.grads(x)
     noise = np.vstack([problem.grads(x, here) - exact for _ in signs])
     moved = np.vstack([problem.grads(y, there) - problem.grads(y) for y in x + length * signs @ basis.T])

@@ -213,7 +213,15 @@ class Reading(QuadraticWorld):
     def sample(self, v: Form, p: float) -> Form:
         if any(np.any((v.dev or {}).get(name, 0)) for name in self.sampled):
             self.refuse("a sample of what was sampled already")
-        return self._tossed(v, p, self.sampled)
+        return self._foreknown(v, p) + self._tossed(v, p, self.sampled)
+
+    def _foreknown(self, v: Form, p: float) -> Form:
+        """The expected product of a worker's centred coin with v, which may hold a mean over the same sample."""
+        product = Form({}, {})
+        for name, u in self.sampled.items():
+            of_mean, of_deviations = p * (1 - p) * self._transfer()[0, [0, -1]]
+            product += (Form(u.mean, {}) * of_mean + Form({}, u.dev) * of_deviations) * v.mean.get(name, 0)
+        return product
 
     def _tossed(self, v: Form, p: float, inputs: dict[str, Form]) -> Form:
         """v on the workers whose coin shows heads.  ``inputs`` has the forms that these coins have multiplied."""
