@@ -34,6 +34,8 @@ class Form:
 
     def _with(self, other: Any, sign: int) -> Form:
         if not isinstance(other, Form):
+            if isinstance(other, (int, float)) and other == 0:  # as at the start of a sum
+                return self
             raise Unsupported("the quadratic reading needs linear steps, and this one adds a plain number to a vector.")
         dev = None if self.dev is None or other.dev is None else _plus(self.dev, other.dev, sign)
         return Form(_plus(self.mean, other.mean, sign), dev)
@@ -41,8 +43,13 @@ class Form:
     def __add__(self, other: Any) -> Form:
         return self._with(other, 1)
 
+    __radd__ = __add__
+
     def __sub__(self, other: Any) -> Form:
         return self._with(other, -1)
+
+    def __rsub__(self, other: float) -> Form:
+        return -self + other
 
     def __mul__(self, factor: Any) -> Form:
         if isinstance(factor, Form):

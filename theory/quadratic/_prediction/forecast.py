@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import reduce
 from typing import NamedTuple
 
@@ -12,7 +13,7 @@ import numpy as np
 from verify_rates.errors import Unsupported, UsageError, found
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
 from verify_rates.solvers.compressors import _of_each_link, get_compressor
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.solvers.kinds import check_kinds, every_word
 from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.solvers.topologies import get_topology
@@ -23,23 +24,19 @@ from verify_rates.theory.quadratic._prediction.maps import AllMoments, Branches,
 from verify_rates.theory.quadratic._prediction.model import QuadraticModel
 from verify_rates.theory.quadratic._prediction.modes import Modes
 from verify_rates.theory.quadratic._prediction.reading import Setup, branches
+from verify_rates.theory.quadratic._prediction.rounds import Stretches, early_steps_and_round, length
 from verify_rates.theory.quadratic.forms import OFFSET, STAR
 from verify_rates.theory.quadratic.recursion import Recursion
-from verify_rates.theory.quadratic.spans import Times, rounds_of_run
 
 MOST_STEPS = 2**24  # a method that needs more never arrives
 MOST_VECTORS = 140  # in the state; a queue has tau of them
 MOST_MOMENTS = 200  # on one node, of a step with coins
-MOST_READINGS = 200  # to find out how the steps repeat
-MOST_EARLY_ROUNDS = 4  # that differ from the later ones
 NODES = (8, 24)  # the fewest and the most
 WORK = 10**6  # nodes times the cube of a map's size, between these two ends
 PLACES = (-24, 12)  # the step sizes are 2**place over the largest curvature
 MOVES = (2, 1, 1 / 2, 1 / 4)  # of the place
 
 POWERS = {"distance": 0, "grad_norm": 2}  # of the curvature, as a mode's weight in the error
-
-Stretches = list[tuple[int, int]]  # equal steps: the time of the first, and their number
 
 
 class Prediction(NamedTuple):
@@ -75,23 +72,22 @@ class Forecast:
         method = get_method(method)
         self.model, self.power = model, POWERS[found(measure, POWERS, "measure of a prediction")]
         self.hyper = _hyper_of(method, hyper, 1 / model.curvatures[-1])
-        words = check_kinds(method, self.hyper, MOST_STEPS, symbols=True)
-        links = _links(method, compressor, model.d) if {"compress", "masked"} & set(words) else (None, None)
+        words = set(check_kinds(method, self.hyper)) | every_word(method, self.hyper)
+        self.early, self.round = early_steps_and_round(method, self.hyper)
+        uplink, downlink = _links(method, compressor, model.d) if {"compress", "masked"} & words else (None, None)
         W = _mixing(method, topology, model.n) if "gossip" in words else np.full((model.n, model.n), 1 / model.n)
         size = None if sampled is None else sample_size(sampled, model.n)
         if size:
             method = with_sampled_means(method, self.hyper, size, model.n, each_too=True)
-        recursion = Recursion(method, self.hyper)
-        self.setup = Setup(recursion, Modes(model, W, NODES[1]), *links, size)
-        self.early, self.round = _stretches(self.setup, self.hyper)
+        self.setup = Setup(Recursion(method, self.hyper), Modes(model, W, NODES[1]), uplink, downlink, size)
         if (nodes := _affordable_nodes(self._read(self.hyper)[0])) < len(self.setup.modes.curvatures):
-            self.setup = Setup(recursion, Modes(model, W, nodes), *links, size)
+            self.setup = replace(self.setup, modes=Modes(model, W, nodes))
 
     @np.errstate(all="ignore")
     def errors(self, gamma: float, steps: int) -> tuple[np.ndarray, np.ndarray]:
         """Some steps, of which the last is at least ``steps``, and the expected errors after them."""
         for rounds, values in self._responses(gamma):
-            times = _length(self.early) + _length(self.round) * rounds
+            times = length(self.early) + length(self.round) * rounds
             if rounds[-1] and times[-1] >= steps:
                 return times, with_channels(rounds, values)
         return np.array([steps]), np.array([math.inf])
@@ -117,11 +113,11 @@ class Forecast:
     def _in_whole_rounds(self, rounds: float) -> float:
         if math.isinf(rounds):
             return rounds
-        return float(_length(self.early) + max(1, math.ceil(rounds)) * _length(self.round))
+        return float(length(self.early) + max(1, math.ceil(rounds)) * length(self.round))
 
     @np.errstate(all="ignore")
     def _rounds(self, gamma: float, eps: float, most: float) -> float:
-        return needed_rounds(self._responses(gamma), eps, min(most, MOST_STEPS / _length(self.round)))
+        return needed_rounds(self._responses(gamma), eps, min(most, MOST_STEPS / length(self.round)))
 
     def _read(self, hyper: Hyper) -> tuple[Layout, dict[int, Branches]]:
         readings = {t: list(branches(self.setup, hyper, t)) for t, _ in self.early + self.round}
@@ -185,10 +181,6 @@ def _best_place(rounds: Callable[[float], float]) -> float:
     return place
 
 
-def _length(stretches: Stretches) -> int:
-    return sum(count for _, count in stretches)
-
-
 # --- the arguments ---
 
 
@@ -222,24 +214,6 @@ def _mixing(method: Method, topology: object, n: int) -> np.ndarray:
     if not np.allclose(W, W.T):
         raise Unsupported(f"{method.name} has no prediction on a directed graph.")
     return W
-
-
-def _stretches(setup: Setup, hyper: Hyper) -> tuple[Stretches, Stretches]:
-    """The early steps, and the round that repeats after them."""
-    name, readings = setup.method.name, iter(range(MOST_READINGS))
-    irregular = Unsupported(f"{name} has no prediction, since its steps do not repeat from the first few rounds on.")
-
-    def read(t: Times | int) -> int:
-        if next(readings, None) is None:
-            raise irregular
-        list(branches(setup, hyper, t))
-        return t.first if isinstance(t, Times) else t
-
-    run = rounds_of_run(read, MOST_STEPS, max(1, int(getattr(hyper, "H", 1))))
-    last = max(range(len(run)), key=lambda place: run[place].count)
-    if sum(rounds.count for rounds in run) - run[last].count > MOST_EARLY_ROUNDS or run[last].count == 1:
-        raise irregular
-    return [stretch for rounds in run[:last] for stretch in rounds.stretches * rounds.count], run[last].stretches
 
 
 def _affordable_nodes(layout: Layout) -> int:

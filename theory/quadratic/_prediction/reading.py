@@ -27,10 +27,10 @@ from verify_rates.theory.quadratic._prediction.compression import Linearised, li
 from verify_rates.theory.quadratic._prediction.modes import Modes
 from verify_rates.theory.quadratic.forms import OFFSET, STAR, Form, QuadraticWorld
 from verify_rates.theory.quadratic.recursion import Recursion
-from verify_rates.theory.quadratic.spans import Times
 
 FIXED = "noise at x*"  # the source of the fixed variances; each channel is a source too
 POINTS = "sum of the gradients' points"  # a coordinate
+MINIMISER = Form({STAR: 1}, {})
 MOST_BRANCHES = 16  # ways in which the shared coins of a step may fall
 
 
@@ -82,9 +82,9 @@ class Setup:
 
     @cached_property
     def state(self) -> State:
-        star = Form({STAR: 1}, {})
-        fields = self.recursion._state()
-        return fields._replace(**{name: getattr(fields, name) + star for name in self.models})
+        """The fields as forms.  A queue is an array of them, so that a step may scale it."""
+        fields = self.method.state(*(np.array(v) if isinstance(v, tuple) else v for v in self.recursion._state()))
+        return fields._replace(**{name: getattr(fields, name) + MINIMISER for name in self.models})
 
 
 class Coins(NamedTuple):
@@ -110,7 +110,7 @@ class Reading(QuadraticWorld):
     gradients : how many the step takes.
     """
 
-    def __init__(self, setup: Setup, hyper: Hyper, t: Times | int, script: tuple[bool, ...]) -> None:
+    def __init__(self, setup: Setup, hyper: Hyper, t: int, script: tuple[bool, ...]) -> None:
         super().__init__(lam=setup.curvatures, mixing=setup.modes.mixing[1:], noisy=False)
         self.setup, self.modes, self.model = setup, setup.modes, setup.modes.model
         self.script, self.tosses, self.odds = script, 0, 1.0
@@ -120,15 +120,19 @@ class Reading(QuadraticWorld):
         self.channels: dict[str, np.ndarray] = {}
         self.gradients = 0
         self.sampled: dict[str, Form] = {}
-        after = setup.method.program.source(setup.state, self, hyper, t)
-        forms = [form for value in after for form in (value if isinstance(value, tuple) else (value,))]
+        after = setup.method.step(setup.state, self, hyper, t)
+        forms = [form for value in after for form in np.ravel(value)]
         self.values |= dict(zip(setup.recursion.coordinates, forms, strict=True))
         for name in setup.models:
-            self.values[name] -= Form({STAR: 1}, {})
+            self.values[name] -= MINIMISER
 
     def refuse(self, word: str, why: str = "", error: type[Unsupported] = Unsupported) -> NoReturn:
         fault = "is not linear" if error is Nonlinear else "the quadratic model does not describe"
         raise error(f"{self.setup.method.name} has no prediction, since its step uses {word}, which {fault}.")
+
+    def delay(self, q: np.ndarray, v: Form) -> tuple[np.ndarray, Form]:
+        items = np.array([*q, v])
+        return items[1:], items[0]
 
     # --- draws ---
 
@@ -152,12 +156,12 @@ class Reading(QuadraticWorld):
 
     def full_grad(self, x: Form) -> Form:
         self.gradients += 1
-        self.values[POINTS] += Form(x.mean, x.dev or {}) - Form({STAR: 1}, {})
+        self.values[POINTS] += Form(x.mean, x.dev or {}) - MINIMISER
         return self._own_gradient(x)
 
     def _noise(self, x: Form) -> Form:
         fixed = self._draw({FIXED: self.modes.total(self.model.noise) * self.modes.independent})
-        return fixed + self._grown("noise of a gradient", x - Form({STAR: 1}, {}))
+        return fixed + self._grown("noise of a gradient", x - MINIMISER)
 
     def _grown(self, name: str, distance: Form) -> Form:
         modes, growth = self.modes, self.model.growth
@@ -243,7 +247,7 @@ class Reading(QuadraticWorld):
         return transfer
 
 
-def branches(setup: Setup, hyper: Hyper, t: Times | int) -> Iterator[Reading]:
+def branches(setup: Setup, hyper: Hyper, t: int) -> Iterator[Reading]:
     """The readings of step t, one for each outcome of its shared coins."""
     scripts: list[tuple[bool, ...]] = [()]
     for script in scripts:
