@@ -124,10 +124,19 @@ class Job:
     as_claimed: bool = False  # D must be the usual one, and a large offset is of no use
     long_run: bool = False  # with the facts about Adam that cost a large offset
     copies: tuple[str, ...] = ()  # of the model, which start at 0
+    problem: Mapping[str, object] | None = None  # the arguments behind ``asked``; tuning needs them
 
     def question(self, hyper: Hyper) -> tuple[Question, Take]:
-        """The question at another step size."""
-        return replace(self.asked, hyper=exact_hypers(self.asked.method, hyper)), self.take
+        """The question at these hyper-parameters.
+
+        The length of a round and its operations may depend on the step size, so another one is asked anew.
+        """
+        asked = self.asked
+        if exact_hypers(asked.method, hyper) == asked.hyper:
+            return asked, self.take
+        assert self.problem is not None
+        anew, _ = checked_question(asked.method, hyper, self.problem, asked.measure, self.take)
+        return with_smooth_samples(anew).assuming(mu=asked.setting.mu), self.take  # an attempt may widen the class
 
     def bounds(self, hyper: Hyper) -> Bounds:
         """The bounds that scripts prove; Unsupported if they do not cover the question."""
@@ -144,7 +153,7 @@ class Job:
             return chained
         scripted = self._round(question)
         _ = scripted.outcomes, scripted.first_outcomes, scripted.measure  # they refuse words
-        if question.setting.mask:  # the step size may be tuned, and the residual reads more than the model
+        if question.setting.mask:  # the residual reads more than the model
             require_means_cancel(question, scripted.moving_fields)
         if question.setting.adversary and scripted.measure_needs_a_step:
             raise Unsupported("a measure that may be infinite has no rate with any delays or coins; take the distance")
@@ -164,7 +173,7 @@ class Job:
     def with_copies(self, hyper: Hyper) -> Job:
         """For a round that depends on the origin: the job whose start pays for that.  Unsupported if none can."""
         scripted = self.bounds(hyper).round
-        is_whole = self.asked.steps <= MAX_STEPS and not scripted.keeps_sums
+        is_whole = self.question(hyper)[0].steps <= MAX_STEPS and not scripted.keeps_sums
         if not (is_whole and (copies := copies_in(scripted))):
             raise Unsupported(about_the_origin(scripted)) from None
         return replace(self, copies=copies)

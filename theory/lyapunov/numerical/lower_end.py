@@ -10,7 +10,6 @@ from fractions import Fraction
 
 import numpy as np
 import scipy.linalg
-from scipy.optimize import linprog
 
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.words import of_each_worker
@@ -99,22 +98,10 @@ def _shows(posed: Posed, z: np.ndarray, rho: float) -> bool:
     controlled = posed.control * float(measure @ surplus)  # V is at least this on the surplus
     of_reference = float(measure @ (posed.control * posed.reference))
     surplus = surplus + max(0.0, controlled / (1 - of_reference)) * posed.reference
-    state = _roomiest(posed, posed.to_state @ surplus)
+    state = posed.roomiest_state(surplus)
     slack = ROUNDING * (1 + np.abs(posed.to_state) @ np.abs(surplus) + np.abs(state)).max()
     is_positive = all(np.linalg.eigvalsh(G)[0] > slack for G in posed.matrices(surplus) if G.size)
     return is_positive and float((posed.alone.A @ state).max(initial=-np.inf)) < -slack
-
-
-def _roomiest(posed: Posed, z: np.ndarray) -> np.ndarray:
-    """The state with the same features whose inequalities have most room."""
-    A = posed.alone.A
-    free = posed.untold
-    if not free.size:
-        return z
-    rows = np.hstack([A @ free, -np.ones((A.shape[0], 1))])
-    largest_violation = np.append(np.zeros(free.shape[1]), 1.0)
-    best = linprog(largest_violation, rows, -(A @ z), bounds=(None, None)).x
-    return z if best is None else z + free @ best[:-1]
 
 
 # --- quadratics ------------------------------------------------------------------------------------------------------

@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 from scipy.linalg import null_space
+from scipy.optimize import linprog
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.kinds import check_kinds
@@ -251,6 +252,17 @@ class Posed:
         free = null_space(values) if values.shape[1] else np.zeros((0, 0))
         return np.vstack([np.zeros((gram_entries, free.shape[1])), free])
 
+    def roomiest_state(self, products: np.ndarray) -> np.ndarray:
+        """The state with these products of features whose inequalities have most room."""
+        z = self.to_state @ products
+        A, free = self.alone.A, self.untold
+        if not free.size:
+            return z
+        rows = np.hstack([A @ free, -np.ones((A.shape[0], 1))])
+        largest_violation = np.append(np.zeros(free.shape[1]), 1.0)
+        best = linprog(largest_violation, rows, -(A @ z), bounds=(None, None)).x
+        return z if best is None else z + free @ best[:-1]
+
     def _diagonal(self, of_means: bool) -> np.ndarray:
         """(P,) 1 for the squares of the deviations, and of the means if they are wanted."""
         means, deviations = (np.equal(*triangle(len(sizes))) for sizes in self.sizes)
@@ -266,7 +278,7 @@ class Posed:
         """Products of features at a generic state, at which V is 1.  Its deviations are made as large as is safe."""
         deviations = self._diagonal(of_means=False)
         load = self.alone.A @ (self.to_state @ deviations)
-        room = self.alone.A @ (self.to_state @ -self.generic)
+        room = -(self.alone.A @ self.roomiest_state(self.generic))
         largest_step = (room[load > 0] / load[load > 0]).min(initial=1.0)
         return self.generic + 0.5 * largest_step * deviations
 

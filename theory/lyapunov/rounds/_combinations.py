@@ -60,6 +60,9 @@ class ScriptsOfRound(Protocol):
     def words(self) -> Collection[Word]: ...
 
     @property
+    def words_of_all_rounds(self) -> Collection[Word]: ...
+
+    @property
     def first_steps(self) -> Sequence[Script]: ...
 
     @property
@@ -231,7 +234,7 @@ def require_round(kind: RateKind, round: ScriptsOfRound) -> None:
     for feature in FEATURES:
         if kind in feature.refused and feature.in_round(round):
             raise kind.refusal(feature.name, feature.refused[kind])
-    require_words(kind, {*round.words, *(call.word for step in round.first_steps for call in step.calls)})
+    require_words(kind, round.words_of_all_rounds)
 
 
 def limits_in_markdown() -> str:
