@@ -31,6 +31,10 @@ Data = dict[str, Any]  # a part of a certificate, as JSON has it
 Measure = str | Callable[..., object]
 
 
+class NoCertificate(Refused):
+    """No format can state this proof, so the checker was not asked."""
+
+
 def _question(certificate: Data, method: str | Method | None, measure: Measure | None) -> Question:
     """The question that a certificate names."""
     about = certificate["about"]
@@ -161,7 +165,7 @@ def _checkers_relation(term: Term, number: int) -> tuple[int, Fraction]:
         multiples = combination(ours, [dict(enumerate(map(Fraction, relation[:4])))])
         if multiples and multiples[0] > 0:
             return k, multiples[0]
-    raise Refused(f"the independent checker lacks an inequality of the class {term.functions.name}")
+    raise NoCertificate(f"the independent checker lacks an inequality of the class {term.functions.name}")
 
 
 def _multipliers(by_name: Mapping[Name, Fraction]) -> list[list[int | str]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from fractions import Fraction
 from typing import cast
 
@@ -31,8 +31,8 @@ from verify_rates.theory.symbolic._scripts.random_round import Letter, Name
 MAX_DEGREE = 16  # of a schedule in t
 
 
-def certificate_of_schedule(answer: ScheduledRate) -> Data:
-    """The certificate of an answer with a bound, accepted by the checker."""
+def written_schedule(answer: ScheduledRate, as_fraction: Callable[[float], str]) -> Data:
+    """The sealed certificate of an answer with a bound, whose numbers are written in this way.  It is not checked."""
     proof = answer.induction
     assert proof is not None
     program, scripted = proof.induction.program, proof.induction.round
@@ -49,16 +49,15 @@ def certificate_of_schedule(answer: ScheduledRate) -> Data:
         "functions": functions,
         "multipliers": {"above": above, "start": others[: len(functions)], "descent": others[len(functions) :]},
         "bound": {
-            "constant": _rate_fields._rounded_up(answer.constant),
+            "constant": as_fraction(answer.constant),
             "power": answer.power,
-            "terms": list(map(_rate_fields._rounded_up, answer.terms)),
+            "terms": list(map(as_fraction, answer.terms)),
         },
     }
     certificate["bases"] = bases_of(
         RateOfSchedule(certificate).remainders, proof.evidence, has_minimiser=True, count=1, plain=0
     )
     certificate["sha256"] = seal(certificate)
-    check_rate(certificate)
     return certificate
 
 

@@ -15,6 +15,8 @@ from verify_rates.support.plain import Plain
 from verify_rates.theory.letters.units import with_prefix
 
 UNITS = {"compute": "s", "encode": "s", "latency": "s", "bandwidth": "bit/s", "size": "B", "bytes_sent": "B"}
+ACCEPTED = "accepted by the independent checker"
+UNCHECKED = "not independently checked"
 
 
 def _pairs(values: dict[str, object]) -> str:

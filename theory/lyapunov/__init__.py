@@ -10,6 +10,7 @@ search     ``_find_theorem/`` proposes a theorem in letters, and ``_prove_theore
            ``long/`` takes long rounds.  ``numerical/`` searches in doubles, where scripts refuse the question.
 statement  ``_state_theorem/`` words what the checker accepted.  ``readable/`` writes V for the page.
 answer     ``_job`` chooses the prover, and ``rate_answer`` makes the ``Rate`` of ``rate_result``.
+           ``_gate`` has the independent checker accept it, and words it from what was accepted.
            ``_schedules/`` answers for steps that change with t, and ``_noiseless/`` for the older doors.
 =========  ===================================================================================================
 """

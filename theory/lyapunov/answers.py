@@ -7,7 +7,7 @@ import math
 from collections.abc import Iterator, Mapping
 
 from verify_rates.support.plain import Plain
-from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.told import ACCEPTED, UNCHECKED, Told
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.reachable.features import Lyapunov
 from verify_rates.theory.symbolic.vectors.hints import Hint
@@ -49,6 +49,7 @@ class Answer(Told):
     status: str
     why: str
     statement: PlainData
+    checked: bool = False  # the independent checker has accepted the bound
 
     @property
     def ok(self) -> bool:
@@ -70,8 +71,13 @@ class Answer(Told):
         raise NotImplementedError
 
     def __str__(self) -> str:
-        details = self._lines() if self.ok else [self.why]
+        details = [*self._lines(), *[UNCHECKED] * (not self.checked)] if self.ok else [self.why]
         return "\n  ".join([self.headline, *details])
+
+    @property
+    def _of_the_checker(self) -> PlainData:
+        """What plain data say of it."""
+        return {"checker": ACCEPTED if self.checked else UNCHECKED} if self.ok else {}
 
 
 class LyapunovAnswer(Answer):
@@ -97,8 +103,9 @@ class LyapunovAnswer(Answer):
 
     def to_dict(self) -> PlainData:
         """Plain data, without a rate; infinities are None."""
-        data = {name: _plain(value) for name, value in super().to_dict().items() if name not in ("checks", "rate")}
-        return data | {"assumptions": Statement(self.statement).lines} if self.ok else data
+        left_out = ("checks", "rate", "checked")
+        data = {name: _plain(value) for name, value in super().to_dict().items() if name not in left_out}
+        return data | {"assumptions": Statement(self.statement).lines} | self._of_the_checker if self.ok else data
 
 
 def _plain(value: object) -> object:

@@ -26,7 +26,7 @@ import numpy as np
 from verify_rates.errors import UsageError, is_truth, whole
 from verify_rates.problems.base import number
 from verify_rates.support.later import later
-from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.told import UNCHECKED, Told
 from verify_rates.theory.sdp.verify import ROUNDING
 
 with later():
@@ -68,10 +68,11 @@ class Groups(Told):
         """Plain data; infinities are None."""
         ends = {"lower": self.lower, "upper": self.upper}
         finite = {name: end if math.isfinite(end) else None for name, end in ends.items()}
-        return {**finite, "seconds": self.seconds, "statement": self.statement}
+        return {**finite, "seconds": self.seconds, "statement": self.statement, "checker": UNCHECKED}
 
     def __str__(self) -> str:
-        return f"contraction per step in [{self.lower:.9g}, {self.upper:.9g}] (EF21, groups {self.statement['groups']})"
+        ends = f"[{self.lower:.9g}, {self.upper:.9g}]"
+        return f"contraction per step in {ends} (EF21, groups {self.statement['groups']})\n  {UNCHECKED}"
 
 
 def ef21_groups(groups: Sequence[Mapping[str, float]], gamma: float, delta: float) -> Groups:

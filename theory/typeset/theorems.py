@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.traced.latex import symbol
+from verify_rates.theory.letters.told import ACCEPTED, UNCHECKED
 from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset import numbers
@@ -18,7 +19,9 @@ from verify_rates.theory.typeset.setting import QUANTITIES, Setting, measure_of_
 from verify_rates.theory.typeset.text import Block, Display, Environment, NewParagraph, Paragraph
 
 FACTOR_DIGITS = 8  # beyond its leading nines, as an answer prints it
-NUMERICAL = "The bound was verified in floating point, with allowances for rounding."
+NOT_CHECKED = f"The bound was {UNCHECKED}."
+NUMERICAL = f"The bound was verified in floating point, with allowances for rounding. It was {UNCHECKED}."
+IN_FRACTIONS = f"The bound was proved in fractions, and {ACCEPTED}."
 
 
 class Bound(NamedTuple):
@@ -57,8 +60,8 @@ def rate_theorem(statement: Statement, bound: Bound, size: str = "") -> Environm
     return theorem(Setting(statement), right + floor, first_round=bound.first_round, last_round=last, start=size)
 
 
-def contraction_theorem(statement: Statement, lower: float, upper: float) -> list[Block]:
-    """That some Lyapunov function falls by a factor."""
+def contraction_theorem(statement: Statement, lower: float, upper: float, checked: bool = False) -> list[Block]:
+    """That some Lyapunov function falls by a factor.  ``checked`` says that the independent checker accepted it."""
     setting = Setting(statement)
     before = f"V^{{{setting.after_rounds('k')}}}"
     after = f"V^{{{setting.after_rounds('k+1')}}}"
@@ -73,7 +76,7 @@ def contraction_theorem(statement: Statement, lower: float, upper: float) -> lis
     beside = [Paragraph(r"$V$ does not bound the distance of $x$ to $x^\star$.")] * (Key.BOUNDS_X in statement.data)
     stated = Environment("theorem", [*setting.blocks(), claim, inequality, *expectation(statement), *beside])
     sharp = f" No function of this form has a factor below ${numbers.factor(lower, ROUND_FLOOR)}$." if lower > 0 else ""
-    return [stated, NewParagraph(NUMERICAL, sharp)]
+    return [stated, NewParagraph(IN_FRACTIONS if checked else NUMERICAL, sharp)]
 
 
 # --- worst cases -----------------------------------------------------------------------------------------------------

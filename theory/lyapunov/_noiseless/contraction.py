@@ -22,6 +22,7 @@ from verify_rates.support.later import later
 from verify_rates.theory.letters.told import interval
 from verify_rates.theory.lyapunov._noiseless.proved_factor import proved_factor
 from verify_rates.theory.lyapunov.answers import LyapunovAnswer, Status
+from verify_rates.theory.lyapunov.long.long_bounds import LongBounds
 from verify_rates.theory.lyapunov.long.long_contraction import LongContraction, long_contraction
 from verify_rates.theory.lyapunov.numerical._verified import narrowest
 from verify_rates.theory.lyapunov.numerical.lower_end import slowest_of_quadratics
@@ -31,6 +32,8 @@ from verify_rates.theory.lyapunov.numerical.programs import (
     features_of,
     pose,
 )
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.lyapunov.rate_answer import rate_of
 from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rounds.rounding import at_least
 from verify_rates.theory.sdp.verify import ROUNDING
@@ -72,6 +75,7 @@ class Contraction(LyapunovAnswer):
     why : what the ends rest on.
     rate : the bound on the distance of x that V proves, with its proof in fractions.
         None if a worst case or a chain verified ``upper``.
+    checked : the independent checker has accepted ``upper``.  If not, the text and the plain data say so.
     """
 
     lower: float
@@ -84,6 +88,7 @@ class Contraction(LyapunovAnswer):
     seconds: float
     statement: dict[str, Any]
     rate: Rate | None = field(default=None, repr=False, compare=False)
+    checked: bool = False
 
     def __float__(self) -> float:
         raise TypeError("a contraction is an interval, not a number: use .upper (proved by .lyapunov) or .lower.")
@@ -108,7 +113,7 @@ class Contraction(LyapunovAnswer):
     def latex(self) -> Latex:
         """The update rule, the assumptions and the factor, as a theorem.  A notebook shows it typeset."""
         require_bound(self.ok, self)
-        return Latex.of(contraction_theorem(Statement(self.statement), self.lower, self.upper))
+        return Latex.of(contraction_theorem(Statement(self.statement), self.lower, self.upper, self.checked))
 
     def formula(self, seconds: float | None = None) -> Formula:
         """The factor in letters, proved in a region or conjectured.  The search takes at most 30 CPU ``seconds``."""
@@ -155,7 +160,7 @@ class _ProvedContraction(_CheckedWhenRead):
 
     def __reduce__(self) -> tuple[type[Contraction], tuple[object, ...]]:
         """A proof holds its method, which cannot be pickled.  So a copy has the check instead of the rate."""
-        return Contraction, tuple(getattr(self, one.name) for one in fields(self) if one.name != "rate")
+        return Contraction, tuple(None if one.name == "rate" else getattr(self, one.name) for one in fields(self))
 
 
 class ChainedContraction(_CheckedWhenRead):
@@ -183,13 +188,28 @@ def _of_long_round(search: LongContraction) -> Contraction:
             why = f"none can contract, because on quadratics the state's square grows by the factor {lower:.6g}."
         return replace(_without_ends(Status.NO_V, why), statement=statement)
     upper = at_least(search.proof.factor)
+    rate = rate_of_chain(search)
+    if rate and not rate.ok:
+        return replace(_without_ends(Status.NOT_VERIFIED, rate.why), statement=statement)
     why = (
         "one inequality for each step of the round proves the upper bound in fractions, and V bounds ||x - x*||^2; "
         "quadratics reach the lower"
     )
     if lower < 1 <= upper:
         why += "; an upper bound above 1 does not show divergence"
-    return Contraction(lower, upper, True, Status.SOLVED, why, search.lyapunov(search.proof), None, 0.0, statement)
+    V = search.lyapunov(search.proof)
+    return Contraction(lower, upper, True, Status.SOLVED, why, V, None, 0.0, statement, checked=_is_checked(rate))
+
+
+def rate_of_chain(search: LongContraction) -> Rate | None:
+    """The bound on the distance that a chain proves.  None where no certificate can state it."""
+    if not (search.proof and search.proof.factor < 1) or search.any_minimisers:
+        return None
+    return rate_of(LongBounds(search.round, Take.LAST), {}, [search.proof])
+
+
+def _is_checked(rate: Rate | None) -> bool:
+    return rate is not None and rate.checked
 
 
 def contraction_of(one_round: Round) -> Contraction:
@@ -240,7 +260,9 @@ def _narrowest(one_round: Round, in_fractions: bool) -> Contraction:
     statement: dict[str, object] = {"control": control}
     if slowest and lower == on_quadratics:
         statement["slowest quadratic"] = slowest
-    return Contraction(lower, upper, math.isfinite(lower), status, why, V, check, 0.0, statement, rate)
+    return Contraction(
+        lower, upper, math.isfinite(lower), status, why, V, check, 0.0, statement, rate, _is_checked(rate)
+    )
 
 
 def moved_from_rest(asked: Round) -> str:

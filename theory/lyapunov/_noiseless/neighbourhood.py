@@ -18,6 +18,7 @@ import numpy as np
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.words import grad, mean, optimum, spread, sqnorm
+from verify_rates.theory.letters.told import ACCEPTED
 from verify_rates.theory.lyapunov._noiseless.contraction import Contraction, contraction_of
 from verify_rates.theory.lyapunov._noiseless.named import NamedBounds, named_bounds
 from verify_rates.theory.lyapunov.answers import LyapunovAnswer, Status
@@ -28,7 +29,6 @@ from verify_rates.theory.lyapunov.rate_answer import rate_of
 from verify_rates.theory.lyapunov.rate_result import Rate
 from verify_rates.theory.lyapunov.rounds.rounding import at_least, printed, printed_factor
 from verify_rates.theory.sdp.search import Inequality
-from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
@@ -56,6 +56,7 @@ class Neighbourhood(LyapunovAnswer):
     start : ``V_0 <= start * (||x_0 - x*||^2 + zeta2_star / L^2)``; inf if no such constant was verified.
     rate : the same bound in terms of D, with its proof in fractions; None if it was verified numerically.
     statement : the question.  The count k begins after ``statement["reached after rounds"]`` rounds.
+    checked : the independent checker has accepted that rate.  If not, the text and the plain data say so.
     """
 
     status: str
@@ -67,6 +68,7 @@ class Neighbourhood(LyapunovAnswer):
     seconds: float = 0.0
     statement: PlainData = field(default_factory=dict)
     rate: Rate | None = field(default=None, repr=False, compare=False)
+    checked: bool = False
 
     def __getstate__(self) -> dict[str, object]:
         """A proof holds its method, which cannot be pickled.  So a copy has no rate."""
@@ -106,18 +108,21 @@ def in_fractions(question: Question, ahead: int | None) -> Neighbourhood | None:
             return None
         proofs, why = _by_their_floors(bounds, fastest[0].factor), NEARER.format(float(fastest[0].factor))
     rate = rate_of(bounds, question.hyper._asdict(), proofs, merge_offset=False)
-    if rate.proof is None:
+    if not (rate.ok and rate.proof):
         return None
-    size = float(question.setting.zeta2_star or 0)
+    size = question.setting.zeta2_star or ZERO
+    of_heterogeneity = Fraction(rate.offset) * question.setting.L**2 / size if rate.offset else ZERO
+    verdict = f", and {ACCEPTED}" * rate.checked
     return Neighbourhood(
         Status.SOLVED,
-        ONE_MATRIX * bounds.round.one_matrix + f"{why}; V's inequalities were checked in fractions",
+        ONE_MATRIX * bounds.round.one_matrix + f"{why}; V's inequalities were checked in fractions" + verdict,
         rate.factor,
         rate.floor,
         bounds.round.lyapunov(rate.proof),
-        start=max(rate.constant, at_least(rate.proof.of_start.get(Letter.ZETA2_STAR, ZERO) * question.setting.L**2)),
-        statement=one_round.statement | {"zeta2_star": size},
+        start=max(rate.constant, at_least(of_heterogeneity)),
+        statement=one_round.statement | {"zeta2_star": float(size)},
         rate=rate,
+        checked=rate.checked,
     )
 
 

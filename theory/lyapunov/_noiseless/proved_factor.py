@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
+from verify_rates.theory.letters.told import ACCEPTED
 from verify_rates.theory.lyapunov._noiseless.named import NamedBounds, named_bounds
 from verify_rates.theory.lyapunov.answers import Status
 from verify_rates.theory.lyapunov.numerical._verified import REACHED, Attempt, described, narrowest
@@ -64,5 +65,7 @@ class _Prover:
         if P is None or not bounds_measure(replace(self.posed, control=proposal.control), P):
             return None
         rate = rate_of(self.bounds, self.round.question.hyper._asdict(), [proof])
-        why = f"{proposal.why}; {IN_FRACTIONS}"
+        if not rate.ok:
+            return None
+        why = f"{proposal.why}; {IN_FRACTIONS}" + f", and {ACCEPTED}" * rate.checked
         return proposal._replace(why=why, V=self.posed.lyapunov(P), check=None, upper=rate.factor), rate

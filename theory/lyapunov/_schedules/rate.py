@@ -9,6 +9,7 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import UsageError
+from verify_rates.theory.lyapunov._gate import through_the_checker
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
 from verify_rates.theory.lyapunov._schedules.growth import late_growth
@@ -17,7 +18,7 @@ from verify_rates.theory.lyapunov._schedules.search import ScheduleProof, Schedu
 from verify_rates.theory.lyapunov._schedules.steps import Schedules
 from verify_rates.theory.lyapunov.answers import Status
 from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rate_answer import statement_of
+from verify_rates.theory.lyapunov.rounds.round_question import statement_of
 from verify_rates.theory.lyapunov.rounds.rounding import DIGITS, at_least
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.symbolic.vectors.algebra import ZERO
@@ -51,7 +52,7 @@ def _answer(scripted: ScheduledRound, hyper: Mapping[str, object], rounds: float
     ((power, multiple),) = proof.levels()[Letter.D].items()
     parts = _parts(proof)
     terms = [at_least(sum((own[j] for own in parts.values()), ZERO)) for j in POWERS]
-    return ScheduledRate(
+    proposed = ScheduledRate(
         status=Status.SOLVED,
         why="a Lyapunov function whose weights change with k proves it; it was checked in fractions, for all k",
         statement=statement,
@@ -65,6 +66,7 @@ def _answer(scripted: ScheduledRound, hyper: Mapping[str, object], rounds: float
         term_parts={letter: list(map(at_least, own)) for letter, own in parts.items()},
         induction=proof,
     )
+    return through_the_checker(proposed)
 
 
 def _parts(proof: ScheduleProof) -> dict[str, list[Fraction]]:

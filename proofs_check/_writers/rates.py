@@ -1,0 +1,79 @@
+"""The proof of a rate at given parameter values, as data for the independent checker.  Nothing is checked here."""
+
+from __future__ import annotations
+
+from verify_rates.proofs_check._checker.formats import FORMAT
+from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES
+from verify_rates.proofs_check._checker.subject import MAX_FIRST_STEPS, MAX_STEPS
+from verify_rates.proofs_check._writers.fields import (
+    Data,
+    NoCertificate,
+    _as_relations,
+    _combination,
+    _function,
+    _multipliers,
+    _script,
+    _stated,
+)
+from verify_rates.proofs_check.checker import seal
+from verify_rates.theory.lyapunov.long.long_program import LongProof
+from verify_rates.theory.lyapunov.proof.rate_program import Proof
+
+
+def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:
+    """The sealed certificate of the bound with these fractions.  NoCertificate if no format holds it."""
+    scripted = proof.program.round
+    shape = proof.program.shape
+    count = len(shape.factors)
+    above, *others = (_multipliers(_as_relations(by_name, scripted.setting)) for by_name in proof.multipliers)
+    certificate = {
+        "format": FORMAT,
+        **_stated(scripted),
+        "spans": [[_combination(direction) for direction in span] for span in scripted.spans],
+        "features": _script(scripted.features),
+        "functions": [_function(proof, k) for k in range(count)],
+        "lag": shape.lag,
+        "take": str(shape.take),
+        "multipliers": {"above": above, "start": others[:count], "descent": others[count:]},
+        "bound": {"factor": str(proof.factor), "constant": constant, "offset": offset, "floor": floor},
+    }
+    if scripted.one_matrix:
+        certificate["one matrix"] = True
+    if isinstance(proof, LongProof):
+        certificate |= _of_long_round(proof)
+    _require_size(certificate)
+    certificate["sha256"] = seal(certificate)
+    return certificate
+
+
+def _require_size(certificate: Data) -> None:
+    limits = (
+        ("start", MAX_PLACES, "vectors in a state"),
+        ("steps", MAX_STEPS, "steps in all outcomes of a round"),
+        ("first", MAX_FIRST_STEPS, "steps in all outcomes of the first rounds"),
+    )
+    for name, most, what in limits:
+        if len(certificate.get(name, ())) > most:
+            raise NoCertificate(f"a certificate holds at most {most} {what}")
+
+
+def _of_long_round(proof: LongProof) -> Data:
+    """The fields in which the certificate of a long round differs."""
+    storage = proof.program.tables.storage
+    remaining = map(_multipliers, proof.completed)
+    above = next(remaining)
+    starts = [next(remaining) for _ in proof.weights]
+    descents = []
+    for coefficients in proof.storages:
+        closing = next(remaining)
+        pieces = [
+            {"length": piece.length, "links": [next(remaining) for _ in range(piece.inequalities)]}
+            for piece in proof.program.pieces
+        ]
+        weights = [list(map(str, coefficient)) for coefficient in coefficients]
+        descents.append({"storage": weights, "closing": closing, "pieces": pieces})
+    return {
+        "rate": str(proof.program.shape.factors[0]),
+        "storage": {"products": list(map(list, storage.pairs)), "settled": list(map(list, storage.settled_pairs))},
+        "multipliers": {"above": above, "start": starts, "descent": descents},
+    }
