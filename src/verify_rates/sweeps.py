@@ -30,6 +30,7 @@ from verify_rates.solvers.specs import comma_parts, option
 from verify_rates.solvers.sums import names_in_problem
 from verify_rates.support._progress import doing, shown
 from verify_rates.support.later import later
+from verify_rates.theory.letters.told import UNCHECKED
 
 with later():
     from verify_rates.problems import terms
@@ -39,6 +40,7 @@ with later():
     from verify_rates.theory.lyapunov._schedules import answer as scheduled
 
 if TYPE_CHECKING:
+    from verify_rates.theory.lyapunov.answers import Answer
     from verify_rates.theory.lyapunov.rate_result import Rate
 
 MEASURES = ("worst-case", "rate", "contraction", "simulate")
@@ -81,6 +83,8 @@ def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
     A refused point gets NaN and the reason.
     For a rate, it is the floor; with ``rounds`` the bound there, and with ``target`` the steps to it.
     The bound's numbers follow.  Its D is the one that :func:`verify_rates.rate` names, which may differ by method.
+    If the independent checker has not seen some rate or contraction, a column ``checker`` says so.
+    It is asked about no worst case.
     """
     return optional("pandas", "tables").DataFrame(rows_of(method, grid, **options))
 
@@ -198,9 +202,10 @@ def rows_of(
         progress(told)
     if all(row["status"].startswith(REFUSED) for row in results.values()):
         raise UsageError(results[0]["status"].removeprefix(REFUSED))
-    columns = dict.fromkeys((name for k in sorted(results) for name in results[k]), math.nan)
+    blank = {name: "" if name == "checker" else math.nan for k in sorted(results) for name in results[k]}
     return [
-        point | {name: math.nan for name in columns if name not in point} | results[k] for k, point in enumerate(points)
+        point | {name: cell for name, cell in blank.items() if name not in point} | results[k]
+        for k, point in enumerate(points)
     ]
 
 
@@ -224,7 +229,8 @@ def _solve(task: Task) -> Row:
             return _row_of_rate(analyse(method, hyper, **given), given.get("rounds"))
         if task.measure != "simulate":
             result = analyse(method, hyper, **given)
-            return _row(result.upper, result.lower, result.upper, result.status)
+            row = _row(result.upper, result.lower, result.upper, result.status)
+            return row | _caveat(result) if task.measure == "contraction" else row
         problem = given.pop("problem", None)
         history = analyse(method, problem, hyper, measures=[given.pop("measure", "function_gap")], jobs=1, **given)
     except (UsageError, Unsupported) as why:
@@ -233,9 +239,14 @@ def _solve(task: Task) -> Row:
     return _row(np.median(last), last.min(), last.max(), "diverged" if history.growing.any() else "finished")
 
 
-def _row(value: Any, lower: Any, upper: Any, status: str, **further: float) -> Row:
+def _caveat(answer: Answer) -> Row:
+    """One more column for a bound that the independent checker has not seen."""
+    return {"checker": UNCHECKED} if answer.ok and not answer.checked else {}
+
+
+def _row(value: Any, lower: Any, upper: Any, status: str, checker: str = "", **further: float) -> Row:
     ends = {"value": float(value), "lower": float(lower), "upper": float(upper), "status": str(status)}
-    return ends | {name: float(number) for name, number in further.items()}
+    return ends | {name: float(number) for name, number in further.items()} | ({"checker": checker} if checker else {})
 
 
 def _numbers_of(rate: Rate) -> dict[str, float]:
@@ -253,7 +264,7 @@ def _row_of_rate(rate: Rate, rounds: int | None) -> Row:
         value, lower = rate.rounds_to(rate.statement["target"]) * rate.steps_per_round, 0.0
     further = _numbers_of(rate) if rate.ok else {}
     further |= {"tuned_gamma": rate.hyper["gamma"]} if "tuned" in rate.statement else {}
-    return _row(value, lower, value, rate.status, **further)
+    return _row(value, lower, value, rate.status, **further) | _caveat(rate)
 
 
 # --- kept points ------------------------------------------------------------------------------------------------------

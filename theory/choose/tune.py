@@ -18,7 +18,7 @@ from verify_rates.support._progress import doing
 from verify_rates.support.later import later
 from verify_rates.theory.choose._largest import Limits, limits
 from verify_rates.theory.choose.local import Space, Trial, best_schedule, descend, of_contraction, of_worst_case
-from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.told import UNCHECKED, Told
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction
 from verify_rates.theory.lyapunov.numerical.programs import round_of
 from verify_rates.theory.symbolic.assumptions.inputs import setting_of, whole
@@ -88,12 +88,16 @@ class Tuned(Told):
     def __str__(self) -> str:
         """The best value, with the tuned parameters if they fit into the line.  The rest follows, one item a line."""
         if self.largest:
-            return "\n  ".join(self._limits())
+            return "\n  ".join([*self._limits(), *self._caveats()])
         value = f"{MINIMISED[self.by]} {self.value:.9g}"
         headline = f"{self.method} at {self._parameters(self.over)}: {value}"
         if len(headline) > HEADLINE_WIDTH:
             headline = f"{self.method}: {value}"
-        return "\n  ".join([headline, *self._remarks(headline)])
+        return "\n  ".join([headline, *self._remarks(headline), *self._caveats()])
+
+    def _caveats(self) -> Iterator[str]:
+        if self.best and self.best.ok and not (isinstance(self.best, Contraction) and self.best.checked):
+            yield UNCHECKED
 
     def _limits(self) -> Iterator[str]:
         yield f"{self.method}: the largest step size with a proof is gamma = {self.hyper['gamma']:g}"

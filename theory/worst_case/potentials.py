@@ -18,7 +18,7 @@ from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.compressors._two_way import ONLY_ONE
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
-from verify_rates.theory.letters.told import Told
+from verify_rates.theory.letters.told import UNCHECKED, Told
 from verify_rates.theory.sdp.backends import DEFAULT_SOLVER, checked_solver
 from verify_rates.theory.sdp.verify import ALLOWANCE
 from verify_rates.theory.symbolic.assumptions._record import Key
@@ -87,7 +87,8 @@ class Potential(Told):
         else:
             bounded = f"mean {measure} of steps 0..{steps - 1}"
         assumptions = Statement(self.statement).lines
-        return "\n  ".join([f"{bounded} <= {self.upper:.10g}", *assumptions, f"verified step by step: {self.why}"])
+        verified = f"verified step by step: {self.why}"
+        return "\n  ".join([f"{bounded} <= {self.upper:.10g}", *assumptions, verified, UNCHECKED])
 
     def to_dict(self) -> PlainData:
         """Plain data; infinities are None."""
@@ -100,7 +101,7 @@ class Potential(Told):
             "seconds": self.seconds,
             "statement": self.statement,
             "potentials": [V.to_dict() for V in self.potentials],
-        }
+        } | ({"checker": UNCHECKED} if self.ok else {})
 
 
 def potential(

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from verify_rates.support.later import later
-from verify_rates.theory.letters.told import Told, interval
+from verify_rates.theory.letters.told import UNCHECKED, Told, interval
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.symbolic.vectors.records import PlainData
 from verify_rates.theory.typeset.text import Latex
@@ -124,7 +124,9 @@ class WorstCase(Told):
 
     def __str__(self) -> str:
         """The answer, then its assumptions, one a line.  Without a value, the reason follows."""
-        details = [*Statement(self.statement).lines, f"verified: {self.why}"] if self.ok else [self.message]
+        if not self.ok:
+            return f"{self.headline}\n  {self.message}"
+        details = [*Statement(self.statement).lines, f"verified: {self.why}", UNCHECKED]
         return "\n  ".join([self.headline, *details])
 
     def latex(self) -> Latex:
@@ -146,6 +148,7 @@ class WorstCase(Told):
                 plain[name] = None if isinstance(value, float) and not math.isfinite(value) else value
         if self.ok:
             plain["assumptions"] = Statement(self.statement).lines
+            plain["checker"] = UNCHECKED
         if self.growing:
             plain["growing"] = [instance.to_dict() for instance in self.growing]
         return plain | {"instance": self.instance.to_dict() if self.instance else None}

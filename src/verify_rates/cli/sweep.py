@@ -29,6 +29,7 @@ with later():
 
     from verify_rates import sweeps
     from verify_rates.plots.sweep import draw_sweep
+    from verify_rates.theory.letters import told
 
 KEYS = (
     "steps",
@@ -127,7 +128,9 @@ def sweep(
             if measure != "simulate" and "zeta2_star" not in axes
             else ""
         )
-        say(f"note: value is {value} from '{measure}', with that command's defaults for all other keys.{shared}")
+        unchecked = f" Worst cases are {told.UNCHECKED}." if measure == "worst-case" else ""
+        defaults = "with that command's defaults for all other keys"
+        say(f"note: value is {value} from '{measure}', {defaults}.{shared}{unchecked}")
     if bad := [row["status"] for row in rows if row["status"].startswith((sweeps.REFUSED, "failed", "inaccurate"))]:
         say(f"warning: {len(bad)} of {len(rows)} points have no reliable value. The status of the first is {bad[0]}")
     return 4 if bad else 0
