@@ -137,6 +137,16 @@ MEANINGS = {
     "whole": Clause("@ is a whole number"),
     "dimension": Clause("the dimension is @"),
     "operators": Clause("the operators are <names>"),
+    "squares": Clause(
+        "entry by entry, v = a^2 + z^2 is a running mean of squares from 0, where a and z are the places <places>; "
+        "a quotient with the numbers (eps, most, low, high, c, late) is m/(sqrt(v + c') + e) for some "
+        "0 <= c' <= c and low <= e <= high that all workers share and that depend on no draw of theirs; "
+        "after s squares, a corrected or fading quotient has the further factor sqrt(1 - theta^s)/(1 - beta^s), "
+        "and e <= high sqrt(1 - theta^s) if late is 1"
+    ),
+    "any quotients": Clause(
+        "each quotient is ASSUMED to be one function of its arguments, with entries as large as its numbers say"
+    ),
     "declared": Clause("<operator> is ASSUMED to obey what the certificate declares of it"),
 }
 

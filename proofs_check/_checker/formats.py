@@ -37,7 +37,7 @@ FIELDS = {  # of each kind: those that it must have beside the statement, and th
     "parameters": (("parameters", "pieces"), (*ROUNDS, "summed", "scale")),
     "shift": (("shift", "bases", *PROOF), ("coins",)),
     "run": (("run", "rate", "storage", *PROOF), (*ROUNDS, "initial")),
-    None: (PROOF, (*ROUNDS, "summed", "potentials", "initial", "norm of x_0", "of the move")),
+    None: (PROOF, (*ROUNDS, "summed", "potentials", "initial", "norm of x_0", "of the move", "squares")),
 }
 
 

@@ -21,7 +21,6 @@ from verify_rates.proofs_check._checker.algebra.region import RESERVED, Paramete
 from verify_rates.proofs_check._checker.steps.assumed import Assumed, assumed_in, in_one_phrase
 from verify_rates.proofs_check._checker.steps.every_h import EveryH
 from verify_rates.proofs_check._checker.steps.problem import ERRORS
-from verify_rates.proofs_check._checker.steps.stated import STATING
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check._checker.theorems import Scaled
 
@@ -142,7 +141,7 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
         lemmas=list(_lemmas(subject)),
         scale=in_letters.scale if in_letters else None,
         operators=tuple(dict.fromkeys(map(tuple, specs))),
-        states_conditions=not subject.problem.words.isdisjoint(STATING),
+        states_conditions=subject.problem.states_conditions,
     )
 
 

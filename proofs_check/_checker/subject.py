@@ -12,12 +12,13 @@ Rounds may differ:
     summed        the first of two steps is taken H - 1 times (``steps/summed.py``)
 
 "take" says whether the last state is bounded, the mean over the rounds, or that over all steps.  A mean with the
-"lag" 1 is taken after the steps, not before them.  Four more fields are optional:
+"lag" 1 is taken after the steps, not before them.  Five more fields are optional:
 
     one matrix    every gossip has the same matrix
     initial       D is this form of the first state, which may be any state inside the spans
     norm of x_0   D has the further term |x_0|^2, or L/2 |x_0|^2 for nonconvex functions
     of the move   the measure reads the change of the state in a round
+    squares       the places that hold Adam's running means of squares (``steps/squares.py``)
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.formats import kind_of
-from verify_rates.proofs_check._checker.steps import masks, operators, queues
+from verify_rates.proofs_check._checker.steps import masks, operators, queues, squares
 from verify_rates.proofs_check._checker.steps.problem import Problem, _present
 from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, WORDS, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
@@ -67,6 +68,7 @@ class Subject:
         self._read_lag(data)
         self._read_measure(data)
         self._check_masks(data)
+        self._check_squares(data)
         self.inside: Script | None = None  # the state at a random step of a summed round
         if self.summed and self.take == "mean_of_steps":
             self.inside = self.summed.inside(self.measure, self.lag)
@@ -159,6 +161,17 @@ class Subject:
             _need(kind_of(data) in (None, "parameters") and not self.summed, "masks need every step written out")
             rounds = [steps for law in self.laws for _, steps in law]
             masks.require_means_unnoticed((steps for _, steps in self.first_outcomes), rounds, self.measure)
+
+    def _check_squares(self, data: dict) -> None:
+        """The requirements of a reserve follow from a lemma.  Only further ones are assumed."""
+        if "squares" not in data:
+            return
+        problem = self.problem
+        _need(kind_of(data) is None and not self.summed, "squares need numbers, and every step written out")
+        all_squares = [squares.read_squares(entry, self.start) for entry in _list(data["squares"], "squares")]
+        steps = (*self.steps, *self.first_steps)
+        problem.states_conditions = squares.check_squares(all_squares, steps, self.measure, problem.operators.d or 1)
+        problem.squares = [(one.mean, one.spread) for one in all_squares]
 
     @property
     def model(self) -> int | None:

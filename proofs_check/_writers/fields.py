@@ -10,6 +10,7 @@ from typing import Any, cast
 
 from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, CONSTANTS, NAMING_FIELDS
 from verify_rates.proofs_check._writers.operators import problem_of, spec_of
+from verify_rates.proofs_check._writers.squares import squares_of
 from verify_rates.proofs_check.checker import RELATIONS, Refused, fraction
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
@@ -77,7 +78,7 @@ def _stated(scripted: ScriptedRound) -> Data:
     hyper = {name: str(exact(value)) for name, value in question.hyper._asdict().items()}
     about = {"method": question.method.name, "hyper": hyper, "measure": question.statement["measure"]}
     potentials = {"potentials": _script(scripted.potentials)} if scripted.keeps_sums else {}
-    return {"about": about, **_round(scripted), **potentials}
+    return {"about": about, **_round(scripted), **potentials, **squares_of(scripted.method, scripted.names)}
 
 
 def _round(scripted: ScriptedRound) -> Data:

@@ -461,11 +461,19 @@ class AdamQuotient(BuiltIn):
 
     It stands for every u with the signs of m whose entries are at least that large, or 1, and at most ``most``.
     The hidden vectors turn the sums of ``|a - m|``, ``|z|`` and ``sqrt((a - m)^2 + z^2)`` into products.
+
+    Its last four numbers say how the step writes it, so that the checker can confirm the first two: the ends of the
+    number beside the root, the largest number under it, and 1 if the former is added after a bias correction.
     """
 
     eps: Number
     most: Number
+    low: Number = 0
+    high: Number = 0
+    under_root: Number = 0
+    late: Number = 0
     name = "adam_quotient"
+    varies = True
     norm = "max"
     hidden = 4
     aligned = True

@@ -163,12 +163,14 @@ class BuiltIn(Operator):
     norm : "max" or "spectral" if ``radius`` bounds that norm of the result.
     scales : a positive multiple of the arguments gives that multiple of the result.
     aligned : the inner product of the first argument with the result is never negative.
+    varies : each call may stand for another function, so two calls never share their result.
     """
 
     hidden: ClassVar[int] = 0
     norm: ClassVar[str] = ""
     scales: ClassVar[bool] = False
     aligned: ClassVar[bool] = False
+    varies: ClassVar[bool] = False
 
     @property
     def radius(self) -> Number:

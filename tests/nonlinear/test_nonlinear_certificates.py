@@ -14,6 +14,7 @@ from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.proofs_check.scripts.proof import proofs, run_proofs
 
 NOISY = {"functions": "smooth", "n": 4, "sigma2": 1, "zeta2_sup": 1}
+AS_WRITTEN = ("1/100000000", "1/100000000", "0", "0")  # of Adam's quotient: eps stands beside the root
 QUESTIONS = {
     "sign": (steps.signum, {"gamma": 1e-3, "beta": 0.9}, NOISY | {"d": 4}),
     "max": (steps.signum, {"gamma": 1e-3, "beta": 0.9}, NOISY | {"d": 100, "norm": "max"}),
@@ -71,9 +72,9 @@ def declared_as_sign(data):
         ("private", last_operator("add_noise", "101/100"), "larger"),
         ("private", lambda data: operations(data)[-1].__setitem__(4, True), "shared vectors"),
         ("robust", last_operator("robust_mean", "11/100"), "semidefinite"),
-        ("adam", last_operator("adam_quotient", "1/100", "117/100"), "larger"),
-        ("adam", last_operator("adam_quotient", "1/100000000", "2"), "larger"),
-        ("adam", last_operator("corrected_quotient", "1/100000000", "117/100"), "inequality|semidefinite"),
+        ("adam", last_operator("adam_quotient", "1/100", "117/100", *AS_WRITTEN), "larger"),
+        ("adam", last_operator("adam_quotient", "1/100000000", "2", *AS_WRITTEN), "larger"),
+        ("adam", last_operator("corrected_quotient", "1/100000000", "117/100", *AS_WRITTEN), "larger eps"),
         ("pl", problem_with(pl="9/100"), "left over"),
         ("pl", without("pl"), "no pl"),
     ],

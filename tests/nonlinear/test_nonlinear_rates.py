@@ -428,8 +428,7 @@ def test_quotients_that_differ_in_the_place_of_eps_do_not_cancel(one, other, is_
         u, twin = (vr.divide(w, m / a if is_corrected else m, root(w, v, b)) for root in (one, other))
         return u + 1000 * (u - twin)
 
-    with pytest.raises(vr.Unsupported, match="differ only in where eps stands"):
-        rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE)
+    assert rate(adam_with(direction), {"gamma": 1e-3}, d=1, **ONE).floor > 100
 
 
 def test_quotients_before_and_after_a_first_number_do_not_cancel():
@@ -440,8 +439,7 @@ def test_quotients_before_and_after_a_first_number_do_not_cancel():
         u, twin = (plain(w, m, squares, 1, 1) for squares in (v, without))
         return Moments(x=s.x - h.gamma * (u + 1000 * (u - twin)), m=m, v=v)
 
-    with pytest.raises(vr.Unsupported, match="differ only in where eps stands"):
-        rate(Method("first_number", step, Moments, steps.Hyper), {"gamma": 1e-3}, d=1, **ONE)
+    assert rate(Method("first_number", step, Moments, steps.Hyper), {"gamma": 1e-3}, d=1, **ONE).bound(1) > 100
 
 
 def quotient_in(answer):

@@ -31,9 +31,9 @@ NUMBERS = {
     "robust_mean": (0.5,),
     "add_noise": (1.0,),
     "running_spread": (0.9,),
-    "adam_quotient": (0.1, 2.0),
-    "corrected_quotient": (0.1, 2.0),
-    "fading_quotient": (0.1, 2.0),
+    "adam_quotient": (0.1, 2.0, 0.1, 0.1, 0, 0),
+    "corrected_quotient": (0.1, 2.0, 0.1, 0.1, 0, 0),
+    "fading_quotient": (0.1, 2.0, 0.1, 0.1, 0, 0),
 }
 FURTHER_VECTORS = {"running_spread": 1, "adam_quotient": 2, "corrected_quotient": 2, "fading_quotient": 3}
 BUILT_IN = [name for name, one in OPERATORS.items() if issubclass(one, BuiltIn) and one.apply is not BuiltIn.apply]

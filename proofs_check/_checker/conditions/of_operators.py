@@ -127,9 +127,12 @@ REQUIREMENT = call_of("require")
 IS_EQUATION = Hypothesis(lambda row: row.run.required[row.calls[0]].is_equation, "that call states no equation")
 
 
-@condition("stated", REQUIREMENT, assumes=["stated conditions"])
+@condition("stated", REQUIREMENT, assumes=["stated conditions or squares"])
 def stated(run: Running, k: int) -> Fact:
-    """The inequality that call k requires, such as |u - g|^2 <= |g|^2/4 for an inexact gradient u."""
+    """The inequality that call k requires, such as |u - g|^2 <= |g|^2/4 for an inexact gradient u.
+
+    A sentence without the clause on stated conditions has only those that ``steps/squares.py`` proves.
+    """
     form, bound, _ = run.required[k]
     return fact_of(form, {run.problem.operators.letter: bound})
 

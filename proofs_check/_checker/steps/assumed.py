@@ -12,10 +12,10 @@ from typing import NamedTuple, cast
 from verify_rates.proofs_check._checker.algebra.formulas import bracketed
 from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.clauses import CLAUSES, DUAL_NORMS, MEANINGS, PARTS, Clause
+from verify_rates.proofs_check._checker.steps.known import QUOTIENTS
 from verify_rates.proofs_check._checker.steps.operators import name_of
 from verify_rates.proofs_check._checker.steps.problem import ERRORS, SMOOTH, Problem
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, MIXINGS, SAMPLES
-from verify_rates.proofs_check._checker.steps.stated import STATING
 
 OF_COMPRESSORS = ("delta", "Delta2", "omega")
 NOISY = ("grad", "same_grad")
@@ -166,7 +166,7 @@ def _of_draws(problem: Problem) -> Iterator[Assumed]:
     yield from _stated(problem, "sampled", seen="")
     if not problem.sampled and not problem.words.isdisjoint(SAMPLES):
         yield _clause("own coins")
-    if not problem.words.isdisjoint(STATING):
+    if problem.states_conditions:
         yield _clause("stated conditions", coins=_with_any_coins(problem))
 
 
@@ -201,6 +201,10 @@ def _of_operators(problem: Problem) -> Iterator[Assumed]:
         yield _clause("dimension", "d" if operators.letter == "d" else operators.d)
     if problem.specs:
         yield _clause("operators", names=", ".join(map(name_of, problem.specs)))
+    if problem.squares:
+        yield _clause("squares", places=" or ".join(f"{a} and {z}" for a, z in problem.squares))
+    elif any(name in QUOTIENTS for name, *_ in problem.specs):
+        yield _clause("any quotients")
     for spec in operators.declared:
         yield _clause("declared", operator=name_of(spec))
 

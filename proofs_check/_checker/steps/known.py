@@ -16,6 +16,8 @@ An operator gives u for the argument v; r is the smaller side of v as a matrix, 
     corrected_quotient eps most     the same with (a^2 + z^2)/|a| in the place of the root
     fading_quotient eps most        the same with the lesser of that and sqrt((a^2 + z^2)/(1 - k^2))
     ones                        1 in every entry
+
+A quotient may have four more numbers, which say what it stands for.  ``squares.py`` derives the first two from these.
 """
 
 from __future__ import annotations
@@ -38,6 +40,7 @@ QUINTIC_LEAST = Fraction("0.68")
 QUINTIC_LOSS = Fraction("0.00025")
 QUINTIC_TINY = Fraction("1e-7")
 KEPT, BIAS = Fraction(1, 2), 2  # of a projection with any noise
+QUOTIENTS = ("adam_quotient", "corrected_quotient", "fading_quotient")
 ROOT_SCALE = 10**20  # a root is rounded up to a multiple of its inverse
 
 Number = int | Fraction
@@ -87,6 +90,7 @@ class Known(NamedTuple):
     mean : if it draws, the factors of the argument's mean and deviation in the result's mean.
     centred : its unknown is the difference from the mean of the argument.
     ball : a norm with the number of rows, and a bound on the result in it.
+    varies : each call may be another function, so no two calls share their result.
     """
 
     each: Callable[[Slots], list[Inequality]]
@@ -100,6 +104,7 @@ class Known(NamedTuple):
     ball: tuple[tuple[str, Number], Number] | None = None
     clips: bool = False
     centred: bool = False
+    varies: bool = False
 
 
 def _at_most(limit: Number, *vectors: Vector) -> Inequality:
@@ -208,7 +213,9 @@ def _running_spread(_: Callable[[], int], theta: Fraction) -> Known:
     return Known(each, arguments=2)
 
 
-def _quotient(d: int, eps: Fraction, most: Fraction, is_corrected: bool, fades: bool = False) -> Known:
+def _quotient(
+    d: int, eps: Fraction, most: Fraction, *written: Fraction, is_corrected: bool, fades: bool = False
+) -> Known:
     _need(eps >= 0 and most >= 1, "a quotient needs eps >= 0 and most >= 1")
 
     def each(a: Slots) -> list[Inequality]:
@@ -230,7 +237,8 @@ def _quotient(d: int, eps: Fraction, most: Fraction, is_corrected: bool, fades: 
         return inequalities + [(0, [(1, a.arguments[3], a.arguments[3]), (-1, v, v)]) for v in early]
 
     hidden = 6 if fades else 2 if is_corrected else 4
-    return Known(each, arguments=3 + fades, hidden=hidden, compared=lambda a: (("sign",), a.v), ball=(("max", 0), most))
+    known = Known(each, arguments=3 + fades, hidden=hidden, compared=lambda a: (("sign",), a.v))
+    return known._replace(ball=(("max", 0), most), varies=bool(written))
 
 
 # Each gets a function that gives the dimension, and then the operator's numbers.
@@ -247,9 +255,9 @@ BUILT_IN: dict[str, Callable[..., Known]] = {
     "vote": _vote,
     "add_noise": lambda d, std: Known(lambda a: [_at_most(d() * std**2, less(a.u, a.v))], mean=(1, 1)),
     "running_spread": _running_spread,
-    "adam_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=False),
-    "corrected_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=True),
-    "fading_quotient": lambda d, eps, most: _quotient(d(), eps, most, is_corrected=True, fades=True),
+    "adam_quotient": lambda d, *numbers: _quotient(d(), *numbers, is_corrected=False),
+    "corrected_quotient": lambda d, *numbers: _quotient(d(), *numbers, is_corrected=True),
+    "fading_quotient": lambda d, *numbers: _quotient(d(), *numbers, is_corrected=True, fades=True),
     "ones": lambda d: Known(lambda a: [_at_most(d(), a.u)]),
 }
 

@@ -220,7 +220,7 @@ class Calls:
 
         is_function = known.repeats and known.mean is None
         equal = (use for use in self.uses.values() if use.spec == spec and use.slots.arguments == arguments)
-        earlier = next(equal, None) if is_function else None
+        earlier = next(equal, None) if is_function and not known.varies else None
         is_common = shared or known.pools or (is_function and are_shared)
         self.uses[label] = earlier or Use(spec, known, self._slots(known, arguments, is_common, label[0]))
         return self.uses[label].slots.u

@@ -23,6 +23,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.steps import operators
 from verify_rates.proofs_check._checker.steps.classes import FunctionClass
 from verify_rates.proofs_check._checker.steps.scripts import Script
+from verify_rates.proofs_check._checker.steps.stated import STATING
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
 
 
@@ -137,6 +138,8 @@ class Problem:
         self.steps = "1"  # of a round, as the sentence counts them
         self.words: set[str] = set()  # of all calls
         self.specs: list[operators.Spec] = []  # of all operators
+        self.states_conditions = False  # beside those that a lemma proves
+        self.squares: list[tuple[int, int]] = []  # the places a and z of each running mean of squares, counted from 1
         self.takes_subgradients = False  # the workers' functions have one at every point
         self._has_proximal_steps = False
 
@@ -210,6 +213,7 @@ class Problem:
         """Record the calls of these scripts, since the sentence must state what they assume."""
         for call in (call for script in scripts for call in script.calls):
             self.words.add(call.word)
+            self.states_conditions |= call.word in STATING
             if call.operation and call.operation.spec not in self.specs:
                 self.specs.append(call.operation.spec)
             if call.word in ("prox", "has_gradient") and call.function == OWN:

@@ -10,6 +10,7 @@ from verify_rates.errors import Nonlinear
 from verify_rates.solvers.traced.graph import NUMBER, TIME, Graph, Node, Path
 
 HALF = Fraction(1, 2)
+ONE_EPS = "add one constant eps to the root"
 USUAL = "divide m by 1 - beta ** (t + 1), and v by 1 - theta ** (t + 1)"
 
 
@@ -25,10 +26,14 @@ Powers = Mapping[Factor, Fraction]
 
 
 class Correction(NamedTuple):
-    """Of one quotient: the powers of the factors by which it is multiplied, and those of its eps beside the root."""
+    """Of one quotient: the powers of the factors by which it is multiplied, and those of its eps beside the root.
+
+    Factors under the root are not listed.  They only shrink a number there, and ``in_the_step`` tells if any may exist.
+    """
 
     of_quotient: Powers
     of_eps: Powers
+    in_the_step: bool = False
 
 
 class Uncorrected(NamedTuple):
@@ -120,6 +125,8 @@ class _Reader:
         vectors = [a for a in node.args if self.graph.is_vector(a)]
         if node.op == "add" and len(vectors) == 1 and vectors[0] not in self.quotient_of:
             return self._with_eps(i, node, vectors[0])
+        if node.op == "sub" and len(vectors) == 1 and self.of_eps.get(vectors[0]):
+            refuse(ONE_EPS)
         for a in node.args:
             self._settle(a)
         return {}
@@ -144,7 +151,7 @@ class _Reader:
         (eps,) = set(node.args) - {vector}
         self.of_eps[i] = combined((1, self.powers[eps]), (-1, self.powers[vector]))
         if vector in self.of_eps or any(power < 0 for power in self.of_eps[i].values()):
-            refuse("add one constant eps to the root")
+            refuse(ONE_EPS)
         return self.powers[vector]
 
     def _settle(self, i: int) -> None:
@@ -159,6 +166,8 @@ def uncorrected(path: Path, period: int) -> Uncorrected:
     """Take the factors out of a path of a method whose rounds have so many steps."""
     reader = _Reader(path, period)
     quotients = [i for i, node in enumerate(reader.nodes) if node.op == "divide"]
-    corrections = [Correction(reader.settled.get(i, {}), reader.of_eps.get(i, {})) for i in quotients]
+    corrections = [
+        Correction(reader.settled.get(i, {}), reader.of_eps.get(i, {}), bool(reader.pure)) for i in quotients
+    ]
     graph = Graph(tuple(reader.nodes), path.graph.results, lines=path.graph.lines)
     return Uncorrected(Path(graph, reader.numbers), corrections)

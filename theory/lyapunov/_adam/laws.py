@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
@@ -14,7 +14,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.traced.graph import Graph, Hyper, State, interpret
 from verify_rates.solvers.words import World
-from verify_rates.theory.lyapunov._adam.corrections import Correction, refuse, uncorrected
+from verify_rates.theory.lyapunov._adam.corrections import Correction, Uncorrected, combined, refuse, uncorrected
 from verify_rates.theory.lyapunov._adam.squares import RUNNING_MEAN, Root, Squares
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec, combination, literal
 
@@ -68,6 +68,15 @@ def made_of_squares(graph: Graph, fields: Collection[str] = ()) -> set[int]:
     return nodes
 
 
+def _in_turn(paths: Sequence[Uncorrected]) -> Iterator[Correction]:
+    """The correction of each quotient that a step computes.  With coins, each may have the factors of all."""
+    if len(paths) == 1:
+        return iter(paths[0].corrections)
+    corrections = [one for path in paths for one in path.corrections]
+    of_eps = combined(*((1, one.of_eps) for one in corrections))
+    return itertools.repeat(Correction({}, of_eps, any(one.in_the_step for one in corrections)))
+
+
 class _Reading:
     """The words of a world, and the three that Adam adds."""
 
@@ -115,7 +124,7 @@ class Laws:
             self._check_sums(graph)
             if len(paths) > 1 and any(correction.of_quotient for correction in corrections):
                 refuse("a bias correction does not go with coins")
-        in_turn = itertools.chain(paths[0].corrections, itertools.repeat(Correction({}, {})))
+        in_turn = _in_turn(paths)
         reading = _Reading(w, lambda m, root: quotient(m, root, next(in_turn)))
         s = s._replace(**{name: Squares(name, ONE) for name in self.fields})
         after = self.method.state(*interpret([path for path, _ in paths], s, reading, self.hyper, t))

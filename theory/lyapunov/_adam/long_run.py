@@ -3,20 +3,12 @@
 **The bias correction fades.**  After t squares it differs from 1 through ``theta^t``.  The *clock* ``k = rho^t``, with
 ``rho = (1 + theta)/2``, has ``k^2 >= theta^t``.  ``FadingQuotient`` says what the correction costs at that k.
 
-**The mean of u^2 is near 1**, although one entry may reach 7.3 at the usual beta and theta.  As in Defossez, Bottou,
-Bach and Usunier (2022), the sum of ``g^2/v`` telescopes.  Take one entry, ``beta < theta``, ``y = v + e^2`` for an e
-below eps, and ``N = m^2/y``.  Let ``C = (1 - beta)/(theta - beta)`` and ``M = (1 - beta)/(1 - theta)``, so ``N <= M``.
+**The mean of u^2 is near 1**, although one entry may reach 7.3 at the usual beta and theta.  For ``beta < theta``, let
+``C = (1 - beta)/(theta - beta)`` and ``M = (1 - beta)/(1 - theta)``.  Over any stretch of steps, the terms
+``u^2 - C - M (a - m)^2/K^2`` add up to at most ``R = C/(1 - theta) (log(K^2/e^2) + 2)``.  So a *reserve* that starts at
+R, pays these terms and never holds more than R does not run out. It is ``R p^2``, where p has entries in [0, 1].
 
-1. By convexity ``N+ <= beta/theta N + (1 - beta) g^2/y+``.
-2. ``(1 - theta) g^2/y+ <= 1 - theta y/y+ <= log(y+/y) + (1 - theta)/theta``.
-3. So over T steps that end with ``y <= K^2``, the N add up to at most ``C T + C/(1 - theta) (log(K^2/e^2) + 1)``.
-4. A step with ``y > K^2`` has ``|m| <= |a| + |a - m|``, and so ``N <= (1 + |a - m|/K)^2 <= C + M (a - m)^2/K^2``.
-5. The correction gives ``u^2 <= N + M beta^t``, which adds at most ``1/(1 - theta)`` in all.
-
-Split any stretch of steps after its last ``y <= K^2``.  Then ``u^2 - C - M (a - m)^2/K^2`` adds up to at most
-``R = C/(1 - theta) (log(K^2/e^2) + 2)``.  So a *reserve* that starts at R, pays these terms and never holds more than R
-does not run out.  It is ``R p^2`` for a vector p with entries in [0, 1].
-
+The checker's ``steps/squares.py`` proves both facts, and tests that a certificate uses them rightly.
 A field starts at 0, so the two fields hold ``1 - k`` and ``1 - p``.
 """
 
@@ -29,7 +21,7 @@ from typing import NamedTuple
 from verify_rates.solvers.words import World
 from verify_rates.theory.symbolic.vectors.algebra import Form, Vec, sqnorm
 
-LEAST_EPS = 1e-16  # e
+LEAST_EPS = Fraction(1, 10**16)  # e
 LARGE_ROOT = 10**6  # K
 LOGARITHM = math.ceil(2 * math.log(LARGE_ROOT / LEAST_EPS)) + 2
 

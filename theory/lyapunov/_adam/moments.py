@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
+from decimal import ROUND_FLOOR, Context
 from fractions import Fraction
 from functools import cached_property
 from typing import Annotated, NamedTuple
@@ -38,6 +39,8 @@ from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
 
 MOST_DIGITS = 2  # decimals of the bound on the quotient's entries
 EPS_DIGITS = 30
+SHARE_DIGITS = 6  # of the least share of eps that a warm-up leaves
+ROUNDING = 1e-9  # relative, of a product of powers in doubles
 
 
 def _halves_of(field: str) -> tuple[str, str]:
@@ -52,21 +55,37 @@ def _reserve_of(field: str) -> str:
     return f"{field}_reserve_spent"
 
 
+class _Eps(NamedTuple):
+    """What a step adds to a root: from ``low`` to ``high`` beside it, and up to ``under_root`` under it.
+
+    ``late`` is 1 if the former is added after the bias correction.
+    """
+
+    low: Fraction
+    high: Fraction
+    under_root: Fraction
+    late: int
+
+    def corrected(self, theta: Fraction) -> Fraction:
+        """As one eps.  What the correction divides along with the squares is largest in the first step."""
+        root = root_above(self.under_root, EPS_DIGITS)
+        largest = root_above(1 / (1 - theta), MOST_DIGITS)
+        return self.high + largest * root if self.late else largest * (self.high + root)
+
+
 class _StepOfMoments:
     """One step in a world."""
 
     def __init__(self, program: _Rewritten, w: World, s: Mapping[str, Vec], t: int) -> None:
         self.laws = program.laws
         self.reserves = program.reserves
-        self.eps_of = program.eps_of
         self.w = w
         self.s = s
         self.t = t
         self.before = self.laws.method.state(*map(s.get, self.laws.method.kinds))
         self._spreads: dict[object, Vec] = {}
         self._to_pay: dict[object, tuple[Vec, Vec]] = {}  # a quotient and its lag, by the same keys
-        self._corrected: set[object] = set()  # the operators and arguments of the quotients with a correction
-        self._constants: dict[object, Fraction] = {}  # under the root, by the operator and its arguments
+        self._quotients: dict[object, Vec] = {}  # by all that the step writes of them
 
     def fields(self) -> dict[str, Vec]:
         """After the step."""
@@ -111,6 +130,14 @@ class _StepOfMoments:
         return theta * a + (1 - theta) * g, self._spreads[key]
 
     def _quotient(self, m: Vec, root: Root, correction: Correction) -> Vec:
+        """One that a step writes twice is one call, unless a factor may tell the two apart.  Calls are unrelated."""
+        squares = root.squares
+        key = (m.key, replace(squares, g=None), squares.g and squares.g.key, root.eps)
+        if correction.in_the_step or key not in self._quotients:
+            self._quotients[key] = self._new_quotient(m, root, correction)
+        return self._quotients[key] / root.scale
+
+    def _new_quotient(self, m: Vec, root: Root, correction: Correction) -> Vec:
         squares = root.squares
         numerator = self.laws.numerator(m, squares, self.before)
         if numerator.name and (squares.field, numerator.name) not in self.laws.divided:
@@ -121,45 +148,34 @@ class _StepOfMoments:
         if not gain:
             refuse(SAME_GRADIENT)
         most = root_above(max(ONE, _largest_square(numerator, momentum, theta, squares) / gain**2), MOST_DIGITS)
-        quotient = AdamQuotient(root.eps + self._root_of_constant(squares), most)
+        written = self._written_eps(root, correction, theta)
+        quotient = AdamQuotient(written.high + root_above(written.under_root, EPS_DIGITS), most, *written)
         a, z = self._halves(squares)
         clock = []
         if correction.of_quotient:
             self._check_correction(correction, numerator, momentum, squares)
             if _clock_of(squares.field) in self.s:
                 clock.append(self._clock(squares) if m.shared else self.w.spread(self._clock(squares)))
-            quotient = (FadingQuotient if clock else CorrectedQuotient)(
-                self._corrected_eps(root, correction, theta), most
-            )
-        self._check_one_function(quotient, root, correction, m / gain)
+            quotient = (FadingQuotient if clock else CorrectedQuotient)(written.corrected(theta), most, *written)
         u = quotient(self.w, m / gain, a, z, *clock)
-        if squares.g and self._reserve_pays(numerator, momentum, root, correction):
+        if squares.g and self._reserve_pays(squares.field, numerator, momentum) and written.low >= LEAST_EPS:
             self._to_pay[squares.field, squares.g.key] = u, a - m / gain
-        return u * (gain / root.scale)
+        return u * gain
 
-    def _check_one_function(self, quotient: AdamQuotient, root: Root, correction: Correction, m: Vec) -> None:
-        """A proof takes one operator to give equal results for equal arguments, wherever the step puts its eps."""
-        operator = (root.squares.field, quotient)
-        call = (operator, m.key, self._halves(root.squares)[0].key)
-        has_other_eps = self.eps_of.setdefault(operator, root.eps) != root.eps
-        has_other_constant = self._constants.setdefault(call, root.squares.constant) != root.squares.constant
-        if has_other_eps or has_other_constant or call in self._corrected:
-            refuse("two of its quotients differ only in where eps stands; compute one, and use it twice")
-        if correction.of_quotient:
-            self._corrected.add(call)
+    def _reserve_pays(self, field: str, numerator: Numerator, momentum: Momentum) -> bool:
+        """It knows one momentum."""
+        reserve = self.reserves.get(field)
+        return reserve is not None and reserve.momentum == numerator.name and _is_newest(numerator, momentum)
 
-    def _reserve_pays(self, numerator: Numerator, momentum: Momentum, root: Root, correction: Correction) -> bool:
-        """It knows one momentum, and needs an eps in every step."""
-        reserve = self.reserves.get(root.squares.field)
-        least_eps = root.eps * math.prod((1 - factor.base) ** power for factor, power in correction.of_eps.items())
-        is_known = reserve is not None and reserve.momentum == numerator.name
-        return is_known and _is_newest(numerator, momentum) and least_eps >= LEAST_EPS
-
-    def _root_of_constant(self, squares: Squares) -> Fraction:
-        """Numbers under the root count as a larger eps: those of the first round, and one that is not stored."""
-        stored = [self.laws.constant_at(squares.field, t) for t in range(self.laws.period)]
-        unstored = max(ZERO, squares.constant - self.laws.constant_at(squares.field, self.t))
-        return root_above(sum(stored) + unstored, EPS_DIGITS)
+    def _written_eps(self, root: Root, correction: Correction, theta: Fraction) -> _Eps:
+        """The numbers under the root are those of the first round, and one that is not stored."""
+        field = root.squares.field
+        stored = sum((self.laws.constant_at(field, t) for t in range(self.laws.period)), ZERO)
+        unstored = max(ZERO, root.squares.constant - self.laws.constant_at(field, self.t))
+        least_share = math.prod((1 - factor.base) ** power for factor, power in correction.of_eps.items())
+        low = root.eps * _rounded_down(least_share) if correction.of_eps else root.eps
+        is_late = correction.of_quotient and correction.of_eps.get(self._factor(theta, field), ZERO) >= HALF
+        return _Eps(low, root.eps, stored + unstored, int(bool(is_late)))
 
     def _factor(self, base: Fraction, field: str) -> Factor:
         per_round = self.laws.squares_before(field, self.laws.period)
@@ -174,12 +190,9 @@ class _StepOfMoments:
         if not (_is_newest(numerator, momentum) and squares.g and is_usual):
             refuse(f"its bias correction is not the usual one; {USUAL}")
 
-    def _corrected_eps(self, root: Root, correction: Correction, theta: Fraction) -> Fraction:
-        """What the correction divides along with the squares is largest in the first step."""
-        constant = self._root_of_constant(root.squares)
-        largest = root_above(1 / (1 - theta), MOST_DIGITS)
-        is_added_later = correction.of_eps.get(self._factor(theta, root.squares.field), ZERO) >= HALF
-        return root.eps + largest * constant if is_added_later else largest * (root.eps + constant)
+
+def _rounded_down(number: float) -> Fraction:
+    return Fraction(Context(SHARE_DIGITS, ROUND_FLOOR).create_decimal(number * (1 - ROUNDING)))
 
 
 def _is_newest(numerator: Numerator, momentum: Momentum) -> bool:
@@ -211,7 +224,6 @@ class _Rewritten(Program):
         super().__init__(laws.method.program, state)
         self.laws = laws
         self.reserves = reserves
-        self.eps_of: dict[tuple[str, AdamQuotient], Fraction] = {}  # beside the root, by the squares and the operator
 
     def __call__(self, s: State, w: World, h: Hyper, t: int) -> State:
         return self.state(**_StepOfMoments(self, w, s._asdict(), t).fields())
@@ -250,3 +262,27 @@ def with_moments(
     ]
     state: type = NamedTuple("Moments", fields)  # type: ignore[misc]  # its fields follow from the method
     return replace(method, step=_Rewritten(laws, reserves, state), state=state, start=method.start)
+
+
+class KeptSquares(NamedTuple):
+    """A running mean of squares, by the fields of the rewritten method.  Those that it lacks have no name."""
+
+    theta: Fraction
+    mean: str
+    spread: str
+    momenta: dict[str, Momentum]
+    clock: str
+    reserve: str
+    paid_for: str
+
+
+def kept_squares(method: Method) -> Iterator[KeptSquares]:
+    """Those of a method that :func:`with_moments` has rewritten."""
+    program = method.step
+    if not isinstance(program, _Rewritten):
+        return
+    for field, (theta, momenta) in program.laws.of.items():
+        divided = {name: momentum for name, momentum in momenta.items() if (field, name) in program.laws.divided}
+        clock, reserve = (name if name in method.kinds else "" for name in (_clock_of(field), _reserve_of(field)))
+        paid_for = program.reserves[field].momentum if reserve else ""
+        yield KeptSquares(theta, *_halves_of(field), divided, clock, reserve, paid_for)

@@ -57,7 +57,9 @@ class Squares(_Signed):
 
     def __add__(self, other: object) -> Squares:
         if not isinstance(other, Squares):
-            return replace(self, constant=self.constant + _number(other))
+            return self + Squares(constant=_number(other))
+        if self.constant * other.constant < 0:  # a factor of a warm-up may shrink one of them
+            refuse("the numbers that are added to the squares must have one sign")
         if len({self.field, other.field} - {""}) > 1 or (self.g and other.g):
             refuse(RUNNING_MEAN)
         return Squares(

@@ -41,7 +41,7 @@ MASK = (
     r"The second has $\mathbb E\|M e_i - e_i\|^2 \le (1 - p_M)\,\mathbb E\|e_i\|^2$."
 )
 LONG_RUN = (
-    r"Lemma (Adam in the long run), which the checker takes as given. Let the momentum $m$ have the memory $\beta$. "
+    r"Lemma (Adam in the long run). Let the momentum $m$ have the memory $\beta$. "
     r"Let the squares have the memory $\theta$, and let $a$ be the running mean with their weights. "
     r"After $t$ squares, a bias correction keeps at least the share $\sqrt{1 - \theta^t}$ of the quotient $u$. "
     r"If $0 \le \beta < \theta$, and $u$ is $m/(\sqrt v + e)$ up to that correction, with $e \ge @least$ "

@@ -146,7 +146,8 @@ class OperatorCalls:
         role: Role = Role.CALLED,
     ) -> Vec:
         """A new vector, unless the same function has met these arguments before."""
-        key = (operator, *(v.key for v in vectors)) if is_function(operator) else call
+        is_one_function = is_function(operator) and not (isinstance(operator, BuiltIn) and operator.varies)
+        key = (operator, *(v.key for v in vectors)) if is_one_function else call
         if key not in self._applied:
             if self._classes.setdefault(operator.name, type(operator)) is not type(operator):
                 raise UsageError(f"two operators of this step are called {operator.name}; give each its own name.")
