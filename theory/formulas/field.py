@@ -74,10 +74,12 @@ class Quotient(_InParameters):
         self.denominator = denominator
 
     @staticmethod
-    def of(value: Scalar | str | fmpq) -> Quotient:
-        """A letter or a number."""
+    def of(value: Scalar | float | str | fmpq) -> Quotient:
+        """A letter or a number.  A float, such as the root of a fixed parameter, keeps its binary value."""
         if isinstance(value, Quotient):
             return value
+        if isinstance(value, float):
+            value = Fraction(value)
         if isinstance(value, str):
             return Quotient(RING.gen(LETTERS.index(value)))
         return Quotient(RING.constant(fmpq(int(value.numerator), int(value.denominator))))
@@ -88,7 +90,7 @@ class Quotient(_InParameters):
         return Quotient(numerator, self.denominator * other.denominator)
 
     def __mul__(self, value: Scalar) -> Quotient:
-        if not isinstance(value, (Quotient, numbers.Rational, fmpq)):  # a vector or a form
+        if not isinstance(value, (Quotient, numbers.Rational, float, fmpq)):  # a vector or a form
             return NotImplemented
         other = Quotient.of(value)
         return Quotient(self.numerator * other.numerator, self.denominator * other.denominator)

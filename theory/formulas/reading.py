@@ -92,11 +92,10 @@ class LetterRound:
     def __init__(self, problem: Problem, put: Callable[[Quotient], Quotient] = unchanged) -> None:
         self.problem = problem
         self.constants = {name: put(value) for name, value in problem.constants.items()}
-        numbers = {name: Quotient.of(c) for name, c in problem.hyper._asdict().items() if isinstance(c, Fraction)}
         letters = {name: put(Quotient.of(letter)) for name, letter in problem.letters.items()}
         if "gamma" in letters:
             letters["gamma"] /= problem.L
-        self.hyper = problem.hyper._replace(**numbers | letters)
+        self.hyper = problem.hyper._replace(**letters)
         setting = setting_in_letters(self.constants, problem.one_worker)
         self._steps = steps = Steps(problem.method, self.hyper, problem.paths, setting)
         self._means = [

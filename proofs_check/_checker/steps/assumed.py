@@ -27,21 +27,25 @@ class Assumed(NamedTuple):
     Attributes
     ----------
     name : of its row in ``clauses.py``, with "_down" for the server's compressor, or "functions".
+    template : the text with @ in the place of its constant.
     formulas : the value of its constant, as the certificate writes it.  A spectrum has two.
     """
 
     name: str
-    text: str
+    template: str
     formulas: tuple[str, ...] = ()
+
+    @property
+    def text(self) -> str:
+        """The clause with its constant.  That stands in brackets where it is a factor."""
+        is_factor = self.name not in (*ERRORS, "mixing")
+        return self.template.replace("@", ", ".join(map(bracketed, self.formulas) if is_factor else self.formulas))
 
 
 def _clause(name: str, *formulas: object, row: str = "", **parts: str | Clause) -> Assumed:
     """The row of this name, or another ``row`` that words the same constant, with its formulas and parts."""
-    texts = tuple(map(str, formulas))
-    is_factor = name not in (*ERRORS, "mixing")
-    value = ", ".join(map(bracketed, texts) if is_factor else texts)
     clause = (CLAUSES | MEANINGS)[row or name].filled(**parts)
-    return Assumed(name, clause.text.replace("@", value), texts)
+    return Assumed(name, clause.text, tuple(map(str, formulas)))
 
 
 def assumed_in(problem: Problem) -> list[Assumed]:
@@ -103,8 +107,8 @@ def _of_functions(problem: Problem) -> Iterator[Assumed]:
     if problem.operators.norm:
         name, rows = problem.operators.norm
         clause = _clause("norm", norm=name, dual=DUAL_NORMS[name])
-        text = clause.text.replace(" L ", f" {bracketed(problem.written['L'])} ")
-        yield clause._replace(text=text if name == "max" else f"{text}, as matrices with {rows} rows")
+        text = clause.template.replace(" L ", f" {bracketed(problem.written['L'])} ")
+        yield clause._replace(template=text if name == "max" else f"{text}, as matrices with {rows} rows")
 
 
 def _of_gradients(problem: Problem) -> Iterator[Assumed]:
@@ -139,15 +143,15 @@ def _of_compressors(problem: Problem) -> Iterator[Assumed]:
     if problem.downlink:
         yield _clause("downlink")
         for clause in _of_one_compressor(cast(dict, problem.written["downlink"])):
-            text = clause.text.replace("C(v)", "C_down(v)").replace("C is", "C_down is")
-            yield clause._replace(name=f"{clause.name}_down", text=text)
+            text = clause.template.replace("C(v)", "C_down(v)").replace("C is", "C_down is")
+            yield clause._replace(name=f"{clause.name}_down", template=text)
     yield from _stated(problem, "mask")
 
 
 def _workers_draw(problem: Problem) -> bool:
     """Whether a call may draw something that is not 0: noise, the error of an unbiased compressor, or a result."""
     has_noise = not problem.words.isdisjoint(NOISY) and problem.constants.get("sigma2") != 0
-    is_unbiased = "omega" in problem.constants or "omega" in (problem.downlink or ())
+    is_unbiased = any(link.get("omega") for link in (problem.constants, problem.downlink or {}))
     operator_draws = any(problem.operators.draws(spec) for spec in problem.specs)
     return has_noise or is_unbiased or operator_draws
 
@@ -190,7 +194,7 @@ def _of_mixing(problem: Problem) -> Iterator[Assumed]:
 
 def _of_delays(problem: Problem) -> Iterator[Assumed]:
     if problem.any_delays and problem.tau:
-        yield _clause("delays", tau=f"{bracketed(problem.written['tau'])} rounds")
+        yield _clause("delays", problem.written["tau"], tau="@")
     else:
         yield from _stated(problem, "tau")
 

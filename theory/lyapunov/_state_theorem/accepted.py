@@ -2,21 +2,38 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from fractions import Fraction
+from typing import cast
 
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._checker.algebra.formulas import names_in
+from verify_rates.proofs_check._checker.algebra.formulas import names_in, value_of
 from verify_rates.proofs_check._checker.check import accepted, unproved
+from verify_rates.proofs_check._checker.clauses import CLAUSES, PARTS
 from verify_rates.proofs_check._checker.sentence import Accepted
+from verify_rates.proofs_check._checker.steps.assumed import Assumed
 from verify_rates.proofs_check._writers.stating import expression, stated, statement_of
 from verify_rates.proofs_check._writers.theorems import Data, Measure, Refused, require_subject
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement, symbol
 from verify_rates.theory.worst_case.question import Question
 
-__all__ = ["Accepted", "Data", "Measure", "Refused", "checked", "conjectured", "names_in", "read"]
+__all__ = [
+    "CLAUSES",
+    "PARTS",
+    "Accepted",
+    "Assumed",
+    "Data",
+    "Measure",
+    "Refused",
+    "checked",
+    "conjectured",
+    "evaluate",
+    "names_in",
+    "read",
+]
 
 
 def checked(certificate: Data, method: str | Method | None, measure: Measure | None) -> tuple[Accepted, Question]:
@@ -45,6 +62,12 @@ class _Symbols(dict[str, sp.Expr]):
 
     def __missing__(self, name: str) -> sp.Expr:
         return symbol(name)
+
+
+def evaluate(formula: str, values: Mapping[str, float]) -> float:
+    """The value of a formula of the checker, by the checker's own parser."""
+    exact = {name: Fraction(values[name]) for name in names_in(formula) if name in values}
+    return float(cast(Fraction, value_of(formula, exact)))
 
 
 def read(formula: str) -> sp.Expr:

@@ -20,14 +20,24 @@ def theorem_of_page(wording: Wording) -> Environment:
         ties += [rf"W = \sum_{{j<H}} {wording.fade_as_factor(latex=True)}^j"]
     *ranges, step = wording.conditions(latex=True)
     region = listed([f"${condition}$" for condition in (*ranges, *ties, step)])
+    if remarks := list(_remarks(wording)):
+        region += f", where {', and '.join(remarks)}"
     stated = _page.theorem(
         setting,
         " + ".join(wording.bound.terms(latex=True)),
-        region=region if wording.certificate else f"{region}, where $c$ is small enough and $C$ large enough",
+        region=region,
         first_round=wording.bound.first_in_latex,
         kind="theorem" if wording.certificate else "conjecture",
     )
     return Environment(stated.kind, [*stated.blocks, *_complexity(wording)])
+
+
+def _remarks(wording: Wording) -> Iterator[str]:
+    """Which letters are whole numbers, and which are the unknown constants of a conjecture."""
+    if counts := [f"${in_latex(name)}$" for name in wording.counts]:
+        yield f"{listed(counts)} {'is a whole number' if len(counts) == 1 else 'are whole numbers'}"
+    if not wording.certificate:
+        yield "$c$ is small enough and $C$ large enough"
 
 
 def _complexity(wording: Wording) -> Iterator[Block]:

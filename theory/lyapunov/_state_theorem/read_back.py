@@ -119,17 +119,24 @@ def printed_in(text: str, method: str) -> Iterator[Printed]:
 
     Unsupported for a user's measure.
     """
+    theorem = read_theorem(text, method)
+    if not theorem.measure:
+        raise Unsupported("a measure of the user's")
+    yield theorem
+    yield from (_law(theorem, **law.groupdict()) for law in LAW.finditer(text))
+
+
+def read_theorem(text: str, method: str) -> Printed:
+    """The theorem or the conjecture with which a text begins.  Its measure is empty unless it is a usual one."""
     head, inequality, *lines = (line.strip() for line in text.splitlines())
     standing, _, region = head.removesuffix(":").partition(" for all ")
     sides, counting = INEQUALITY.fullmatch(inequality), COUNTING.search(text)
     if not (sides and counting):
         raise ValueError("the text of a theorem has an inequality, and says what k counts")
-    measure = MEASURES.get(re.sub(r"x_[jkt]\b", "x_@", sides["measure"]))
-    if measure is None:
-        raise Unsupported("a measure of the user's")
+    measure = MEASURES.get(re.sub(r"x_[jkt]\b", "x_@", sides["measure"]), "")
     given = [line.removeprefix(f"{method} with ") for line in lines if line.startswith(f"{method} with ")]
     equations = [equation.partition(" = ") for line in given[:1] for equation in line.split(", ")]
-    theorem = Printed(
+    return Printed(
         text=text,
         is_conjecture=standing != "proved",
         conditions=tuple(map(Condition.of, OUTER_COMMA.split(region))),
@@ -140,8 +147,6 @@ def printed_in(text: str, method: str) -> Iterator[Printed]:
         steps=counting["steps"] or "1",
         first=counting["first"],
     )
-    yield theorem
-    yield from (_law(theorem, **law.groupdict()) for law in LAW.finditer(text))
 
 
 def _law(theorem: Printed, name: str, bound: str, limit: str) -> Printed:

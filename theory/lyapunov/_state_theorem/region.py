@@ -22,6 +22,7 @@ from verify_rates.theory.symbolic.assumptions._letters import Range
 
 L = symbol("L")
 ROOT = "root_"
+LEAST_SHARE = 1e-60  # stands for 1 - 1/H at H = 1, where the bound is the limit of the proved ones
 RANGES = {  # by their ends at L = 1
     (0, 1): (Range.SHARE, Range.COMPLEMENT),
     (0, None): (Range.ODDS,),
@@ -143,8 +144,28 @@ class Region:
 
     @property
     def share_of_steps(self) -> str | None:
-        """The letter that stands for 1 - 1/H."""
-        return self._name(read(self.said.every_H.share)) if self.said.every_H else None
+        """The letter that stands for 1 - 1/H.  None if the proof has 1 in its place.
+
+        Any other formula would limit H, or tie it to a parameter, and the printed region says neither.
+        """
+        if self.said.every_H is None or read(self.said.every_H.share) == 1:
+            return None
+        name = self._name(read(self.said.every_H.share))
+        ranges = (letter.interval for letter in self._letters if letter.interval.name == name)
+        if not any((one.low, one.high) == (ZERO, ONE) for one in ranges):
+            raise Unsupported("a theorem is not printed with this limit on H; check-certificate states it")
+        return name
+
+    def in_certificate(self, point: Mapping[str, float]) -> dict[str, float]:
+        """The certificate's parameters but the step size, from the values of the printed letters."""
+        letters = dict(point)
+        if share := self.share_of_steps:
+            letters[share] = max(1 - 1 / point["H"], LEAST_SHARE)
+        if self.size and (share := self._name(self._share)):
+            letters[share] = point[self.size] / point["n"]
+        for letter in self._letters:
+            letters |= {root: float(substituted(own, letters)) for root, own in letter.replaces.items()}
+        return letters
 
     def formula(self, text: str) -> sp.Expr:
         """A formula of the certificate, in the printed letters."""

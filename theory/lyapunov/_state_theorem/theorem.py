@@ -11,7 +11,8 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import Method
 from verify_rates.theory.formulas.formula import Standing
 from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement
-from verify_rates.theory.lyapunov._state_theorem.accepted import Data, Measure, checked, conjectured
+from verify_rates.theory.lyapunov._state_theorem.accepted import Data, Measure, Refused, checked, conjectured
+from verify_rates.theory.lyapunov._state_theorem.agreement import require_agreement
 from verify_rates.theory.lyapunov._state_theorem.attack import KNOWN, Attack, Trial
 from verify_rates.theory.lyapunov._state_theorem.page import theorem_of_page
 from verify_rates.theory.lyapunov._state_theorem.read_back import printed_in
@@ -64,11 +65,19 @@ class Theorem(Wording):
         """The rounds to the accuracy eps with the best step size, as O(...)."""
         return self.bound.complexity()
 
+    def _with(self, lines: Iterable[str]) -> str:
+        """The region, the inequality, these lines, and the assumptions."""
+        head = f"{self.standing} for all {', '.join(self.region)}:"
+        return "\n  ".join(filter(None, [head, self.inequality, *lines, *self.assumptions]))
+
+    @property
+    def statement_text(self) -> str:
+        """The theorem without its complexity, as ``check-certificate`` prints it."""
+        return self._with([])
+
     def text(self, notes: Iterable[str] = ()) -> str:
-        """The notes stand before the assumptions."""
-        lines = [f"{self.standing} for all {', '.join(self.region)}:", self.inequality, self.complexity_of(self.bound)]
-        lines += [self.with_long_server_step, self.with_tuned_share]
-        return "\n  ".join(filter(None, [*lines, *notes, *self.assumptions]))
+        """The theorem with its complexity.  The notes stand before the assumptions."""
+        return self._with([self.complexity_of(self.bound), self.with_long_server_step, self.with_tuned_share, *notes])
 
     def counterexample(self, notes: Iterable[str] = ()) -> Trial | None:
         """Parabolas on which the text is false as it is printed.  With notes, only the laws among them are tried."""
@@ -111,9 +120,22 @@ class Theorem(Wording):
 def theorem_of(certificate: Data, method: str | Method | None = None, measure: Measure | None = None) -> Theorem:
     """What a certificate proves.  Give the method or the measure if it is not one of ours.
 
-    Errors: Refused unless the checker accepts it for that method.  Unsupported if its terms are no monomials.
+    Errors: Refused unless the checker accepts it for that method.  Unsupported if its terms are no monomials, or
+    if its text, read back, is not the accepted statement.
     """
-    return Theorem(*checked(certificate, method, measure), certificate)
+    theorem = Theorem(*checked(certificate, method, measure), certificate)
+    require_agreement(theorem.statement_text, theorem)
+    return theorem
+
+
+def as_printed(certificate: Data, measure: Measure | None = None) -> str | None:
+    """The text of an accepted certificate's theorem.  None if it has no parameters, or a form that is not printed."""
+    if "parameters" not in certificate:
+        return None
+    try:
+        return theorem_of(certificate, measure=measure).statement_text
+    except (Unsupported, Refused):
+        return None
 
 
 def conjecture_of(statement: RateStatement) -> Theorem:

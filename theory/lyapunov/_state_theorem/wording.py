@@ -21,7 +21,7 @@ from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory.lyapunov._state_theorem.region import Interval, Region, relation
 from verify_rates.theory.lyapunov._state_theorem.tuning import Tuned, tuned
-from verify_rates.theory.lyapunov._state_theorem.weight import without_weight
+from verify_rates.theory.lyapunov._state_theorem.weight import candidates, without_weight
 from verify_rates.theory.lyapunov.answers import QUANTITIES
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.round_question import statement_of
@@ -151,6 +151,20 @@ class Wording:
         is_short = 0 < values[STEP_SIZE] < longest or (self._has_longest_step and values[STEP_SIZE] == longest)
         return is_short and all(interval.covers(values) for interval in self.parameters.values())
 
+    def in_certificate(self, point: Mapping[str, float]) -> dict[str, float]:
+        """The values of the certificate's letters, from those of the printed ones.
+
+        A free weight gets the value that the printed bound has chosen.  Sizes that the point lacks are 0 for that.
+        """
+        letters = self._region.in_certificate(point)
+        if self.said.every_H:
+            letters[STEP_SIZE] = point[STEP_SIZE] * point[self.said.every_H.count]
+        if self.free_weight:
+            choices = candidates(self.proved_bound, self.free_weight)
+            sizes = dict.fromkeys((name for one in choices for name in one.powers if name.isidentifier()), 0.0)
+            letters[self.free_weight] = max(one.at(sizes | dict(point)) for one in choices)
+        return letters
+
     @property
     def share_of_steps(self) -> str | None:
         """The certificate's letter for 1 - 1/H."""
@@ -187,8 +201,14 @@ class Wording:
         """The hyper-parameters that follow another letter."""
         return {name: self.hyper[name] for name in self.open_hypers if self.hyper[name] != symbol(name)}
 
+    @property
+    def counts(self) -> list[str]:
+        """The letters that are whole numbers, beside the number of workers."""
+        size = self._region.size
+        return [name for name in self.parameters if name in (*COUNTS, size)]
+
     def whole_numbers(self) -> Iterator[str]:
-        """The letters that count something."""
+        """The sentences that say so."""
         yield from (f"{name} is a whole number" for name in COUNTS if name in self.parameters)
         if (size := self._region.size) is None:
             return

@@ -1,0 +1,274 @@
+"""Sentences and theorems that were accepted or printed although they are false when read literally."""
+
+import copy
+import json
+import re
+from fractions import Fraction
+from typing import NamedTuple
+
+import pytest
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates.cli import main
+from verify_rates.errors import Unsupported
+from verify_rates.proofs_check._checker.check import accepted, check_rate, unproved
+from verify_rates.proofs_check._checker.formats import FORMAT, migrated
+from verify_rates.proofs_check._checker.steps.problem import CONSTANTS
+from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement, require_agreement
+from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
+from verify_rates.theory.lyapunov._stored import FOLDER, stored_theorem
+
+
+def mean(form):
+    return [[[k, c] for k, c in form.items()], []]
+
+
+def own(form):
+    return [mean(form)[0]] * 2
+
+
+def script(calls=(), vectors=(), forms=()):
+    return {"calls": list(calls), "vectors": list(vectors), "forms": list(forms)}
+
+
+def sealed(fields):
+    return fields | {"sha256": seal(fields)}
+
+
+def stored(name):
+    return migrated(json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8")))
+
+
+DISTANCE = mean({0: "-1", 1: "1"})
+PROBLEM = {"functions": "smooth_strongly_convex", "L": "1", "mu": "1/2", "n": "1", "mixing": None}
+PROBLEM |= dict.fromkeys(CONSTANTS)
+PAIRS = [["pair", 0, 1, "2"], ["pair", 1, 0, "2"]]
+GD = {  # with the step size 1, the squared distance falls by half
+    "format": FORMAT,
+    "about": {"method": "gd", "hyper": {"gamma": "1"}, "measure": "distance"},
+    "problem": PROBLEM,
+    "start": [1],
+    "steps": [script([["full_grad", mean({1: "1"})]], [mean({1: "1", 2: "-1"})])],
+    "measure": script(forms=[{"values": [], "squares": [["1", DISTANCE]]}]),
+    "take": "last",
+    "lag": 0,
+    "spans": [[], []],
+    "features": script(vectors=[DISTANCE]),
+    "functions": [{"factor": "1/2", "products": [[0, 0, "1"]], "values": []}],
+    "multipliers": {"above": [], "start": [[["initial", "1"]]], "descent": [PAIRS]},
+    "bound": {"factor": "1/2", "constant": "1", "offset": "0", "floor": "0"},
+}
+
+
+def with_descent(fields, *rows):
+    return sealed(fields | {"multipliers": fields["multipliers"] | {"descent": [list(rows)]}})
+
+
+# --- conditions test their hypotheses ---
+
+
+def test_the_proof_that_the_others_edit_is_accepted():
+    assert check_rate(sealed(GD)).startswith("E distance <= (1/2)^k (D + 0) + 0")
+
+
+@pytest.mark.parametrize("row", [["gradient in norm", 0, 1, "1"], ["value in norm", 0, 1, 0, "1"]])
+def test_two_functions_do_not_have_one_gradient(row):
+    """For f = x^2/2 and h = -x, gradient descent on f leaves the minimiser of f + h."""
+    of_sum = GD | {"problem": PROBLEM | {"others": [{"name": "h", "mu": "0", "L": None}]}}
+    with pytest.raises(Refused, match="belong to one function"):
+        accepted(with_descent(of_sum, ["pair", 0, 2, "2"], ["pair", 2, 0, "2"], row))
+
+
+def test_smoothness_in_a_norm_needs_that_norm():
+    with pytest.raises(Refused, match="has no norm"):
+        accepted(with_descent(GD, *PAIRS, ["gradient in norm", 1, 1, "1"]))
+
+
+# --- the sentence has all that the proof assumes ---
+
+
+class Model(NamedTuple):
+    x: vr.Shared
+
+
+class StepSize(NamedTuple):
+    gamma: float
+
+
+@vr.method(state=Model, hyper=StepSize)
+def mean_of_proximal_steps(s, w, h, t):
+    """Every worker takes a proximal gradient step, and the server averages."""
+    y = vr.spread(w, s.x) - h.gamma * vr.grad(w, s.x)
+    return Model(x=vr.mean(w, vr.prox(w, y, h.gamma, of="r_i")))
+
+
+@pytest.mark.slow
+def test_the_heterogeneity_of_a_sum_is_that_of_all_terms():
+    """With f_i = x^2/2, r_1 = (x - 1)^2/2 and r_2 = x, all grad f_i(x*) are 0, and the method leaves x*."""
+    functions = "f: smooth_strongly_convex(L=1, mu=0.5) + r_i: convex"
+    made = vr.certify_rate(mean_of_proximal_steps, {"gamma": 1}, functions=functions, n=2)
+    sentence = confirm(made, mean_of_proximal_steps)
+    assert "mean ||grad F_i(x*)||^2 <= 0 for the sum F_i of all terms" in sentence
+    assert "grad f_i(x*)" not in sentence
+
+
+def test_noise_without_a_variance_is_said_to_be_unbiased_and_independent():
+    """If all workers drew one function, 5 x^2 or 0, a step would multiply the squared distance by 9."""
+    calls = [["grad", mean({1: "1"})], ["same_grad", mean({0: "1"})]]
+    fields = GD | {
+        "problem": PROBLEM | {"n": "1000", "L_sample": "10"},
+        "steps": [script(calls, [mean({1: "1", 2: "-1", 3: "1"})])],
+    }
+    rows = [["pair", 0, 1, "1"], ["pair", 1, 0, "1"], ["smooth sample", 1, 1, 0, "1/1000"]]
+    sentence = check_rate(with_descent(fields, *rows))
+    assert "the noise of a gradient has mean 0" in sentence and "independent across workers" in sentence
+
+
+COIN = {"arguments": 1, "repeats": False, "pools": False, "draws": True, "mean": ["1", "1"], "each": [], "pair": []}
+X = own({1: "1"})
+CALLS = {
+    "gossip": (["gossip", X], {}, "keeps the mean and equal vectors, and depends on no draw"),
+    "compress": (["compress", X], {}, "C(v) depends only on v"),
+    "sample": (["sample", X, "1/2"], {}, "by its own coin, independently"),
+    "a built-in draw": (["operate", X, ["add_noise", "1"], [], False], {"d": "1"}, "independent across workers"),
+    "a declared draw": (
+        ["operate", X, ["own"], [], False],
+        {"operators": [COIN | {"operator": ["own"]}]},
+        "independent across workers",
+    ),
+    "free": (["free", X], {}, "may depend on all earlier draws"),
+}
+
+
+@pytest.mark.parametrize("name", CALLS)
+def test_a_call_brings_its_clause_without_any_constant(name):
+    call, fields, clause = CALLS[name]
+    plain = GD | {"problem": PROBLEM | {"n": "2"} | fields}
+    assert clause not in unproved(plain).sentence
+    assert clause in unproved(plain | {"steps": [script([call], [X])]}).sentence
+
+
+@pytest.mark.parametrize(
+    ("call", "fields", "reason"),
+    [
+        (["new_gossip", X], {"consensus": ["1/2", "1"]}, "one mixing matrix"),
+        (["sample", X, "1/2"], {"sampled": "1"}, "draws its workers once"),
+    ],
+)
+def test_a_step_draws_once_where_the_sentence_says_so(call, fields, reason):
+    with pytest.raises(Refused, match=reason):
+        unproved(GD | {"problem": PROBLEM | {"n": "2"} | fields, "steps": [script([call, call], [X])]})
+
+
+@pytest.mark.slow
+def test_what_holds_along_runs_is_assumed_for_an_outcome_that_never_occurs():
+    fields = stored("scaffnew.strong")
+    fields["problem"]["G2"] = "G2"
+    assert "asks for gradients, also after a coin's outcome that has the probability 0" in unproved(fields).sentence
+
+
+def test_a_name_adds_no_claim_to_the_sentence():
+    about = {"method": "gd, and of every other method", "hyper": {"gamma": "1 or any other"}, "measure": "gap <= 0"}
+    sentence = check_rate(sealed(GD | {"about": about}))
+    assert all(f'"{text}"' in sentence for text in (about["method"], about["hyper"]["gamma"], about["measure"]))
+
+
+# --- one letter has one meaning ---
+
+
+def test_a_parameter_that_is_called_k_is_told_apart_from_the_round():
+    about = GD["about"] | {"hyper": {"gamma": "1", "k": "3"}}
+    assert "with gamma = 1, h.k = 3;" in check_rate(sealed(GD | {"about": about}))
+
+
+@pytest.mark.parametrize(("name", "written"), [("r", "sum_{j<H} (1 - r)^j"), ("j", "sum_{jj<H} (1 - j)^jj")])
+def test_the_sum_of_the_weights_takes_no_letter_of_the_method(name, written, request):
+    text = (request.config.rootpath / "tests/data/every_h_and_tau/local_pull.nonconvex.json").read_text()
+    renamed = json.loads(re.sub(r"\brho\b", name, text))
+    assert f"; W = {written}; " in check_rate(sealed(renamed))
+
+
+# --- a printed theorem is its certificate's ---
+
+
+@pytest.mark.slow
+def test_a_proof_for_one_local_step_is_not_printed_for_all():
+    """At H = 16, two workers have 370 times the bound that would be printed."""
+    made = stored("local_sgd.nonconvex")
+    letter = made["summed"][1]
+    made["summed"][1] = f"{letter}/1000"
+    made["bound"] = json.loads(re.sub(rf"\b{letter}\b", f"({letter}/1000)", json.dumps(made["bound"])))
+    for piece in made["pieces"]:
+        (variable,) = (step[2] for step in piece["steps"] if step[1] == letter)
+        for field in ("functions", "multipliers"):
+            piece[field] = json.loads(re.sub(rf"\b{variable}\b", f"({variable}/1000)", json.dumps(piece[field])))
+    assert f"whole H >= 1 with 1 - 1/H <= {letter}/1000:" in check_rate(sealed(made))
+    with pytest.raises(Unsupported, match="limit on H"):
+        theorem_of(sealed(made))
+
+
+MISPRINTS = {
+    "a longer step": ("local_sgd.nonconvex", r"L H\):", "L):", "gamma|step size"),
+    "a shorter step": ("local_sgd.nonconvex", r"L H\):", "L H^2):", "longest step size"),
+    "an end that the proof leaves out": ("ef_sgd.nonconvex", "0 < delta", "0 <= delta", "range|meaning"),
+    "a wider range": ("ef_sgd.nonconvex", "delta <= 1,", "delta <= 2,", "range of delta"),
+    "a smaller constant": ("gd.nonconvex", r"sigma2/n", "sigma2/(1.001 n)", "the bound"),
+    "a lost term": ("ef_sgd.nonconvex", r" \+ [^+]*zeta2_sup/delta\^2", "", "the bound"),
+    "a faster rate": ("gd.strong", r"\(1 - gamma mu", "(1 - 1.1 gamma mu", "the bound"),
+    "an earlier round": ("gd.nonconvex", "from 1 on", "from 0 on", "first round"),
+    "steps for rounds": ("local_sgd.nonconvex", "rounds of H steps", "steps", "length of a round"),
+    "another measure": ("gd.strong", r"\|\|x_k - x\*\|\|\^2", "[f(x_k) - f*]", "the measure"),
+    "another class": ("gd.strong", "between mu and L", "between -L and L", "class of functions"),
+    "a weaker compressor": ("ef_sgd.nonconvex", r"\(1 - delta\) \|\|v", "(1 - delta^2) ||v", "value of delta"),
+    "dependent workers": ("gd.nonconvex", r"\n  random draws are independent.*", "", "random draws are"),
+    "no bound on heterogeneity": ("ef_sgd.nonconvex", r"\n  mean \|\|grad f_i.*", "", "for every x"),
+    "half a delay": ("dd_ef_sgd.nonconvex", r"\n  tau is a whole number", "", "are whole"),
+    "another tie": ("diana.strong", r"beta = 1/\(1 \+ omega\)", "beta = 1/(2 + omega)", "beta"),
+    "a letter without a meaning": ("gd.nonconvex", "sigma2/n", "sigma2/m", "meaning of a formula"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", MISPRINTS)
+def test_a_misprint_is_found_when_the_text_is_read_back(name):
+    stem, pattern, replacement, what = MISPRINTS[name]
+    theorem = stored_theorem(stem)
+    text, count = re.subn(pattern, replacement, theorem.statement_text, count=1)
+    assert count == 1
+    with pytest.raises(Disagreement, match=what):
+        require_agreement(text, theorem)
+
+
+@pytest.mark.slow
+def test_the_page_and_the_command_state_one_theorem(tmp_path):
+    theorem = stored_theorem("local_sgd.nonconvex")
+    path = tmp_path / "theorem.json"
+    path.write_text(json.dumps(copy.deepcopy(theorem.certificate)))
+    answer = json.loads(CliRunner().invoke(main, ["check-certificate", str(path), "--json"]).stdout)
+    divisor = round(1 / theorem.bound.limits[0].size)
+    assert f"0 < (gamma*H) <= 1/({divisor}*L), whole H >= 1" in answer["sentence"]
+    assert f"0 < gamma <= 1/({divisor} L H):\n  {theorem.inequality}\n" in answer["theorem"]
+    assert answer["theorem"] in CliRunner().invoke(main, ["check-certificate", str(path)]).stdout
+    page = str(theorem.latex())
+    assert rf"\gamma \le \frac{{1}}{{{divisor} L H}}$, where $H$ is a whole number" in page
+    assert "is unbiased" in page
+
+
+# --- exact factors ---
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("step_size", "value"), [(abs, Fraction(1, 4)), (lambda gamma: gamma**0.5, Fraction(1, 2))], ids=["abs", "root"]
+)
+def test_a_parameter_inside_another_function_keeps_its_number(step_size, value):
+    @vr.method(state=Model, hyper=StepSize)
+    def with_other_step_size(s, w, h, t):
+        """Gradient descent."""
+        return Model(x=s.x - step_size(h.gamma) * vr.mean(w, vr.grad(w, s.x)))
+
+    text = str(vr.rate(with_other_step_size, {"gamma": 0.25}, mu=0.1).formula(100))
+    assert f"({1 / value} - mu)**2/{1 / value**2} (proved)" in text and "gamma is fixed at 0.25" in text
