@@ -15,6 +15,7 @@ from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.lyapunov._find_theorem import search
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.lyapunov._state_theorem import region
+from verify_rates.theory.lyapunov._state_theorem.agreement import Agreement
 from verify_rates.theory.lyapunov._state_theorem.answer import FalseTheorem
 from verify_rates.theory.lyapunov._state_theorem.attack import KNOWN, Attack
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
@@ -268,6 +269,9 @@ def forget_the_floor(monkeypatch):
 @pytest.mark.slow
 def test_a_proved_theorem_that_is_printed_wrongly_is_an_internal_error(monkeypatch):
     forget_the_floor(monkeypatch)
+    with pytest.raises(FalseTheorem, match="would change the bound"):
+        vr.rate("gd", {"gamma": 0.1}, **NONCONVEX).formula()
+    monkeypatch.setattr(Agreement, "require", lambda agreement: None)  # then the parabolas find it
     with pytest.raises(FalseTheorem, match="noise of variance 1"):
         vr.rate("gd", {"gamma": 0.1}, **NONCONVEX).formula()
 

@@ -8,7 +8,7 @@ from fractions import Fraction
 import pytest
 
 from verify_rates.proofs_check._checker.algebra.vectors import MEAN, added
-from verify_rates.proofs_check._checker.conditions.sums import Run
+from verify_rates.proofs_check._checker.conditions.sums import CONDITIONS, Run
 from verify_rates.proofs_check._checker.steps import queues, summed
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import WORDS, Script
@@ -182,7 +182,8 @@ def in_flight_sums(seed, vary):
             flying.append((t + delay, c * (argument + error), c * gamma * noise))
             arrived = sum(v for due, v, _ in flying if due == t)
             known |= {"point 0": exact, "call 0": noise, "call 1": error, "call 2": arrived}
-            for name, squares in run.in_flight.items():
+            for name in run.in_flight:
+                squares = [(w, v) for w, v, *_ in CONDITIONS["in flight"].fact(run, *name).products]
                 total = sum(w * sum(a * known[run.names[k]] for k, a in v[MEAN].items()) ** 2 for w, v in squares)
                 sums.update({(name, k): total / Fraction(r) ** t for k in range(t, rounds)})
             old_p.append(of_e * memory)

@@ -17,6 +17,7 @@ from verify_rates.theory.lyapunov._find_theorem.search import Data, Finding
 from verify_rates.theory.lyapunov._find_theorem.sketch import SHARE
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
+from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
 from verify_rates.theory.lyapunov._state_theorem.integers import laws_of
 from verify_rates.theory.lyapunov._state_theorem.page import theorem_of_page
@@ -208,7 +209,10 @@ def formula_from(found: Found) -> RateFormula:
     finding = found.finding
     question = finding.sketch.question
     if finding.certificate:
-        theorem = theorem_of(finding.certificate, question.method, question.measure)
+        try:
+            theorem = theorem_of(finding.certificate, question.method, question.measure)
+        except Disagreement as why:
+            raise FalseTheorem(f"a proved theorem was worded wrongly, and we refuse {why}") from None
         if instance := theorem.counterexample():
             raise FalseTheorem(f"a proved theorem is false as it would be printed, on {instance}: {theorem}")
         return RateFormula(Standing.PROVED, finding.why, theorem, found)
