@@ -13,6 +13,7 @@ from typing import Any
 from verify_rates.errors import nearest
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._floors import floor_claim
 
 with later():
     import numpy as np
@@ -227,3 +228,13 @@ CLAIMS = [
         for number, (mode, said) in enumerate(SYNCHRONISATIONS, 1)
     ),
 ]
+
+
+_FLOOR = floor_claim(
+    "ab_training.floor",
+    "A rank cut drops small singular values, here of a matrix of 2 by 2 entries.",
+    "ab_training",
+    {"H": 5, "full": 1, "cutoff": 0.15, "group": 1, "rows": 2},
+    ((1, 0, 0, 0.1),) * 2,
+    0.009,
+)

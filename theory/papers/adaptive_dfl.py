@@ -13,6 +13,7 @@ from fractions import Fraction
 
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product, tuples
+from verify_rates.theory.protocols._floors import LINE, floor_claim
 
 with later():
     import networkx as nx
@@ -274,3 +275,13 @@ CLAIMS = [
         source="derived",
     ),
 ]
+
+
+_FLOOR = floor_claim(
+    "adaptive_dfl.floor",
+    "In our reconstruction, unequal local steps reweight the workers.",
+    "unequal_local_sgd",
+    {"H": 2, "slow": 2, "K": 1, "scaled": 0},
+    LINE,
+    0.23,
+)

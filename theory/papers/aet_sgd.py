@@ -19,11 +19,15 @@ from verify_rates.theory.claims import Optimiser, Paper, claim, product
 with later():
     import networkx as nx
 
+    from verify_rates.solvers.engine.run import simulate
     from verify_rates.theory.letters.numbers import number
+    from verify_rates.theory.protocols._floors import Parabolas
     from verify_rates.theory.protocols.evidence import Found
     from verify_rates.theory.protocols.lines import function
 
 
+_STEPS = 12250  # of the 49 rounds of the released run
+_RELEASED = {"growth": 10, "warmup": _STEPS, "H": 490, "decay": 0.01}
 PAPER = Paper(
     "AET-SGD: Asynchronous Event-triggered SGD",
     "arXiv 2112.13935",
@@ -31,7 +35,7 @@ PAPER = Paper(
     kind="schedule (no theorem known)",
     optimiser=Optimiser(
         "aet_sgd",
-        {"growth": 10, "warmup": 12250, "H": 490, "decay": 0.01},
+        _RELEASED,
         topology="ring",
         workers=5,
         differs="Ours needs equally fast nodes on a regular graph, and its rounds stop growing after the 49 of the "
@@ -230,3 +234,25 @@ def growing_rounds_hide(c: int = 1, delay: int = 20, lag: int = 1, n: int = 2) -
         for part in ([s for s in lengths if s < delay], lengths)
     )
     return Found.count(int(early != total), 1, proves=True)
+
+
+@claim(
+    "aet_sgd.drift",
+    "In our model of the released code, nodes on a ring drift apart on a quadratic. Take five nodes with f_i(x) ="
+    " (x - c_i)^2/2 and exact gradients, where one centre is 0.001 and the others are 0. After the 49 released rounds"
+    " from x = 0 with gamma = 0.01, the variance of their models is at least 1e8.",
+    method="aet_sgd",
+    kind="property",
+    relation=">=",
+    grid=product(topology="ring", degree=2),
+    covers="numbers",
+)
+def _drift(topology: str, degree: int) -> Found:
+    """Run the step function with the released schedule."""
+    hyper = {"gamma": 0.01, "degree": degree, **_RELEASED}
+    problem = Parabolas(((0.001,), (0,), (0,), (0,), (0,)))
+    history = simulate(
+        "aet_sgd", problem, hyper, steps=_STEPS, topology=topology, measures=("consensus_error",), engine="numpy"
+    )
+    variance = float(history.values["consensus_error"][0, -1])
+    return Found.exact(variance, 1e8, ">=", message=f"the variance of the models is {variance:.3g}")

@@ -17,6 +17,7 @@ from typing import Any
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -476,3 +477,13 @@ CLAIMS = [
         printed="198 Gbit/s needed by data parallel for 8 sites, 0.84 Gbit/s claimed for this method",
     ),
 ]
+
+
+_FLOOR = floor_claim(
+    "decoupled_diloco.floor",
+    "In one dimension, RDA follows the majority.",
+    "decoupled_diloco",
+    {"H": 1, "parts": 1, "tau": 0, "adam": 0},
+    LINE,
+    0.98,
+)

@@ -10,6 +10,7 @@ from fractions import Fraction
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._floors import PLANE, floor_claim
 
 with later():
     import numpy as np
@@ -364,3 +365,14 @@ CLAIMS = [
         printed="O(1/sqrt(T)) + O(1/sqrt(N))",
     ),
 ]
+
+
+_FLOOR = floor_claim(
+    "demo.floor",
+    "With the sign and unequal workers, an error can stay.",
+    "demo_sign",
+    {"beta": 0.9},
+    PLANE,
+    0.18,
+    "topk:1",
+)

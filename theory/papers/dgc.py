@@ -9,6 +9,7 @@ from fractions import Fraction
 
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._floors import PLANE, floor_claim
 
 with later():
     import numpy as np
@@ -228,3 +229,11 @@ def crossover(rho: str, n: int) -> Found:
     """Count the bits of both collectives, and compare with the stated condition."""
     fewer = ring_share("ring_all_gather", n) * n * Fraction(rho) * 48 < ring_share("ring", n) * 32
     return Found.count(int(fewer != (n * Fraction(rho) < CROSSOVER)), 1, proves=True)
+
+
+_FLOORS = [
+    floor_claim(
+        name, "Momentum masking can leave an error with unequal workers.", "dgc", {"beta": beta}, PLANE, least, "topk:1"
+    )
+    for name, beta, least in (("dgc.floor", 0.9, 0.12), ("dgc.floor.half", 0.5, 0.04))
+]

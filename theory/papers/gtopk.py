@@ -15,6 +15,7 @@ from typing import Any
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._floors import floor_claim
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -255,3 +256,14 @@ CLAIMS = [
         printed="the gTop-k error <= the random-k error of the sum",
     ),
 ]
+
+
+_FLOOR = floor_claim(
+    "gtopk.floor",
+    "With unequal workers, the released put-back can lose gradient and leave an error.",
+    "gtopk",
+    {},
+    ((4, -3), (0, -2), (3, 3), (-7, 2)),
+    0.17,
+    "topk:1",
+)

@@ -11,6 +11,7 @@ from typing import Any
 from verify_rates.solvers.kinds import words_at
 from verify_rates.support.later import later
 from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -451,5 +452,25 @@ CLAIMS = [
         source="derived",
         when=("c <= 1", "alpha + a <= 1"),
         domain={"q": (0.01, 1.0), "u": (0.01, 1.0), "alpha": (0.0, 1.0), "a": (0.0, 1.0)},
+    ),
+]
+
+
+_FLOORS = [
+    floor_claim(
+        "mt_dao.floor.clipping",
+        "With unequal workers, clipping can leave an error.",
+        "mt_dao",
+        {"limit": 1},
+        LINE,
+        0.24,
+    ),
+    floor_claim(
+        "mt_dao.floor.roots",
+        "With unequal workers, local roots can leave an error.",
+        "mt_dao",
+        {"K_x": 8, "K_1": 8, "K_v": 8, "beta_v": 0.9, "limit": 100},
+        LINE,
+        0.01,
     ),
 ]

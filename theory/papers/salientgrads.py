@@ -8,6 +8,7 @@ from typing import Any
 
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._floors import floor_claim
 
 with later():
     import numpy as np
@@ -186,3 +187,14 @@ def latency_fit(name: str, said: float) -> Found:
     b = (dense - sparse) / Fraction("0.9")
     value = float({"a": dense - b, "b": b}[name])
     return Found.exact(abs(value - said), TABLE_ATOL, proves=True, message=f"{name} = {value:.6g} s")
+
+
+_FLOOR = floor_claim(
+    "salientgrads.floor",
+    "The method minimises over its mask.",
+    "salientgrads",
+    {"H": 2},
+    ((3, 1), (0, 4), (0, -2)),
+    0.99,
+    "topk:1",
+)

@@ -13,6 +13,7 @@ from fractions import Fraction
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -432,3 +433,33 @@ def bits(d: int) -> Found:
     )
     ratio = 4 * 32 * d / float(run.bits[0, -1])
     return Found.exact(ratio, 32.0, "==", proves=True)
+
+
+_FLOOR = floor_claim(
+    "signsgd_fd.floor",
+    "The vote can settle at the median if most workers' signs are wrong.",
+    "signsgd_fd",
+    {},
+    LINE,
+    0.99,
+    "sign",
+)
+
+
+@claim(
+    "signsgd_fd.locking",
+    "In few dimensions, the released weights can lock into the wrong sign. Take 15 equal and honest workers on x^2/2,"
+    " with Gaussian noise of variance 1. From x = 0.1 with gamma = 0.01, at least one of our 6 runs of 1000 steps ends"
+    " beyond abs(x) = 5.",
+    method="signsgd_fd",
+    kind="property",
+    relation=">=",
+    covers="numbers",
+)
+def _locking() -> Found:
+    """Run the step function without attackers, and count the runs that move away."""
+    problem = get_problem("quadratic", n=15, d=1, L=1, mu=1, sigma2=1)
+    options = {"steps": 1000, "every": 1000, "seeds": 6, "x0": problem.constants.x_star + 0.1, "compressor": "sign"}
+    history = simulate("signsgd_fd", problem, {"gamma": 0.01}, measures=("distance",), engine="numpy", **options)
+    away = int(np.sum(history.values["distance"][:, -1] > 5**2))
+    return Found.exact(away, 1, ">=", message=f"{away} of 6 runs move away")

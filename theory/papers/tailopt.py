@@ -10,6 +10,7 @@ from typing import Any
 
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -211,3 +212,13 @@ CLAIMS = [
         domain={"H": [1], "eta": [1.0], "low": [0.0], "low_outer": [0.0]},
     ),
 ]
+
+
+_FLOOR = floor_claim(
+    "tailopt.floor",
+    "A fixed threshold below the workers' gradients can leave an error; the paper lets its threshold grow.",
+    "tailopt",
+    {"H": 4, "high": 1},
+    LINE,
+    0.23,
+)
