@@ -11,9 +11,10 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import World
+from verify_rates.theory._seconds.law import Law
 from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.lyapunov._stored import stored_theorem
-from verify_rates.theory.quadratic._forced import MOST_H, MOST_TAU, Forced
+from verify_rates.theory.quadratic._forced import MOST_H, MOST_TAU, Forced, search
 from verify_rates.theory.quadratic._forced.question import repeated
 from verify_rates.theory.quadratic.parabolas import Parabolas, Run, sample
 
@@ -183,6 +184,17 @@ def test_the_mean_over_steps_counts_the_steps_within_a_round():
     assert by_steps.steps(0.01) == pytest.approx(Forced("gd", NONCONVEX, {}, **GRADIENT).steps(0.01), abs=8 + 8)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", CLASSES)
+@pytest.mark.parametrize("sigma2", [0.0, 30.0])
+def test_the_short_search_of_a_long_delay_finds_what_the_full_one_does(monkeypatch, kind, sigma2):
+    constants, taken = CLASSES[kind]
+    forced = Forced("delayed_sgd", constants | {"sigma2": sigma2}, {"tau": search.LONG_TAU}, **taken)
+    steps = forced.steps(0.01)
+    monkeypatch.setattr(search, "LONG_TAU", math.inf)
+    assert steps == pytest.approx(forced.steps(0.01), rel=0.045)  # the two grids differ
+
+
 THEOREMS = {
     "gd": [{}],
     "local_sgd": [{"H": 1}, {"H": 300}],
@@ -208,6 +220,13 @@ def test_no_stored_theorem_promises_fewer_steps(name, kind):
             asked = {"unbiased": law.unbiased, "measure": law.measure, "take": law.take}
             forced = Forced(name, constants | quiet, law.hyper_at(values), settings.get("delta"), **asked).steps(0.01)
             assert 1 < forced <= law.promise(values, 0.01).steps
+
+
+def test_a_false_theorem_promises_fewer_steps():
+    """It forgets that the workers drift apart."""
+    law = Law.from_text("local_sgd", "2*F0/(gamma*H*k) + L*gamma*sigma2/n", "1/(4*H*L)", **GRADIENT)
+    promised = law.promise(NONCONVEX | {"H": 64}, 1e-5).steps
+    assert promised < Forced("local_sgd", NONCONVEX | {"zeta2_sup": 1e3}, {"H": 64}, **GRADIENT).steps(1e-5) < math.inf
 
 
 def test_a_floor_is_infinite_but_a_run_that_is_cut_short_is_not():

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from functools import cache
 from typing import NamedTuple
 
 import numpy as np
@@ -32,29 +34,34 @@ COINS = frozenset({"chance", "sample", "each"})
 COARSE = np.arange(6, -OCTAVES, -4.0)  # log2(gamma L) in the first pass
 ZOOMS = (1, 1 / 4, 1 / 16)  # the spacing of each further pass, around the best step size so far
 AROUND = np.arange(3, -4, -1)
+SHORT_TAU = 4
+LONG_TAU = 32  # from here on a step size is so costly that the search begins at the best one of the short delay
 STAYS = 4  # a run has arrived when it is still accurate after so many times the rounds that it was not
 DIGITS = 10  # binary ones, of the number of rounds
 STEADY = 0.01  # a result counts only if rounding errors move it by less than this share
 
 
 class _Found(NamedTuple):
-    """The best of some step sizes.
+    """The best of some step sizes.  The lesser of two is the better one.
 
     Attributes
     ----------
-    place : its ``log2(gamma L)``.
     needed : one round more than those after which the error is still above the accuracy.  It is infinite if the
         error has stopped falling, but not if the run was merely cut short.
+    error : the last one that was computed.
+    place : ``log2(gamma L)``.
     """
 
-    place: float
     needed: float
+    error: float
+    place: float
 
 
 class Forced:
     """A method on a class of functions.  No theorem for that class can promise fewer steps than :meth:`steps`.
 
     The step sizes lie on a grid with the ratio 1.04 near the best one, so this is a computed bound and no proof.
+    A refusal says nothing about the steps: the least seconds over the other settings may be too high for a lower edge.
 
     Parameters
     ----------
@@ -91,7 +98,7 @@ class Forced:
         words = set(words_used(method, numbers))
         family = Family(constants, float(delta) if delta and "compress" in words else 1.0)
         is_sampled = sampled is not None and sample_size(sampled, family.n) < family.n
-        self._question = Question(
+        question = Question(
             method=method,
             hyper=numbers,
             period=period_steps(method, numbers),
@@ -103,25 +110,50 @@ class Forced:
             sampled=sampled if is_sampled else None,
         )
         has_coins = is_sampled or (unbiased and family.delta < 1) or not COINS.isdisjoint(words)
-        self._system = Coins(self._question) if has_coins else Linear(self._question)
+        self._system = Coins(question) if has_coins else Linear(question)
 
     @np.errstate(all="ignore")
     def steps(self, eps: float) -> float:
         """The steps, in whole rounds, before the error can stay at most eps.  Infinite if it does at no step size."""
         if not 0 < eps < math.inf:
             raise UsageError(f"the accuracy must be a positive number, not {eps}.")
-        places = COARSE
-        for spacing in ZOOMS:
-            places = self._best(places, eps).place + spacing * AROUND
-        found = self._best(places, eps)
-        shaken = self._best(np.array([found.place]), eps, shaken=True)
+        question, search = self._system.question, _Search(self._system, eps)
+        if getattr(question.hyper, "tau", 0) >= LONG_TAU and isinstance(self._system, Linear):
+            short = Linear(replace(question, hyper=question.hyper._replace(tau=SHORT_TAU)))
+            found = search.walked(_Search(short, eps).zoomed().place)
+        else:
+            found = search.zoomed()
+        shaken = search.best(np.array([found.place]), shaken=True)
         if not math.isclose(found.needed, shaken.needed, rel_tol=STEADY):
             raise Unsupported("rounding errors would decide how many steps the explicit worst case needs.")
-        return float(found.needed * self._question.period)
+        return found.needed * question.period
 
-    def _best(self, places: np.ndarray, eps: float, shaken: bool = False) -> _Found:
+
+@dataclass(frozen=True)
+class _Search:
+    """For the step size that reaches the accuracy soonest."""
+
+    system: Linear | Coins
+    eps: float
+
+    def zoomed(self) -> _Found:
+        """Over all step sizes, many at a time."""
+        found = self.best(COARSE)
+        for spacing in ZOOMS:
+            found = self.best(found.place + spacing * AROUND)
+        return found
+
+    def walked(self, place: float) -> _Found:
+        """From a guess, one step size at a time."""
+        at = cache(lambda place: self.best(np.array([place])))
+        for move in (sign * spacing for spacing in ZOOMS for sign in (-1, 1)):
+            while COARSE[-1] <= place + move <= COARSE[0] and at(place + move) < at(place):
+                place += move
+        return at(place)
+
+    def best(self, places: np.ndarray, shaken: bool = False) -> _Found:
         """Double the rounds until some step size has arrived.  Then find their lower binary digits."""
-        runs = self._system.runs(2.0**places / self._question.family.L)
+        runs, eps = self.system.runs(2.0**places / self.system.question.family.L), self.eps
         even, odd = ((A * _shake(A.shape[-1]) if shaken else A, *rest) for A, *rest in runs.rounds)
         powers, above, rounds, history = [even], even, np.zeros(len(places), np.int64), []
         for octave in range(OCTAVES + 1):
@@ -139,11 +171,12 @@ class Forced:
                 above, rounds = _where(is_above, longer, above), rounds + is_above * 2**octave
         best = np.lexsort((errors, rounds))[0]
         is_stuck = leading == 2**OCTAVES and not errors[best] < (1 - STEADY) * history[-2][best]
-        return _Found(float(places[best]), math.inf if is_stuck else float(rounds[best] + 1))
+        return _Found(math.inf if is_stuck else float(rounds[best] + 1), float(errors[best]), float(places[best]))
 
     def _errors(self, runs: Runs, stretch: Stretch, rounds: int | np.ndarray) -> np.ndarray:
         """Of the worst function at each step size.  An overflow counts as infinite."""
-        terms = {"last": 1, "mean": rounds, "mean_of_steps": rounds * self._question.period}[self._question.take]
+        question = self.system.question
+        terms = {"last": 1, "mean": rounds, "mean_of_steps": rounds * question.period}[question.take]
         errors = runs.errors(stretch)
         return np.where(np.isfinite(errors), errors, np.inf).max(axis=1).sum(axis=0) / terms
 
