@@ -86,6 +86,12 @@ def test_the_paragraph_says_how_a_hidden_constant_of_a_condition_was_read():
     assert "0.5. The conditions were read as eta_c <= 0.01 * (1 / L). The closest" in str(Report([result]))
 
 
+def test_the_paragraph_says_why_a_growing_constant_refutes_nothing():
+    log = "no C seems to work: the left side outgrows the bound as H grows; found on x; but no run was confirmed"
+    result = Result(FEDAVG, Verdict.INCONCLUSIVE, [replace(SEARCH, status=log)], log)
+    assert "outgrows the bound as tau grows. But no run was confirmed. The closest" in str(Report([result]))
+
+
 def test_the_log_is_folded_away(tmp_path, monkeypatch):
     monkeypatch.setattr(pipeline, "check", lambda *_, **__: Report([CONSISTENT]))
     printed = CliRunner().invoke(main, ["check"]).output

@@ -13,17 +13,27 @@ from verify_rates.theory.claims import COVERS
 with later():
     from verify_rates.theory.quadratic.parabolas import Parabolas
 
-READINGS = (
+ESSENTIAL = (  # how those clauses of a log begin that explain or qualify its verdict
+    "the constant that runs need grows",
+    "the missing term is about",
+    "but ",
+    "this is an estimate",
+    "quadratics were not searched",
     "the conditions were read as",
     "the method and the problem share",
-)  # clauses of a log that qualify a verdict
+)
 OF_THE_FUNCTIONS = ("problem", "mu")  # a reader sees them in the formulas of an instance
+
+
+def essentials(result: Result) -> Iterator[str]:
+    """The sentences of the log that a reader must not miss, apart from its first one."""
+    _, *clauses = result.message.split("; ")
+    return (f"{clause[0].upper()}{clause[1:]}." for clause in clauses if clause.startswith(ESSENTIAL))
 
 
 def what_was_tried(result: Result, is_searched: bool) -> Iterator[str]:
     """Sentences in our letters.  ``is_searched`` says that the check has chosen its own points."""
     is_proved = is_searched and result.scope and result.verdict is Verdict.CERTIFIED
-    yield from (f"T{reading[1:]}." for reading in result.message.split("; ") if reading.startswith(READINGS))
     if result.verdict is Verdict.REFUTED:
         if is_searched:
             yield "The search ended at this counterexample, so it does not vouch for the rest of the bound."

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from verify_rates.checks.base.meanings import without_start
 from verify_rates.checks.base.verdicts import PART, PASSES, Verdict
 from verify_rates.checks.reports._paper_letters import in_paper_letters
-from verify_rates.checks.reports._tried import what_was_tried
+from verify_rates.checks.reports._tried import essentials, what_was_tried
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.standing import Standing, amounts_to, is_ours, standing
 from verify_rates.solvers.method import methods
@@ -95,9 +95,10 @@ def answer(result: Result) -> str:
 
     It has the reason of the verdict, the counterexample, what was and was not tried, and a question on the assumptions.
     """
-    rest = " ".join([*what_was_tried(result, is_searched(result)), result.question]).strip()
-    parts = (f"{headline(result).rstrip('.')}.", result.counterexample, in_paper_letters(result.claim, rest))
-    return " ".join(filter(None, parts))
+    reason = [f"{_headline(result).rstrip('.')}.", *essentials(result)]
+    limits = [*what_was_tried(result, is_searched(result)), result.question]
+    first, last = (in_paper_letters(result.claim, " ".join(sentences).strip()) for sentences in (reason, limits))
+    return " ".join(filter(None, (first, result.counterexample, last)))
 
 
 def decisive(result: Result) -> str:
