@@ -94,6 +94,7 @@ nav:
       - gallery/gradient_tracking.md
   - Concepts:
       - concepts.md
+      - soundness.md
       - notation.md
   - Reference:
       - reference.md

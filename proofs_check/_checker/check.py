@@ -71,6 +71,7 @@ def _strictly() -> Iterator[None]:
 
 
 def _check_about(fields: dict) -> None:
+    """Refuse a theorem whose names are not plain.  The sentence of any other certificate puts such names in quotes."""
     about = _keys(fields["about"], ("method", "hyper", "measure"), "about")
     _need(isinstance(about["hyper"], dict), "it does not name its hyper-parameters")
     if "parameters" in fields:
@@ -81,7 +82,7 @@ def _check_about(fields: dict) -> None:
 
 
 def _agree(fields: dict, expected: Expected) -> None:
-    """An error that is its own letter is "any"."""
+    """Refuse unless the certificate has the expected values.  An error that is its own letter is "any"."""
     problem = fields["problem"]
     stated = {**fields["about"], **problem, **fields["bound"], "take": fields["take"], "shift": fields.get("shift")}
     stated |= {f"{name}_down": value for name, value in problem.get("downlink", {}).items()}

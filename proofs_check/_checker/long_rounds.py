@@ -81,7 +81,7 @@ class Stretch(NamedTuple):
 
     @property
     def degree(self) -> int:
-        """p."""
+        """The degree p of the storage on this piece, as a polynomial in the number of the link."""
         return max(1, len(self.links) - 1)
 
 
@@ -118,6 +118,7 @@ class LongRate(Rate):
         self._read_storage(_keys(data["storage"], ("products", "settled"), "the storage"))
 
     def _read_storage(self, data: dict) -> None:
+        """The pairs of vectors whose products S has.  It has a weight for each, and for each function value."""
         pins = 1 if self.noisy else 2
         vectors = 2 * len(self.start) + 2 + 2 * pins
 
@@ -157,6 +158,7 @@ class LongRate(Rate):
                 run.product(weight, vectors[i], vectors[j], block=block)
 
     def _freed(self, run: Run, places: Sequence[Vector], past: Past) -> list[Vector]:
+        """The state after any number of local steps: each place that they move becomes a new unknown."""
         return [run.unknown(past) if k in self.moving else v for k, v in enumerate(places)]
 
     def _check_local(self, start: Sequence[Vector]) -> None:
@@ -167,7 +169,10 @@ class LongRate(Rate):
             _need(all(v[MEAN].get(k) == v[DEVIATION].get(k) for k in registers), "a local step communicates")
 
     def _closing(self, count: int, storage: Storage, multipliers: object) -> tuple[Number, bool]:
-        """Its constant, and whether the start of the run depends on draws."""
+        """The C of ``V(next round) + S_first - S_last <= q V + C``, and whether the run starts after a draw.
+
+        The run makes its first two steps, and then jumps to any state.  The links bound S_last - S_first.
+        """
         run = Run(self.problem)
         places = self._any_state(run)
         self._add(run, places, self.factors[:count])
@@ -195,7 +200,12 @@ class LongRate(Rate):
         return run.settle(multipliers, "closing")[1], bool(start_draws)
 
     def _link(self, piece: Storage, length: int, j: int, multipliers: object, random_start: bool) -> Number:
-        """The constant of inequality j of a piece with these coefficients."""
+        """The constant of inequality j of a piece, for one local step of one worker from any state:
+
+            (m - p + j) C_j + (p - j) C_(j+1) after the step  <=  (m - j) C_j + j C_(j-1) before it  +  constant.
+
+        Here m is the length of the piece, and p its degree.  Only conditions that hold for each worker may be used.
+        """
         one_worker = copy.copy(self.problem)
         one_worker.n = Fraction(1)
         run = Run(one_worker)
@@ -217,7 +227,7 @@ class LongRate(Rate):
         return run.settle(multipliers, "link")[1]
 
     def descent(self, count: int, multipliers: object, choice: int = 0) -> Number:
-        """The constant that a round adds to the sum of the first functions."""
+        """The C of the descent of a whole round: that of the closing, plus those of all links."""
         data = _keys(multipliers, ("storage", "closing", "pieces"), "a descent")
         storage = [
             [fraction(c, "a weight") for c in _list(weights, "a coefficient of the storage", self.size)]

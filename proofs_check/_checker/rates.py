@@ -18,6 +18,8 @@ rounds is
 
 For SGD with gamma <= 1/L, take V = |x - x*|^2 and q = 1 - gamma*mu.  The descent has 2*gamma times two inequalities
 between x and x*, and gamma^2/n times that of the noise.  So C = gamma^2 sigma2/n, and the floor is C/(1 - q).
+
+``docs/soundness.md`` gives the whole argument.
 """
 
 from __future__ import annotations
@@ -32,6 +34,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     DEVIATION,
     MEAN,
     ZERO,
+    Coefficients,
     Form,
     Number,
     Vector,
@@ -71,10 +74,7 @@ class Rate(Subject):
 
     def __init__(self, data: dict, values: Values | None = None) -> None:
         super().__init__(data, values)
-        self.spans = [
-            [combination(direction, self.places, "a direction") for direction in _list(span, "spans")]
-            for span in _list(data["spans"], "spans", 2)
-        ]
+        self.spans = [self._span(span) for span in _list(data["spans"], "spans", 2)]  # of means, and of deviations
         words = ("full_grad", "value", "prox", *self.operate, *["gossip"] * self.problem.one_matrix)
         self.features = Script(data["features"], self.places, words)
         self.problem.note_calls([self.features])
@@ -87,19 +87,23 @@ class Rate(Subject):
         if self.take == "last":
             self._check_factors()
 
+    def _span(self, span: object) -> list[Coefficients]:
+        return [combination(direction, self.places, "a direction") for direction in _list(span, "spans")]
+
     def _check_factors(self) -> None:
+        """Refuse unless 0 < q < 1, and 0 <= r < q for a second function."""
         _need(len(self.factors) in (1, 2) and 0 < self.factors[0] < 1, "the last state needs a factor between 0 and 1")
         _need(all(0 <= r < self.factors[0] for r in self.factors[1:]), "the second factor lies below the first")
 
     def _function(self, function: object) -> Function:
+        """The weights of one function.  Nothing is asked of their signs, since "above" bounds it from below."""
         data = _keys(function, ("factor", "products", "values"), "a function")
         count = len(self.features.vectors)
         products = []
         for row in _list(data["products"], "products"):
-            i, j, weight = _list(row, "a product", 3)
-            products.append(
-                (_index(i, count, "a feature"), _index(j, count, "a feature"), fraction(weight, "a weight"))
-            )
+            first, second, weight = _list(row, "a product", 3)
+            i, j = (_index(feature, count, "a feature") for feature in (first, second))
+            products.append((i, j, fraction(weight, "a weight")))
         values = [fraction(c, "a weight") for c in _list(data["values"], "values", len(self.features.forms))]
         return Function(products, values)
 
@@ -115,6 +119,7 @@ class Rate(Subject):
         return [x if starts else ZERO for starts in self.start], x, distance
 
     def _any_state(self, run: Run) -> list[Vector]:
+        """A first state, moved by an unknown along each direction of the spans.  Runs reach no other states."""
         places, _, _ = self._first_state(run)
         for side, span in enumerate(self.spans):
             for direction in span:
@@ -123,29 +128,37 @@ class Rate(Subject):
         return places
 
     def _inside(self, places: Sequence[Vector]) -> None:
-        """Refuse unless this state is a first state, moved along the spans."""
+        """Refuse unless this state is a first state, moved along the spans.  Each unknown must move it so."""
         start = {k: Fraction(c) for k, c in enumerate(self.start)}
-        for side, span in enumerate(([start, *self.spans[MEAN]], self.spans[DEVIATION])):
+        allowed = {MEAN: [start, *self.spans[MEAN]], DEVIATION: self.spans[DEVIATION]}
+        for side, span in allowed.items():
             pivots = echelon(span)
             for unknown in {k for v in places for k in v[side]}:
                 move = {place: v[side][unknown] for place, v in enumerate(places) if unknown in v[side]}
                 _need(not reduced(move, pivots), "a round leaves the stated spans")
 
+    def _measured_states(self, steps: int) -> range:
+        """The states of a round that count in a mean, by the number of steps before them."""
+        if self.take == "last" or self.inside:
+            return range(0)
+        count = 1 if self.take == "mean" else steps
+        return range(steps + 1 - count, steps + 1) if self.lag else range(count)
+
     def _round(
         self, run: Run, places: Sequence[Vector], steps: list[Script], probability: Fraction
     ) -> Sequence[Vector]:
-        """Run one outcome, and subtract what it adds to a mean."""
-        measured = {"last": 0, "mean": 1, "mean_of_steps": 0 if self.inside else len(steps)}[self.take]
-        first = len(steps) + 1 - measured if self.lag else 0
+        """The state after one outcome of a round.  What that adds to a mean is subtracted from the sum."""
+        measured = self._measured_states(len(steps))
         before = places
         for t in range(len(steps) + 1):
-            if first <= t < first + measured:
+            if t in measured:
                 move = [added((1, new), (-1, old)) for old, new in zip(before, places, strict=True)]
-                self._measured(run, move if self.of_move else places, -probability / measured)
+                self._measured(run, move if self.of_move else places, -probability / len(measured))
             if t < len(steps):
                 places, _ = run.run(steps[t], places, is_step=True)
         if self.inside:
-            self._measured(run, run.run(self.inside, before)[0], -probability)
+            at_random_step, _ = run.run(self.inside, before)
+            self._measured(run, at_random_step, -probability)
         run.end_round()
         return places
 
@@ -166,10 +179,12 @@ class Rate(Subject):
                 run.form(w * c, form)
 
     def _measured(self, run: Run, places: Sequence[Vector], w: Number) -> None:
+        """Add w times the measure at a state."""
         _, (measure,) = run.run(self.measure, places)
         run.form(w, measure)
 
     def _measured_after(self, run: Run, places: Sequence[Vector], w: Number, rounds: int) -> None:
+        """Add w times the expectation of the measure, so many rounds after a state."""
         if not rounds:
             self._measured(run, places, w)
             return
@@ -179,7 +194,7 @@ class Rate(Subject):
     # --- the inequalities --------------------------------------------------------------------------------------------
 
     def above(self, multipliers: object) -> Number:
-        """The constant by which the functions may lie below the measure, or below 0."""
+        """The C of ``measure(lag rounds later) <= V + U + C``, or of ``0 <= V + C`` for a mean, at any state."""
         run = self._run()
         places = self._any_state(run)
         self._add(run, places, [1, 1])
@@ -188,7 +203,10 @@ class Rate(Subject):
         return run.settle(multipliers, "above")[1]
 
     def at_start(self, function: int, multipliers: object) -> Charge:
-        """A and B of one function."""
+        """The A and B of ``V <= A D + B``, for one function after the first rounds.
+
+        For a mean, the left side also has the measures of these rounds.
+        """
         run = self._run()
         if self.initial:
             state = self._any_state(run)
@@ -208,8 +226,9 @@ class Rate(Subject):
         return run.settle(multipliers, "start")
 
     def descent(self, count: int, multipliers: object, choice: int = 0) -> Number:
-        """The constant that a round adds to the sum of the first functions.
+        """The C of ``E V(next round) <= q V + C`` at any state, or of the same for V + U if the count is 2.
 
+        For a mean, q is 1 and the left side also has the measure of the round.
         The outcomes of the coins run side by side, each with its own draws.
         """
         run = self._run()
@@ -238,19 +257,28 @@ class Rate(Subject):
     # --- the bound at numbers ----------------------------------------------------------------------------------------
 
     def proved(self, multipliers: dict) -> tuple[Number, Number, Number]:
-        """The constant, the offset and the floor that the inequalities give, summed over the rounds."""
+        """The constant, the offset and the floor that the inequalities give, summed over the rounds.
+
+        A mean adds up its descents.  For the last state, ``E V_k - limit <= q^k (V_0 - limit)`` with the limit
+        C/(1 - q).  Then U has a limit too, and approaches it at least as fast.  A charge is negative only if a declared
+        operator has a negative constant, and only then can an excess over a limit be larger than the offsets.
+        """
         below, starts, descents = self.settled(multipliers)
         gains: list[Number] = [max(of_choices) for of_choices in descents]
-        constant, offsets = sum(A for A, _ in starts), [B for _, B in starts]
+        constant = sum(A for A, _ in starts)
+        offsets = [B for _, B in starts]
         if self.take != "last":
-            return constant, offsets[0] + below - min(gains[0], 0) * self.first_rounds, gains[0]
+            missed = -min(gains[0], 0) * self.first_rounds  # the first rounds do not earn a negative gain
+            return constant, offsets[0] + below + missed, gains[0]
+
         q, *faster = self.factors
-        limit = gains[0] / (1 - q)  # of V
-        excess = offsets[0] - limit  # over the limit; it decides only where a constant is negative
+        limit = gains[0] / (1 - q)
+        excess = offsets[0] - limit
         for r in faster:
-            of_U = (gains[1] + (q - r) * limit) / (1 - r) - limit
-            excess += max(offsets[1] - of_U, Fraction(0))
-            limit += of_U
+            limit_of_U = (gains[1] + (q - r) * limit) / (1 - r) - limit
+            excess += max(offsets[1] - limit_of_U, Fraction(0))
+            limit += limit_of_U
+        # The bound counts k from 0, but V falls only after the first rounds, and the measure comes a lag later.
         decay = _power_below(q, int(self.problem.tau or 0)) if self.drains else q ** (self.lag + self.first_rounds)
         return constant / decay, max(sum(offsets), excess, 0) / decay, limit + below
 

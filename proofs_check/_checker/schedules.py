@@ -91,6 +91,7 @@ class RateOfSchedule(Rate):
         return [[*label, value_of(formula, {VARIABLE: u})] for *label, formula in rows]
 
     def _above(self, multipliers: object) -> None:
+        """The measure is at most the last function, at any state and in every round."""
         run = self._run()
         places = self._any_state(run)
         self.functions = self._functions_at(self.now)
@@ -99,16 +100,18 @@ class RateOfSchedule(Rate):
         _need(not any(run.settle(self._rows(multipliers, self.now), "above")), "'above' has no constant")
 
     def _start(self, function: int, multipliers: object) -> None:
+        """V_i <= B_i at the first state, where u0 is 1."""
         first = Fraction(1)
         self.functions = self._functions_at(first)
         for name, charge in zip(LEVELS, self.at_start(function, self._rows(multipliers, first)), strict=True):
             _need(charge <= self.level(function, name, first), "a function starts above its level")
 
     def _descent(self, function: int, multipliers: object) -> None:
+        """E V_i' <= sum_j r_ij V_j + C at any state, and sum_j r_ij B_j + C <= B_i'.  The r_ij are not negative."""
         listed = _list(self.stated[function]["factors"], "factors", len(self.stated))
         factors = [value_of(formula, self.piece.variables) for formula in listed]
         _need(all(map(is_shown, factors)), "a factor is not shown to be at least 0")
-        after = self.now / (1 + self.now / self.shift)
+        after = self.now / (1 + self.now / self.shift)  # u0 in round k + 1
         run = self._run()
         places = self._any_state(run)
         self.functions = self._functions_at(self.now)
@@ -133,6 +136,7 @@ class RateOfSchedule(Rate):
 
 
 def _check_bound(bound: dict, proof: RateOfSchedule) -> None:
+    """Refuse unless the bound is at least the level of the last function.  Here 1/(k + shift) is u0/shift."""
     powers = [value_of(f"s^{j}", {"s": proof.now / proof.shift}) for j in range(MAX_POWER + 1)]
     terms = [fraction(c, "a term") for c in _list(bound["terms"], "terms")]
     _need(len(terms) <= len(powers), f"a power is at most {MAX_POWER}")

@@ -196,6 +196,7 @@ def _quoted(text: object, plain: str) -> str:
 
 
 def _region(stated: Accepted) -> Iterator[str]:
+    """The range of each parameter of a theorem."""
     yield "L > 0"
     if stated.scale:
         yield f"{stated.scale} > 0"

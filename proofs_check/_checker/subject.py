@@ -74,12 +74,18 @@ class Subject:
             self.inside = self.summed.inside(self.measure, self.lag)
 
     def _read_steps(self, data: dict) -> None:
+        """The scripts of a round and of the first rounds.  Long rounds and schedules have only the plain calls."""
         kind = kind_of(data)
         has_all_words = kind in (None, "parameters")
         _need(has_all_words or not _present(data["problem"], operators.FIELDS), "this format has no operators")
         _need(has_all_words or not self.problem.tau, "this format has no call of delay")
-        self.operate = ("operate",) * has_all_words
-        words = (*WORDS, *self.operate, *STATING * has_all_words, *["delay"] * bool(self.problem.tau))
+        self.operate = ("operate",) if has_all_words else ()
+        words = [*WORDS, *self.operate]
+        if has_all_words:
+            words += STATING
+        if self.problem.tau:
+            words.append("delay")
+
         self.steps = [Script(step, self.places, words) for step in _list(data["steps"], "steps")]
         _need(1 <= len(self.steps) <= MAX_STEPS, f"a round has 1 to {MAX_STEPS} steps")
         self.first_steps = [Script(step, self.places, words) for step in _list(data.get("first", []), "first")]
@@ -101,16 +107,20 @@ class Subject:
             _need(words.count("sample") <= 1 or not self.problem.sampled, "a step draws its workers once")
 
     def _read_rounds(self, data: dict) -> None:
+        """The ways in which a round can go: by the coins, or by the choice of an adversary."""
         self.outcomes: Outcomes = [(Fraction(1), self.steps)]
         if "coins" in data:
             self.outcomes = self._outcomes(_list(data["coins"], "coins", len(self.steps)), self.steps)
         self.laws = [self.outcomes]
         if "choices" in data:
             count = _index(data["choices"], len(self.steps) + 1, "the number of choices")
-            _need(count and "coins" not in data and not len(self.steps) % count, "choices are rounds of one length")
+            have_one_length = count and len(self.steps) % count == 0
+            _need(have_one_length and "coins" not in data, "choices are rounds of one length")
             _need(data["lag"] == 0, "choices go with no lag")
             self.laws = [[(Fraction(1), steps)] for steps in _parts(self.steps, count)]
-        self.period = len(self.laws[0][0][1])
+        _, steps_of_one_round = self.laws[0][0]
+        self.period = len(steps_of_one_round)
+
         first_coins = _list(data.get("first coins", ["1"]), "first coins")
         self.first_rounds, rest = divmod(len(self.first_steps), self.period * max(1, len(first_coins)))
         _need(not rest, "every first outcome has the same number of whole rounds")
@@ -118,6 +128,7 @@ class Subject:
         if "run" in data:
             run = _keys(data["run"], ("step", "count"), "the run")
             self.period += _index(run["count"], MAX_RUN, "the length of the run") - 1
+
         self.problem.has_coins = len(self.outcomes) > 1 or len(self.first_outcomes) > 1
         self.problem.has_choices = len(self.laws) > 1
         self.problem.steps = str(self.period)
@@ -125,21 +136,24 @@ class Subject:
             self.problem.steps = "H" if self.problem.in_letters else str(data["summed"][0])
 
     def _outcomes(self, coins: list, steps: list[Script]) -> Outcomes:
-        """Each has an equal part of the steps.  A formula for a probability may reach 0."""
+        """The probabilities, each with an equal part of the steps.  A formula for a probability may reach 0."""
         probabilities = [fraction(p, "a probability") for p in coins]
         are_shares = all(p >= 0 if self.problem.in_letters else p > 0 for p in probabilities)
         _need(are_shares and sum(probabilities) == 1, "the probabilities must be positive, with the sum 1")
         return list(zip(probabilities, _parts(steps, len(coins)), strict=True))
 
     def _read_lag(self, data: dict) -> None:
-        lag, problem = data["lag"], self.problem
+        """The number of rounds by which the measure comes after the state that V reads."""
+        problem = self.problem
         self.drains = queues.drains(data, problem) if problem.tau else False
-        self.lag = 0 if self.drains else _index(lag, MAX_STEPS + 1 if len(self.outcomes) == 1 else 2, "the lag")
+        longest = MAX_STEPS if len(self.outcomes) == 1 else 1  # coins multiply the ways in which the rounds go
+        self.lag = 0 if self.drains else _index(data["lag"], longest + 1, "the lag")
         _need(self.take == "last" or self.lag <= 1, "a mean has the lag 0 or 1")
         is_short = self.lag <= 1 and self.first_rounds <= 1
         _need(is_short or not problem.consensus, "matrices that change go with the lag 0 or 1, and one first round")
 
     def _read_measure(self, data: dict) -> None:
+        """The form that is bounded, and the fields that change what D is."""
         self.measure = Script(data["measure"], self.places, ("full_grad", "value", *self.operate))
         _need(len(self.measure.forms) == 1, "the measure is one form")
         self.problem.note_calls([self.measure])
@@ -157,6 +171,7 @@ class Subject:
             _need(data["norm of x_0"] is True and not self.initial, "the norm of x_0 is added to the usual D")
 
     def _check_masks(self, data: dict) -> None:
+        """Refuse unless a run may leave out the masked means."""
         if any(call.word == "masked" for step in (*self.steps, *self.first_steps) for call in step.calls):
             _need(kind_of(data) in (None, "parameters") and not self.summed, "masks need every step written out")
             rounds = [steps for law in self.laws for _, steps in law]
@@ -207,5 +222,6 @@ class Subject:
 
 
 def _parts(steps: list[Script], count: int) -> list[list[Script]]:
+    """The steps in so many stretches of one length."""
     length = len(steps) // count
     return [steps[k * length : (k + 1) * length] for k in range(count)]

@@ -127,7 +127,7 @@ def _with_units(certificate: dict, units: Units) -> tuple[Subject, dict[str, int
 
 
 def _require_compressors(subject: Subject) -> None:
-    """One of which nothing is assumed may turn 0 into any vector, and that has no unit."""
+    """Refuse a compressor of which nothing is assumed.  It may turn 0 into any vector, and that has no unit."""
     words = {call.word for step in (*subject.steps, *subject.first_steps) for call in step.calls}
     for word in words.intersection(COMPRESSIONS):
         constants = subject.problem.of_compressor(shared=word == "compress_shared")
@@ -148,12 +148,14 @@ def scaled(certificate: dict) -> Scaled:
     _need(not scales, "a summed round has no second scale")
     scaling = _scaling(certificate, subject, list(parameters))
     m = scaling.layout.fading
-    fade = dict(certificate["steps"][0]["vectors"][m - 1][MEAN]).get(m, "0") if m else "0"
+    local_step = certificate["steps"][0]
+    fade = dict(local_step["vectors"][m - 1][MEAN]).get(m, "0") if m else "0"
     every_H = EveryH(scaling.letter, certificate["summed"][1], fade, scaling.powers)
     return Scaled(subject, parameters, needed, every_H, scaling)
 
 
 def _scaling(certificate: dict, subject: Subject, names: Sequence[str]) -> Scaling:
+    """The way in which H scales away from a summed round.  Refused if it does not."""
     _need({"H", "W"}.isdisjoint(names) and "gamma" in names, "gamma is a parameter, and H and W are none")
     _need(subject.usual_measure, "it needs a usual measure")
     values = Units(dict.fromkeys((*names, "H", "W"), 0)).values
@@ -172,6 +174,7 @@ class RateOnPiece(Rate):
     """The inequalities on one piece.  Their numbers are functions on its box."""
 
     def __init__(self, certificate: dict, proof: dict) -> None:
+        """Make all sums, and keep their remainders for the tests of semidefiniteness."""
         parameters = parameters_of(certificate["parameters"])
         self.piece = piece_of(parameters, steps_of(proof["steps"]), list(scale_of(certificate)))
         self.variables = self.piece.values | self.piece.variables  # the statement may not use the latter
@@ -186,6 +189,7 @@ class RateOnPiece(Rate):
         return DeferredRun(self.problem, self.variables, self.remainders)
 
     def _check_factors(self) -> None:
+        """Refuse unless 0 <= r <= q <= 1 on the whole piece."""
         _need(len(self.factors) in (1, 2), "a proof has one function or two")
         q, r = self.factors[0], self.factors[-1]
         _need(0 <= r <= q <= 1, "the factors lie between 0 and 1, and the second is not above the first")
@@ -214,29 +218,38 @@ class RateOnPiece(Rate):
 
 
 def _limit(gain: Fraction, factor: Fraction) -> Fraction:
-    """Of a function that gains so much in every round."""
+    """gain/(1 - factor), the limit of a function that gains so much in every round."""
     _need(not gain or factor != 1, "with the factor 1, what a round adds has no limit")
     return gain and gain / (1 - factor)
 
 
 def _check_bound(bound: dict, rate: RateOnPiece) -> None:
-    """Both bounds are affine in q^k or 1/k, so it is enough to compare their first values and their limits."""
+    """Refuse unless the stated bound is at least the proved one on the whole piece, letter by letter.
+
+    Both are affine in q^k or in 1/k.  So it is enough to compare their limits, and their starts or their first values.
+    """
     values = rate.piece.values
     factor = value_of(bound["factor"], values)
     _need(is_shown(1 - factor), "the factor is at most 1")
     slower = factor - rate.factors[0]
     _need(is_shown(slower) if rate.take == "last" else not slower, "the multipliers prove a larger factor")
-    letters = ["D", *(name for name in ERRORS if rate.problem.constants.get(name))]
-    letters += [rate.problem.operators.letter, SQUARED_NOISE]
+
+    errors = [name for name in ERRORS if rate.problem.constants.get(name)]
+    letters = ["D", *errors, rate.problem.operators.letter, SQUARED_NOISE]
     all_choices = itertools.product(range(len(rate.laws)), repeat=len(rate.factors))
     for name, choices in itertools.product(letters, all_choices):
-        start, floor = (value_of(bound[part].get(name, "0"), values) for part in ("start", "floor"))
+        start = value_of(bound["start"].get(name, "0"), values)
+        floor = value_of(bound["floor"].get(name, "0"), values)
         _need(not slower or is_shown(start), "a start that may be negative needs the factor of the proof")
-        is_proved = any(
-            is_shown(floor - own_floor) and (is_shown(start - own_start) or is_shown(start + floor - first))
-            for own_start, own_floor, first in rate.multiples(name, choices)
-        )
+        is_proved = any(_is_above(start, floor, *proved) for proved in rate.multiples(name, choices))
         _need(is_proved, f"the multipliers do not prove the bound's multiples of {name}")
+
+
+def _is_above(start: Scalar, floor: Scalar, proved_start: Scalar, proved_floor: Scalar, proved_first: Scalar) -> bool:
+    """Whether a stated start and floor are shown to give at least the proved bound, for every k."""
+    if not is_shown(floor - proved_floor):
+        return False
+    return is_shown(start - proved_start) or is_shown(start + floor - proved_first)
 
 
 def check_pieces(certificate: dict, statement: Scaled) -> None:

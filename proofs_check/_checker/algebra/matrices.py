@@ -73,7 +73,7 @@ def is_shown_semidefinite(matrix: Matrix, way: object, piece: Piece, names: Sequ
 
 
 def _arranged(matrix: Matrix, names: Sequence[str], way: Mapping[str, object]) -> Matrix:
-    """With the rows that the basis asks for."""
+    """The matrix with its rows in the order that the basis asks for, and with further rows of zeros."""
     if "columns" in way:
         columns = _list(way["columns"], "columns")
         order = _index(len(columns), MAX_ORDER + 1, "the order of a matrix")
@@ -145,6 +145,7 @@ def _put(matrix: Matrix, i: int, row: list[Scalar]) -> None:
 
 
 def _has_semidefinite_coefficients(matrix: Matrix, box: Box) -> bool:
+    """Whether all Bernstein coefficients are semidefinite, at the matrix's own degrees or at slightly higher ones."""
     kept = [i for i, row in enumerate(matrix) if any(row)]
     if not kept:
         return True

@@ -64,7 +64,7 @@ def product(first: Polynomial, second: Polynomial) -> Polynomial:
 
 
 def lowest_powers(keys: Iterable[int], count: int) -> Powers:
-    """Those of the largest monomial that divides all."""
+    """The exponents of the largest monomial that divides all these."""
     return tuple(map(min, zip(*(powers_of(key, count) for key in keys), strict=True)))
 
 
@@ -101,7 +101,7 @@ def table_of(polynomials: Sequence[Polynomial], count: int, divisor: Powers | No
 
 
 def degrees_of(table: Table) -> Powers:
-    """In each variable."""
+    """The degree in each variable."""
     return tuple(map(max, zip(*table, strict=True)))
 
 
@@ -142,7 +142,7 @@ def raised(table: Table, elevations: Iterable[int]) -> Iterator[tuple[Powers, Ta
 
 
 def is_semidefinite(triangle: Sequence[int], order: int) -> bool:
-    """Of a symmetric matrix, given by the rows of its upper triangle.  The elimination is Bareiss's."""
+    """Whether a symmetric matrix is semidefinite, from the rows of its upper triangle.  It eliminates as Bareiss."""
     entries = iter(triangle)
     rows = [list(itertools.islice(entries, order - i)) for i in range(order)]
     previous = 1

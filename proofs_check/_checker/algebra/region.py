@@ -69,7 +69,7 @@ class Parameter(NamedTuple):
 
 
 def parameters_of(entries: object) -> dict[str, Parameter]:
-    """By their names, in order."""
+    """The parameters of a certificate by their names, in their order."""
     parameters: dict[str, Parameter] = {}
     for entry in _list(entries, "parameters"):
         data = _keys(entry, ("name", "unit", "low", "highs"), "a parameter")
@@ -116,7 +116,8 @@ def steps_of(entries: object) -> list[Step]:
 
 def covers(pieces: Sequence[Sequence[Step]]) -> bool:
     """Whether every point of the region lies in the box of a piece."""
-    if not all(pieces):
+    has_uncut_piece = any(not steps for steps in pieces)
+    if has_uncut_piece:  # it is the whole box
         return True
     rests: dict[Step, list[Sequence[Step]]] = defaultdict(list)
     for first, *rest in pieces:
@@ -142,7 +143,7 @@ class Piece(NamedTuple):
 
 
 def piece_of(parameters: dict[str, Parameter], steps: Sequence[Step], scales: Sequence[str] = ()) -> Piece:
-    """Take the steps.  The ``scales`` are 1, as L is."""
+    """The box that these steps lead to, with the parameters as functions on it.  The ``scales`` are 1, as L is."""
     bindings = [step for step in steps if step[0] in BINDINGS]
     _need(sorted(step[1] for step in bindings) == sorted(parameters), "a piece gives every parameter one variable")
     ends = _ends(parameters, steps)
@@ -215,6 +216,7 @@ def _ends(parameters: dict[str, Parameter], steps: Sequence[Step]) -> dict[str, 
 
 
 def _replaced(step: Step, variables: dict[str, Scalar]) -> Scalar:
+    """The variable that a step replaces, as a function of the variables after that step."""
     kind, name, *details = step
     v = variables[name]
     if kind in ("square", "smaller"):

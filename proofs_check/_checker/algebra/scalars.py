@@ -146,7 +146,7 @@ class Box:
         return [top and self.expanded(top, factors, one.factors) for top, one in zip(tops, quotients, strict=True)]
 
     def degree_of(self, factors: Factors) -> int:
-        """Of their product."""
+        """The degree of their product."""
         return sum(power * self.degree(dict(factor)) for factor, power in factors.items())
 
 

@@ -91,6 +91,7 @@ def _workers(problem: Problem) -> str:
 
 
 def _of_functions(problem: Problem) -> Iterator[Assumed]:
+    """The class, what x* is, and the further assumptions on the shape of the functions."""
     yield Assumed("functions", _workers(problem))
     own = problem.classes[OWN]
     if len(problem.objective) < len(problem.classes):
@@ -136,6 +137,7 @@ def _of_one_compressor(written: dict[str, object]) -> Iterator[Assumed]:
 
 
 def _of_compressors(problem: Problem) -> Iterator[Assumed]:
+    """The compressors of both links, and the masks."""
     uplink = list(_of_one_compressor(problem.written))
     yield from uplink
     if not uplink and not problem.words.isdisjoint(COMPRESSIONS):
@@ -157,6 +159,7 @@ def _workers_draw(problem: Problem) -> bool:
 
 
 def _of_draws(problem: Problem) -> Iterator[Assumed]:
+    """The noise, the independence of the workers, coins and samples, and what a step leaves open."""
     yield from _stated(problem, "sigma2")
     if "sigma2" not in problem.constants and not problem.words.isdisjoint(NOISY):
         yield _clause("unbiased noise")
@@ -178,6 +181,7 @@ def _of_draws(problem: Problem) -> Iterator[Assumed]:
 
 
 def _of_mixing(problem: Problem) -> Iterator[Assumed]:
+    """The matrices of gossip.  A call assumes that they keep the mean, even if no spectrum is stated."""
     if problem.mixing:
         kind = "one matrix" if problem.one_matrix else "own matrices" if problem.consensus else "any matrices"
         yield _clause("mixing", *cast(list, problem.written["mixing"]), matrices=PARTS[kind])
@@ -193,6 +197,7 @@ def _of_mixing(problem: Problem) -> Iterator[Assumed]:
 
 
 def _of_delays(problem: Problem) -> Iterator[Assumed]:
+    """How late a message is."""
     if problem.any_delays and problem.tau:
         yield _clause("delays", problem.written["tau"], tau="@")
     else:
@@ -200,6 +205,7 @@ def _of_delays(problem: Problem) -> Iterator[Assumed]:
 
 
 def _of_operators(problem: Problem) -> Iterator[Assumed]:
+    """The dimension, the operators that are called, and those whose inequalities are taken on trust."""
     operators = problem.operators
     if operators.d:
         yield _clause("dimension", "d" if operators.letter == "d" else operators.d)

@@ -28,18 +28,26 @@ class FunctionClass:
 
     def __init__(self, name: object, L: Fraction, mu: Fraction) -> None:
         _need(name in NAMES, f"the class must be one of {', '.join(NAMES)}")
-        self.name, self.L, self.mu = str(name), L, mu
         _need(L > 0 and mu >= 0, "it needs 0 <= mu < L")
         _need(not mu or name not in NO_MU, f"the class {name} has no mu")
+        self.name = str(name)
+        self.L = L
+        self.mu = mu
+
         self.has_pairs = name in CURVATURES and name not in LINEAR
-        least, inverse = CURVATURES[self.name](L, mu) if self.has_pairs else (0, 0)
-        _need(least * inverse < 1 and (name not in LINEAR or mu <= L), "it needs 0 <= mu < L")
-        self.curvatures = (Fraction(least), 1 / Fraction(inverse) if inverse else None)
+        least, inverse_of_most = CURVATURES[self.name](L, mu) if self.has_pairs else (0, 0)
+        _need(least * inverse_of_most < 1, "it needs 0 <= mu < L")
+        self.curvatures = (Fraction(least), 1 / Fraction(inverse_of_most) if inverse_of_most else None)
+
         self.relations = [relation[:4] for relation in RELATIONS[self.name](L, mu)] if name in RELATIONS else []
         self.of_minimiser = name in OF_MINIMISER  # its relations hold only where point i is the function's minimiser
         self.bounds_all_values = name == "smooth_lojasiewicz"  # or any point, since none has a lower value
-        self.ends = (mu if name == "quadratic" else -L, L) if name in LINEAR else None
+
+        self.ends = None
         self.symmetry = LINEAR.get(self.name, 0)
+        if name in LINEAR:
+            _need(mu <= L, "it needs 0 <= mu < L")
+            self.ends = (mu if name == "quadratic" else -L, L)
 
     @property
     def has_values(self) -> bool:
@@ -61,14 +69,15 @@ class FunctionClass:
 
     @property
     def has_corners(self) -> bool:
-        """Whether a point may have several gradients."""
+        """Whether a point may have several gradients.  With c > 0 it has one, since dx = 0 gives dg = 0."""
         return not any(c > 0 for _, _, c in self._on_differences())
 
     def has_one_proximal_point(self, step_size: Number) -> bool:
-        """Two of them would have ``dx = -step_size dg``."""
+        """Whether the proximal point is unique.  Two would have ``dx = -step_size dg``, which an inequality forbids."""
         return any(a * step_size * step_size - b * step_size + c > 0 for a, b, c in self._on_differences())
 
     def __str__(self) -> str:
+        """The class with its constants, for the sentence."""
         if self.name not in IN_WORDS:
             return f"{self.name} (L = {self.L}, mu = {self.mu})"
         mu, L = self.curvatures

@@ -8,6 +8,8 @@ Local SGD gives  x - (gamma/H) H local_grad,  which has no H.  A field that adds
 power 1, so it must move x with the factor gamma/H.
 
 Compressors, matrices, samples and queues commute with such a factor.  A compressor with Delta2 does not.
+
+This is Lemma H5 of ``docs/soundness.md``.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from typing import NamedTuple, cast
 from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.algebra.scalars import Scalar
 from verify_rates.proofs_check._checker.algebra.vectors import Number, Vector
-from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, Script
+from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, Drift, Script
 from verify_rates.proofs_check._checker.steps.summed import Layout, Summed
 from verify_rates.proofs_check.checker import _need
 
@@ -55,7 +57,7 @@ class Scaling(NamedTuple):
 def scaling_of(
     steps_at: Callable[[Scalar, Scalar], list[Script]], values: Values, start: Sequence[int], absolute: bool
 ) -> Scaling:
-    """Refused unless H scales away.
+    """The power of H, or of W, in each place.  Refused unless the round with these powers is that of H = 1.
 
     ``steps_at`` gives the two steps at H and gamma.  ``absolute`` says that a compressor has Delta2.
     """
@@ -76,7 +78,12 @@ def _of_origin(c: Number) -> Vector:
 
 
 def _links(any_H: Script, one: Script, absolute: bool) -> Iterator[Link]:
-    yield from ((k, *both) for k, both in enumerate(zip(any_H.vectors, one.vectors, strict=True), 1))
+    """The pairs of vectors that must agree up to the power of H in a register: new places, and arguments of calls.
+
+    A call that asks a function, or that has an absolute error, must keep the size of a point.
+    """
+    for place, (v, at_one) in enumerate(zip(any_H.vectors, one.vectors, strict=True), 1):
+        yield place, v, at_one
     for k, (call, other) in enumerate(zip(any_H.calls, one.calls, strict=True), 1 + len(one.vectors)):
         _need(call.word not in ("grad", "same_grad"), "a further noisy gradient has the variance sigma2, not sigma2/H")
         _need(call.word == other.word and call.step_size == other.step_size, UNSCALED)
@@ -84,10 +91,16 @@ def _links(any_H: Script, one: Script, absolute: bool) -> Iterator[Link]:
         if call.word in OF_POINTS or (absolute and call.word in COMPRESSIONS):
             yield k, _of_origin(ONE), _of_origin(ONE)
         if call.drift and other.drift:
-            _need(call.drift.loop == other.drift.loop, UNSCALED)
-            for (c, b, v), (own_c, own_b, own_v) in zip(call.drift.terms, other.drift.terms, strict=True):
-                _need(c == own_c, UNSCALED)
-                yield from ((k, v, own_v), (k, _of_origin(b), _of_origin(own_b)))
+            yield from _links_of_drift(k, call.drift, other.drift)
+
+
+def _links_of_drift(k: int, any_H: Drift, one: Drift) -> Iterator[Link]:
+    """Each term c T(b, v) keeps its c.  Its v and its b G scale as the vector u does that it bounds."""
+    _need(any_H.loop == one.loop, UNSCALED)
+    for (c, b, v), (c_at_one, b_at_one, v_at_one) in zip(any_H.terms, one.terms, strict=True):
+        _need(c == c_at_one, UNSCALED)
+        yield k, v, v_at_one
+        yield k, _of_origin(b), _of_origin(b_at_one)
 
 
 def _equations(links: Iterator[Link], H: Fraction) -> Iterator[Equation]:
@@ -99,11 +112,12 @@ def _equations(links: Iterator[Link], H: Fraction) -> Iterator[Equation]:
             for j, c in side.items():
                 fitting = [p for p, ratio in ratios.items() if c == own_side[j] * ratio]
                 _need(fitting, UNSCALED)
-                yield from ((k, j, fitting[0]), (j, k, -fitting[0]))
+                yield k, j, fitting[0]
+                yield j, k, -fitting[0]
 
 
 def _solved(equations: Sequence[Equation], known: dict[int, int]) -> dict[int, int]:
-    """A register that nothing ties to the known ones gets the power 0."""
+    """Powers that meet all equations, or a refusal.  A register that nothing ties to the known ones gets 0."""
     powers = dict(known)
     for free, _, _ in equations:
         while new := {k: powers[j] + p for k, j, p in equations if j in powers and k not in powers}:

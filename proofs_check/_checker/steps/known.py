@@ -8,7 +8,6 @@ An operator gives u for the argument v; r is the smaller side of v as a matrix, 
     orthogonalise rows eps      M (M'M + eps I)^(-1/2)
     newton_schulz rows          Muon's five steps
     robust_mean kappa           any shared u with |u - mean v|^2 <= kappa mean |v - mean v|^2
-    within kappa c              any shared u with |u - mean v|^2 <= kappa mean |y|^2 + c
     vote                        sign(mean(sign(v)))
     add_noise std               v plus a draw with the mean 0 and the variance d std^2
     running_spread theta        sqrt(theta v^2 + theta (1 - theta) y^2), entry by entry
@@ -24,11 +23,11 @@ from __future__ import annotations
 
 import enum
 import math
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
+from verify_rates.proofs_check._checker.algebra.vectors import ZERO, Number, Vector, added, deviation_of, mean_of
 from verify_rates.proofs_check.checker import _need
 
 BEND = Fraction(3003, 10000)
@@ -43,25 +42,13 @@ KEPT, BIAS = Fraction(1, 2), 2  # of a projection with any noise
 QUOTIENTS = ("adam_quotient", "corrected_quotient", "fading_quotient")
 ROOT_SCALE = 10**20  # a root is rounded up to a multiple of its inverse
 
-Number = int | Fraction
-Vector = tuple[dict[int, Fraction], ...]  # its mean and its deviation
 Term = tuple[Number, Vector, Vector]
 Inequality = tuple[Number, list[Term]]  # the constant plus the products is at least 0
 
 
-def linear(*terms: tuple[Number, Vector]) -> Vector:
-    """A linear combination."""
-    sides: tuple[dict[int, Fraction], ...] = (defaultdict(Fraction), defaultdict(Fraction))
-    for factor, v in terms:
-        for total, side in zip(sides, v, strict=True):
-            for k, c in side.items():
-                total[k] += factor * c
-    return tuple({k: c for k, c in side.items() if c} for side in sides)
-
-
 def less(u: Vector, v: Vector) -> Vector:
-    """The difference."""
-    return linear((1, u), (-1, v))
+    """u - v."""
+    return added((1, u), (-1, v))
 
 
 class Slots(NamedTuple):
@@ -70,10 +57,11 @@ class Slots(NamedTuple):
     arguments: Sequence[Vector]
     u: Vector
     hidden: Sequence[Vector] = ()
-    best: Vector = ({}, {})
+    best: Vector = ZERO
 
     @property
     def v(self) -> Vector:
+        """The first argument."""
         return self.arguments[0]
 
 
@@ -86,6 +74,11 @@ class Known(NamedTuple):
 
     Attributes
     ----------
+    each, pair : its inequalities for one use, and for two.  A proof names them by their numbers in these lists.
+    hidden : the number of further vectors that exist for each use, and that the inequalities speak of.
+    repeats : equal arguments give equal results.
+    pools : all workers get one result.
+    clips : it is a projection, so :func:`with_noise` holds for it.
     compared : the name and the numbers of a maximiser, and its argument.
     mean : if it draws, the factors of the argument's mean and deviation in the result's mean.
     centred : its unknown is the difference from the mean of the argument.
@@ -108,107 +101,167 @@ class Known(NamedTuple):
 
 
 def _at_most(limit: Number, *vectors: Vector) -> Inequality:
+    """The sum of the squares of these vectors is at most the limit."""
     return limit, [(-1, v, v) for v in vectors]
 
 
-def _maximiser(radius2: Number, softness: int = 0, norm: tuple[str, Number] | None = None) -> Known:
-    def normal(a: Slots) -> Vector:
-        return linear((1, a.v), (-softness, a.u))
+def _not_negative(*terms: Term) -> Inequality:
+    """The sum of the products ``c <u, v>`` is at least 0."""
+    return 0, list(terms)
 
-    return Known(
-        each=lambda a: [_at_most(radius2, a.u), (0, [(1, normal(a), a.u)])],
-        pair=lambda a, b: [(0, [(1, normal(a), a.u), (side, normal(a), b.u)]) for side in (-1, 1)],
-        ball=(norm, 1) if norm else None,
-        clips=bool(softness),
-    )
+
+def _maximiser(radius2: Number, softness: int = 0, norm: tuple[str, Number] | None = None) -> Known:
+    """u maximises ``<v, u> - softness |u|^2/2`` over a symmetric convex set, in which ``|u|^2 <= radius2``.
+
+    With the softness 1, u is the projection of v.  In both cases ``v - softness u`` is normal to the set at u.  The set
+    holds 0, the result u' of any other use, and -u'.  So
+
+        0 <= <v - softness u, u>,    0 <= <v - softness u, u - u'>,    0 <= <v - softness u, u + u'>.
+    """
+
+    def normal(a: Slots) -> Vector:
+        return added((1, a.v), (-softness, a.u))
+
+    def each(a: Slots) -> list[Inequality]:
+        return [_at_most(radius2, a.u), _not_negative((1, normal(a), a.u))]
+
+    def pair(a: Slots, b: Slots) -> list[Inequality]:
+        return [_not_negative((1, normal(a), a.u), (sign, normal(a), b.u)) for sign in (-1, 1)]
+
+    return Known(each, pair, ball=(norm, 1) if norm else None, clips=bool(softness))
 
 
 def with_noise(u: Vector, centre: Vector, image: Vector, variance: Fraction) -> Iterator[Inequality]:
-    """Of a projection, on average: u is that of the centre plus a noise, and the image that of the centre."""
+    """``share <c, P(c)> <= <c, P(c + noise)> + bias^2/(4 (1 - share))``, on average over a noise with the mean 0.
+
+    P is a projection, u is P(c + noise), and the image is P(c).  Each cut in (0, 1) gives one such inequality, with
+    ``bias = variance/(4 (1 - cut))`` and ``share = cut - bias``, if that is positive.
+    """
     for cut in (Fraction(k, 8) for k in range(1, 8)):
         bias = variance / (4 * (1 - cut))
-        if (share := cut - bias) > 0:
+        share = cut - bias
+        if share > 0:
             yield bias**2 / (4 * (1 - share)), [(1, centre, u), (-share, centre, image)]
 
 
 def with_any_noise(u: Vector, centre: Vector, image: Vector, variance: Fraction) -> Inequality:
-    """The same for every variance.  Its products do not depend on that."""
+    """``<c, P(c)>/2 <= <c, P(c + noise)> + 2 variance^2``.  It holds for every variance."""
     return BIAS * variance * variance, [(1, centre, u), (-KEPT, centre, image)]
 
 
 def _rescale(_: Callable[[], int], low: Fraction, high: Fraction) -> Known:
+    """u has the direction of v, and its length moved into [low, high].  A hidden z has ``|z|^2 = |u|^2 - low^2``.
+
+    For one use, |z|^2 is at most ``high^2 - low^2``, ``|u|^2`` and ``<v, u>``.  For two uses,
+
+        2 <v, u'> - |z'|^2 <= 2 <v, u> - |z|^2,    and the same with -u'.
+    """
     _need(0 < low < high, "rescale needs 0 < low < high")
 
     def each(a: Slots) -> list[Inequality]:
         (z,) = a.hidden
-        above_z: list[Inequality] = [(0, [(1, v, a.u), (-1, z, z)]) for v in (a.u, a.v)]
-        return [_at_most(high**2 - low**2, z), (low**2, [(1, z, z), (-1, a.u, a.u)]), *above_z]
+        return [
+            _at_most(high**2 - low**2, z),
+            (low**2, [(1, z, z), (-1, a.u, a.u)]),
+            _not_negative((1, a.u, a.u), (-1, z, z)),
+            _not_negative((1, a.v, a.u), (-1, z, z)),
+        ]
 
     def pair(a: Slots, b: Slots) -> list[Inequality]:
-        (z,), (y,) = a.hidden, b.hidden
-        return [(0, [(2, a.v, a.u), (2 * side, a.v, b.u), (-1, z, z), (1, y, y)]) for side in (-1, 1)]
+        (z,), (other_z,) = a.hidden, b.hidden
+        hidden: list[Term] = [(-1, z, z), (1, other_z, other_z)]
+        return [_not_negative((2, a.v, a.u), (2 * sign, a.v, b.u), *hidden) for sign in (-1, 1)]
 
     return Known(each, pair, hidden=1)
 
 
 def _rank(d: int, rows: Fraction) -> Fraction:
+    """The smaller side of a matrix with d entries."""
     _need(rows >= 1 and rows.denominator == 1 and d % rows == 0, "the rows of a matrix must divide the dimension")
     return min(rows, d / rows)
 
 
 def _near_polar(rows: Fraction, most: Number, rank: Fraction, share: Number, slack: Number) -> Known:
-    """Its singular values are at most ``most``, and ``<v, u>`` is at least a share of the nuclear norm less a slack."""
+    """u has the singular vectors of v, and singular values from 0 to ``most``.  With the polar factor P of v,
+
+    |u|^2 <= most^2 rank,    0 <= <v, u>,    share <v, P> <= <v, u> + slack.
+    """
 
     def each(a: Slots) -> list[Inequality]:
         aligned: Term = (1, a.v, a.u)
-        return [_at_most(most**2 * rank, a.u), (0, [aligned]), (slack, [aligned, (-share, a.v, a.best)])]
+        return [
+            _at_most(most**2 * rank, a.u),
+            _not_negative(aligned),
+            (slack, [aligned, (-share, a.v, a.best)]),
+        ]
 
     return Known(each, compared=lambda a: (("polar", rows), a.v), ball=(("spectral", rows), most))
 
 
 def _orthogonalise(d: Callable[[], int], rows: Fraction, eps: Fraction) -> Known:
+    """A singular value s becomes ``s/sqrt(s^2 + eps)``.  So it loses at most ``BEND sqrt(eps)`` of ``<v, P>``."""
     _need(eps > 0, "orthogonalise needs a positive eps")
-    root = Fraction(math.isqrt(math.ceil(eps * ROOT_SCALE**2) - 1) + 1, ROOT_SCALE)
+    scaled_root = math.isqrt(math.ceil(eps * ROOT_SCALE**2) - 1) + 1  # rounded up
     rank = _rank(d(), rows)
-    return _near_polar(rows, 1, rank, 1, BEND * rank * root)
+    return _near_polar(rows, 1, rank, 1, BEND * rank * Fraction(scaled_root, ROOT_SCALE))
 
 
 def _newton_schulz(d: Callable[[], int], rows: Fraction) -> Known:
+    """Five quintic steps take every singular value that is not tiny into [QUINTIC_LEAST, QUINTIC_MOST]."""
     rank = _rank(d(), rows)
     loss = QUINTIC_LOSS * rank
     return _near_polar(rows, QUINTIC_MOST, rank, QUINTIC_LEAST - loss, loss * QUINTIC_TINY)
 
 
 def _within_spread(kappa: Number, v: Vector, error: Vector) -> Inequality:
-    spread: Vector = ({}, v[1])
-    return 0, [(kappa, spread, spread), (-1, error, error)]
+    """``|error|^2 <= kappa |deviation of v|^2``."""
+    spread = deviation_of(v)
+    return _not_negative((kappa, spread, spread), (-1, error, error))
 
 
 def _robust_mean(_: Callable[[], int], kappa: Fraction) -> Known:
+    """u is any shared vector with ``|u - mean v|^2 <= kappa |deviation of v|^2``.  An attacker picks it."""
     _need(kappa >= 0, "kappa is negative")
 
     def each(a: Slots) -> list[Inequality]:
-        return [_within_spread(kappa, a.v, less(a.u, (a.v[0], {})))]
+        return [_within_spread(kappa, a.v, less(a.u, mean_of(a.v)))]
 
     return Known(each, repeats=False, pools=True, centred=True)
 
 
 def _vote(d: Callable[[], int]) -> Known:
+    """The majority of the signs is the sign of a median m of the workers' vectors, entry by entry.
+
+    The hidden vector is ``m - mean v``.  A median lies within one standard deviation of the mean.  So
+
+        |u|^2 <= d,    |m - mean v|^2 <= |deviation of v|^2,    <m, sign(m)> <= <m, u>.
+    """
+
     def median(a: Slots) -> Vector:
-        return linear((1, (a.v[0], {})), (1, a.hidden[0]))
+        return added((1, mean_of(a.v)), (1, a.hidden[0]))
 
     def each(a: Slots) -> list[Inequality]:
-        return [_at_most(d(), a.u), _within_spread(1, a.v, a.hidden[0]), (0, [(1, median(a), less(a.u, a.best))])]
+        return [
+            _at_most(d(), a.u),
+            _within_spread(1, a.v, a.hidden[0]),
+            _not_negative((1, median(a), less(a.u, a.best))),
+        ]
 
     return Known(each, hidden=1, compared=lambda a: (("sign",), median(a)), pools=True, ball=(("max", 0), 1))
 
 
+def _add_noise(d: Callable[[], int], std: Fraction) -> Known:
+    """u - v is a draw with the mean 0, and ``|u - v|^2 <= d std^2``."""
+    return Known(lambda a: [_at_most(d() * std**2, less(a.u, a.v))], mean=(1, 1))
+
+
 def _running_spread(_: Callable[[], int], theta: Fraction) -> Known:
+    """For the arguments z and y, ``|u|^2 <= theta |z|^2 + theta (1 - theta) |y|^2``."""
     _need(0 < theta < 1, "theta lies between 0 and 1")
 
     def each(a: Slots) -> list[Inequality]:
         z, y = a.arguments
-        return [(0, [(theta, z, z), (theta * (1 - theta), y, y), (-1, a.u, a.u)])]
+        return [_not_negative((theta, z, z), (theta * (1 - theta), y, y), (-1, a.u, a.u))]
 
     return Known(each, arguments=2)
 
@@ -216,25 +269,49 @@ def _running_spread(_: Callable[[], int], theta: Fraction) -> Known:
 def _quotient(
     d: int, eps: Fraction, most: Fraction, *written: Fraction, is_corrected: bool, fades: bool = False
 ) -> Known:
+    """Adam's quotient u of the momentum m, the running mean a and the running spread z.  Write s for sign(m).
+
+    Its entries have the signs of m, and are at most ``most``.  They fall short of 1 only as far as the denominator
+    exceeds |m|, which the *lag* a - m, the spread and eps bound:
+
+        |u|^2 <= d most^2,    0 <= <m, u>,    <m, s> <= <m, u> + |lag|_1 + bend |z|_1 + d eps.
+
+    The first two hidden vectors are the signs of the lag and of z, which turn the 1-norms into products.
+    The next two are the direction of (lag, z) in each entry.  With it, each tangent t gives
+
+        (2 t - t^2) <m, s> <= <m, u> + t^2 (|(lag, z)|_1 + d eps).
+
+    A fading quotient has the clock k as its fourth argument, and its tangents have the further term
+    ``|k| (|lag|_1 + bend |z|_1)``.  Its last two hidden vectors are |k| times the first two.
+    """
     _need(eps >= 0 and most >= 1, "a quotient needs eps >= 0 and most >= 1")
+    bend = CORRECTED_BEND if is_corrected else BEND
+
+    def tangents(a: Slots) -> Iterator[Inequality]:
+        m, mean, z = a.arguments[:3]
+        lag = less(mean, m)
+        along_lag, along_z, *early = a.hidden[2:]
+        yield _at_most(d, along_lag, along_z)
+        for t in TANGENTS:
+            errors: list[Term] = [(t * t, along_lag, lag), (t * t, along_z, z)]
+            errors += zip((1, bend), early, (lag, z), strict=False)
+            yield t * t * d * eps, [(1, m, a.u), (t * t - 2 * t, m, a.best), *errors]
+        for v in early:
+            clock = a.arguments[3]
+            yield _not_negative((1, clock, clock), (-1, v, v))
 
     def each(a: Slots) -> list[Inequality]:
         m, mean, z = a.arguments[:3]
-        of_lag, of_z, *of_both = a.hidden[:4]
-        early = a.hidden[4:]  # |k| times the signs of the lag and of z
-        lag = less(mean, m)
-        bend = CORRECTED_BEND if is_corrected else BEND
-        aligned: Inequality = (0, [(1, m, a.u)])
-        inequalities = [_at_most(d * most**2, a.u), aligned, _at_most(d, of_lag), _at_most(d, of_z)]
-        inequalities.append((d * eps, [(1, m, less(a.u, a.best)), (bend, of_z, z), (1, of_lag, lag)]))
-        if not of_both:
-            return inequalities
-        inequalities.append(_at_most(d, *of_both))
-        for t in TANGENTS:
-            errors: list[Term] = [(t * t, of_both[0], lag), (t * t, of_both[1], z)]
-            errors += zip((1, bend), early, (lag, z), strict=False)
-            inequalities.append((t * t * d * eps, [(1, m, a.u), (t * t - 2 * t, m, a.best), *errors]))
-        return inequalities + [(0, [(1, a.arguments[3], a.arguments[3]), (-1, v, v)]) for v in early]
+        sign_of_lag, sign_of_z, *more = a.hidden
+        shortfall: list[Term] = [(1, m, less(a.u, a.best)), (bend, sign_of_z, z), (1, sign_of_lag, less(mean, m))]
+        inequalities = [
+            _at_most(d * most**2, a.u),
+            _not_negative((1, m, a.u)),
+            _at_most(d, sign_of_lag),
+            _at_most(d, sign_of_z),
+            (d * eps, shortfall),
+        ]
+        return [*inequalities, *tangents(a)] if more else inequalities
 
     hidden = 6 if fades else 2 if is_corrected else 4
     known = Known(each, arguments=3 + fades, hidden=hidden, compared=lambda a: (("sign",), a.v))
@@ -253,7 +330,7 @@ BUILT_IN: dict[str, Callable[..., Known]] = {
     "newton_schulz": _newton_schulz,
     "robust_mean": _robust_mean,
     "vote": _vote,
-    "add_noise": lambda d, std: Known(lambda a: [_at_most(d() * std**2, less(a.u, a.v))], mean=(1, 1)),
+    "add_noise": _add_noise,
     "running_spread": _running_spread,
     "adam_quotient": lambda d, *numbers: _quotient(d(), *numbers, is_corrected=False),
     "corrected_quotient": lambda d, *numbers: _quotient(d(), *numbers, is_corrected=True),
@@ -284,6 +361,6 @@ IN_LETTERS = {
 
 
 def growth_of(name: object) -> Grows:
-    """Refused for an operator that no theorem may have."""
+    """How the operator scales.  Refused for one that no theorem may have."""
     _need(name in IN_LETTERS, f"with parameters, an operator is one of {', '.join(IN_LETTERS)}")
     return IN_LETTERS[str(name)]

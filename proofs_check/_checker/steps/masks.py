@@ -6,6 +6,8 @@ The second part has the mean 0 over the workers, and E|M e - e|^2 <= (1 - p) E|e
 Nothing bounds the first part, so a run leaves it out.  That is right if no call and no measure would notice it, as in
 x + mean(M x) - M x.  Between its calls a script is linear, so the masked means move the state along a few directions.
 The checker follows these until no round adds a new one.  V then speaks of the state without the masked means.
+
+This is Lemma M of ``docs/soundness.md``.
 """
 
 from __future__ import annotations
@@ -21,25 +23,32 @@ BESIDE_MASKS = ("masked", *GRADIENTS, "prox", *MIXINGS)  # each reads its argume
 
 
 def _share(v: Vector, direction: Coefficients) -> Fraction:
+    """By how much the mean of v moves if the registers move along this direction."""
     return sum((c * direction[k] for k, c in v[MEAN].items() if k in direction), Fraction(0))
 
 
+def _notices(script: Script, directions: Sequence[Coefficients]) -> bool:
+    """Whether an argument of the script, or a square of its forms, moves along one of the directions."""
+    return any(_share(v, direction) for v in script.inputs for direction in directions)
+
+
 def _followed(directions: Iterable[Coefficients], steps: Sequence[Script], measure: Script) -> list[Coefficients]:
-    """The directions after these steps, over the registers of the places."""
+    """The directions after these steps.  Refused if a call or the measure notices one on the way."""
     held = list(directions)
     for step in steps:
         _need(all(call.word in BESIDE_MASKS for call in step.calls), "masks go with gradients and gossip only")
-        calls = enumerate(step.calls, 1 + len(step.vectors))
-        held += [{k: Fraction(1)} for k, call in calls if call.word == "masked"]
-        _need(not any(_share(v, one) for v in step.inputs for one in held), "a masked mean reaches a call")
-        moved = ({k: _share(v, one) for k, v in enumerate(step.vectors, 1)} for one in held)
+        for register, call in enumerate(step.calls, 1 + len(step.vectors)):
+            if call.word == "masked":
+                held.append({register: Fraction(1)})
+        _need(not _notices(step, held), "a masked mean reaches a call")
+        moved = [{place: _share(v, one) for place, v in enumerate(step.vectors, 1)} for one in held]
         held = list(echelon(moved).values())
-        _need(not any(_share(v, one) for v in measure.inputs for one in held), "a masked mean reaches the measure")
+        _need(not _notices(measure, held), "a masked mean reaches the measure")
     return held
 
 
 def require_means_unnoticed(first: Iterable[list[Script]], rounds: Sequence[list[Script]], measure: Script) -> None:
-    """For the steps of every way in which the first rounds, and the later ones, can go."""
+    """Refuse if a masked mean is ever noticed.  ``first`` and ``rounds`` have the steps of every way they can go."""
     held = echelon(one for steps in first for one in _followed([], steps, measure))
     while True:
         ends = [one for steps in rounds for one in _followed(held.values(), steps, measure)]

@@ -271,6 +271,7 @@ class Calls:
     def use(self, call: int, role: int) -> Use:
         """A use that a condition names.  That without the noise is made when it is first named."""
         if role == WITHOUT_NOISE and (call, role) not in self.uses:
+            _need(self.use(call, CALLED).known.clips, "only a projection is compared with its value without noise")
             _need(self.is_noise_last(call), "the noise must come before this call, and after the rest of its argument")
             centre = cast(Noisy, self.latest_noise(call)).centre
             self.result(self.use(call, CALLED).spec, [centre], False, (call, role))

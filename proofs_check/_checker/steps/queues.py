@@ -18,7 +18,7 @@ Hypotheses.  Each is tested where its name stands in the code.  ``problem.py`` s
                    each has the factor of its own function.
     arrivals       With the lag tau, the delay is fixed, and the measure reads means that only arrivals move.
 
-Lemma, "in flight".  The three parts and the arrival are known before the round.  Each of these holds in the sum over
+Lemma D1, "in flight".  The three parts and the arrival are known before the round.  Each of these holds in the sum over
 the rounds t < k with the weights r^-t, for the queue q and the side s:
 
     in flight q s 0    |arrival|^2 <= kappa |v|^2                a shift by j <= tau costs r^-j <= kappa
@@ -28,15 +28,17 @@ the rounds t < k with the weights r^-t, for the queue q and the side s:
     in flight q s 4    |next (S + p)|^2 - r |S + p|^2 <= m kappa (tau |u|^2 + |xi|^2 + |p|^2), with m parts;
                        the left side sums to the last |S + p|^2, and its parts all lie in the last tau rounds
 
-So the weighted sum of what they leave over is a storage that starts at 0 and is never negative.  It is a hidden term of
-V.  If an adversary picks each delay from 0 to tau before the round draws, alike for all workers, then up to tau + 1
-items arrive at once, and one may be the newest.  Condition 0 then has kappa (tau + 1).
+If an adversary picks each delay from 0 to tau before the round draws, alike for all workers, then up to tau + 1 items
+arrive at once, and one may be the newest.  Condition 0 then has kappa (tau + 1).
+
+Lemma D2.  The weighted sum of what these leave over is a storage that starts at 0 and is never negative.  It is a
+hidden term of V.
 
 Let V have the factor q and the storage T, and let the descent of V + U have a storage T' of its own, with the factor r
 of U.  Then X = V + T and Y = V + U + T' have  next X <= q X + C  and  next Y <= r Y + (q - r) V + C'.  Here V <= X, and
 V + U <= Y.  So X and Y bound the measure just as V and V + U do without a queue.
 
-``scripts/of_queues.py`` proves the steps of this.
+``docs/soundness.md`` proves both lemmas, and ``scripts/of_queues.py`` checks the algebra of these proofs.
 """
 
 from __future__ import annotations
@@ -45,7 +47,17 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple, cast
 
-from verify_rates.proofs_check._checker.algebra.vectors import BOTH, DEVIATION, MEAN, ZERO, Number, Vector, added
+from verify_rates.proofs_check._checker.algebra.vectors import (
+    BOTH,
+    DEVIATION,
+    MEAN,
+    ZERO,
+    Number,
+    Vector,
+    added,
+    deviation_of,
+    mean_of,
+)
 from verify_rates.proofs_check._checker.steps.problem import Problem
 from verify_rates.proofs_check._checker.steps.running import Running
 from verify_rates.proofs_check._checker.steps.scripts import Script
@@ -76,12 +88,11 @@ class Part(NamedTuple):
 
 
 def drains(data: dict, problem: Problem) -> bool:
-    """Whether a certificate with calls of delay has the lag tau."""
-    is_late = data["take"] == "last" and type(data["lag"]) not in (bool, float) and data["lag"] == problem.tau
+    """Whether a certificate with calls of delay has the lag tau.  This tests the hypothesis "equal rounds"."""
+    lag = data["lag"]
+    is_late = data["take"] == "last" and type(lag) not in (bool, float) and lag == problem.tau
     are_equal = data.keys().isdisjoint({"coins", "choices", "first", "initial"}) and not problem.consensus
-    _need(
-        are_equal and (is_late or data["lag"] == 0), "delay goes with equal rounds, and the lag 0 or tau"
-    )  # equal rounds
+    _need(are_equal and (is_late or lag == 0), "delay goes with equal rounds, and the lag 0 or tau")
     return is_late
 
 
@@ -97,69 +108,96 @@ def _rows_in_flight(multipliers: object) -> list[object]:
 
 
 def _queues(run: Running, start: Sequence[int], states: States) -> Iterator[Queue]:
-    moves = [None if starts else added((1, new), (-1, old)) for starts, old, new in zip(start, *states, strict=True)]
-    for _, item, arrival in (call for call in run.calls if call[0] == "delay"):
-        move = added((1, item), (-1, arrival))
-        _need(move in moves, "no place holds the sum of the items in flight")  # sum
-        yield Queue(moves.index(move), item, arrival)
+    """Each call of delay with the place that holds its sum.  This tests the hypothesis "sum"."""
+    moves = []  # of each place; None for one that does not start at 0
+    for starts, old, new in zip(start, *states, strict=True):
+        moves.append(None if starts else added((1, new), (-1, old)))
+    for word, item, arrival in run.calls:
+        if word == "delay":
+            move = added((1, item), (-1, arrival))
+            _need(move in moves, "no place holds the sum of the items in flight")
+            yield Queue(moves.index(move), item, arrival)
+
+
+def _potentials(
+    run: Running, start: Sequence[int], states: States, script: Script
+) -> tuple[list[Vector], list[Vector]]:
+    """Each queue's p before and after the round.  This tests the hypothesis "potential"."""
+    first_state = [run.origin if starts else ZERO for starts in start]
+    at_start, before, after = (run.run(script, state)[0] for state in (first_state, *states))
+    reads_minimiser = any(0 in v[MEAN] for v in script.vectors)
+    _need(all(p == ZERO for p in at_start) and not reads_minimiser, "a potential is 0 at the start")
+    _need(all(p == ZERO for p in before) or not run.problem.any_delays, "delays that vary have no potential")
+    return before, after
 
 
 def state_in_flight(run: Running, start: Sequence[int], states: States, potentials: Script, r: Fraction) -> None:
-    """Give the run of a descent its conditions."""
+    """Give the run of a descent the inequalities of Lemma D1, for a storage with the factor r."""
     _need(0 <= 4 * cast(Fraction, run.problem.tau) * (1 - r) <= 1, "a factor is too fast for this delay")  # slow
     kappa = 1 if r == 1 else KAPPA
-    first = [run.origin if starts else ZERO for starts in start]
-    at_start, before, after = (run.run(potentials, state)[0] for state in (first, *states))
-    reads_minimiser = any(0 in v[MEAN] for v in potentials.vectors)
-    _need(all(p == ZERO for p in at_start) and not reads_minimiser, "a potential is 0 at the start")  # potential
+    before, after = _potentials(run, start, states, potentials)
     for number, (queue, p, next_p) in enumerate(zip(_queues(run, start, states), before, after, strict=True)):
-        _need(p == ZERO or not run.problem.any_delays, "delays that vary have no potential")  # potential
-        held = added((1, states[0][queue.place]), (1, p))
+        held = added((1, states[0][queue.place]), (1, p))  # S + p
         w = added((1, queue.item), (1, next_p), (-1, p))
+        next_held = added((1, held), (1, w), (-1, queue.arrival))
         for side in (side for side in BOTH if queue.arrival[side]):
             parts = [part for part in _parts(run, w, p) if part.vector[side]]
             conditions = dict(enumerate(_shifted(run, queue, held, parts, side, kappa)))
-            next_held = added((1, held), (1, w), (-1, queue.arrival))
-            allowed = [(-kappa * len(parts) * part.spread, part.vector) for part in parts]
-            conditions[OF_THE_SUM] = [(1, next_held), (-r, held), *allowed]
+            conditions[OF_THE_SUM] = _of_the_sum(held, next_held, parts, r, kappa)
+            on_side = mean_of if side == MEAN else deviation_of
             for j, squares in conditions.items():
-                run.in_flight[number, side, j] = [(c, _on_side(v, side)) for c, v in squares]
+                run.in_flight[number, side, j] = [(c, on_side(v)) for c, v in squares]
 
 
 def _parts(run: Running, w: Vector, p: Vector) -> list[Part]:
+    """u, xi and p, where xi holds the draws of this round in w = u + xi."""
     tau = cast(Fraction, run.problem.tau)
     drawn = {*run.draws, *run.parts}
     xi = tuple({k: c for k, c in side.items() if k in drawn} for side in w)
-    return [Part(added((1, w), (-1, xi)), tau, tau), Part(xi, tau, 1), Part(p, 1, 1)]
+    u = added((1, w), (-1, xi))
+    return [Part(u, rounds=tau, spread=tau), Part(xi, rounds=tau, spread=1), Part(p, rounds=1, spread=1)]
 
 
 def _shifted(
     run: Running, queue: Queue, held: Vector, parts: Sequence[Part], side: int, kappa: Number
 ) -> Iterator[Squares]:
-    """The conditions 0 to 3.  The sums of the parts are unknowns that add up to S + p."""
+    """The conditions 0 to 3, as squares whose sum is at most 0:
+
+        |arrival|^2 <= kappa |item|^2,    |sum of a part|^2 <= kappa rounds spread |that part|^2.
+
+    The sums of the parts are unknowns that add up to S + p.
+    """
     at_once = cast(Fraction, run.problem.tau) + 1 if run.problem.any_delays else 1
     yield [(1, queue.arrival), (-kappa * at_once, queue.item)]
-    free = [run.unknown(sides=(side,)) for _ in parts[1:]]
-    sums = [added((1, held), *((-1, u) for u in free)), *free]
-    for total, part in zip(sums, parts, strict=False):
+    later_sums = [run.unknown(sides=(side,)) for _ in parts[1:]]
+    first_sum = added((1, held), *((-1, total) for total in later_sums))
+    for total, part in zip([first_sum, *later_sums], parts, strict=False):
         yield [(1, total), (-kappa * part.rounds * part.spread, part.vector)]
 
 
-def _on_side(v: Vector, side: int) -> Vector:
-    return (v[MEAN], {}) if side == MEAN else ({}, v[DEVIATION])
+def _of_the_sum(held: Vector, next_held: Vector, parts: Sequence[Part], r: Fraction, kappa: Number) -> Squares:
+    """Condition 4: ``|next (S + p)|^2 - r |S + p|^2 <= m kappa sum spread |part|^2``, over the m parts."""
+    allowed = [(-kappa * len(parts) * part.spread, part.vector) for part in parts]
+    return [(1, next_held), (-r, held), *allowed]
 
 
 def drained(
     run: Running, start: Sequence[int], states: States, measure: Script, places: Sequence[Vector]
 ) -> list[Vector]:
-    """The means that the measure reads, tau rounds after ``places``.  ``run`` has made one round between ``states``."""
-    _need(not any(v[DEVIATION] for v in measure.inputs), "the lag tau needs a measure of means")  # arrivals
-    read = {register - 1 for v in measure.inputs for register in v[MEAN]}
-    in_flight = {k: places[queue.place] for queue in _queues(run, start, states) for k in queue.arrival[MEAN]}
+    """The means that the measure reads, tau rounds after ``places``.  ``run`` has made one round between ``states``.
+
+    By the hypothesis "arrivals", which is tested here, such a mean moves by a multiple of each arrival.  The arrivals
+    of the next tau rounds add up to S.
+    """
+    _need(not any(v[DEVIATION] for v in measure.inputs), "the lag tau needs a measure of means")
+    read = {register - 1 for v in measure.inputs for register in v[MEAN] if 1 <= register <= len(places)}
+    sums = {k: places[queue.place] for queue in _queues(run, start, states) for k in queue.arrival[MEAN]}
+    before, after = states
     later = [ZERO] * len(places)
-    for place in read.intersection(range(len(places))):
-        move = added((1, states[1][place]), (-1, states[0][place]))[MEAN]
-        is_known = move.keys() <= in_flight.keys() and not run.problem.any_delays  # arrivals
-        _need(is_known, "the lag tau needs a model that only arrivals move")
-        later[place] = _on_side(added((1, places[place]), *((c, in_flight[k]) for k, c in move.items())), MEAN)
+    for place in read:
+        move = added((1, after[place]), (-1, before[place]))[MEAN]
+        only_arrivals = move.keys() <= sums.keys()
+        _need(only_arrivals and not run.problem.any_delays, "the lag tau needs a model that only arrivals move")
+        arrived = [(c, sums[k]) for k, c in move.items()]
+        later[place] = mean_of(added((1, places[place]), *arrived))
     return later

@@ -39,6 +39,13 @@ SAMPLES = ("sample", "same_sample")
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "masked", *MIXINGS, *SAMPLES)
 ALL_WORDS = (*WORDS, "delay", "operate", *STATING)  # of a step
 MAX_PLACES = 200
+DETAILS = {  # the numbers of entries that may follow the argument; other calls have none
+    "full_grad": (0, 1),
+    "value": (1,),
+    "prox": (2,),
+    "has_gradient": (2,),
+    **dict.fromkeys(SAMPLES, (1,)),
+}
 
 
 class Drift(NamedTuple):
@@ -76,24 +83,19 @@ class Script:
             self.calls.append(self._call(row, registers, words))
             registers += 1
         self.vectors = [_vector(v, registers, "a vector") for v in _list(data["vectors"], "vectors")]
-        self.forms: list[Form] = []
-        for entry in _list(data["forms"], "forms"):
-            form = _keys(entry, ("values", "squares"), "a form")
-            values = combination(form["values"], registers, "values")
-            _need(all(k > places for k in values), "a value belongs to a call")
-            terms = [_list(term, "a square", 2) for term in _list(form["squares"], "squares")]
-            squares = [(fraction(c), _vector(v, registers, "a square")) for c, v in terms]
-            self.forms.append(Form([(c, k) for k, c in values.items()], list(squares)))
+        self.forms = [_form(entry, places, registers) for entry in _list(data["forms"], "forms")]
 
     @property
     def inputs(self) -> list[Vector]:
-        """All vectors that a measure reads."""
+        """The arguments of its calls, and the vectors whose squares are in its forms."""
         arguments = [call.argument for call in self.calls]
         further = [v for call in self.calls if call.operation for v in call.operation.more]
         return [*arguments, *further, *(v for form in self.forms for _, v in form.squares)]
 
     @staticmethod
     def _call(row: object, registers: int, words: Sequence[str]) -> Call:
+        """A call with one of these words, whose vectors read the registers so far."""
+
         def vector_of(data: object) -> Vector:
             return _vector(data, registers, "an argument")
 
@@ -106,20 +108,25 @@ class Script:
             return Call(word, vector_of(argument), operation=operators.operation_of(details, registers))
         if word == "require":
             return Call(word, vector_of(argument), requirement=requirement_of(details, vector_of, function_of))
-        lengths = {
-            "full_grad": (0, 1),
-            "value": (1,),
-            "prox": (2,),
-            "has_gradient": (2,),
-            **dict.fromkeys(SAMPLES, (1,)),
-        }
-        _need(len(details) in lengths.get(str(word), (0,)), f"a call of {word} has another length")
+        _need(len(details) in DETAILS.get(str(word), (0,)), f"a call of {word} has another length")
         if word in SAMPLES:
             return Call(str(word), vector_of(argument), OWN, fraction(details[0], "p"))
         if word == "has_gradient":
             return Call(word, vector_of(argument), function_of(details[0]), gradient=vector_of(details[1]))
         step_size = fraction(details[1], "a step size") if word == "prox" else 0
         return Call(str(word), vector_of(argument), function_of(details[0]) if details else OWN, step_size)
+
+
+def _form(entry: object, places: int, registers: int) -> Form:
+    """A sum of the values at the points of some calls, and of squares."""
+    form = _keys(entry, ("values", "squares"), "a form")
+    values = combination(form["values"], registers, "values")
+    _need(all(register > places for register in values), "a value belongs to a call")
+    squares: list[tuple[Number, Vector]] = []
+    for term in _list(form["squares"], "squares"):
+        c, v = _list(term, "a square", 2)
+        squares.append((fraction(c), _vector(v, registers, "a square")))
+    return Form([(c, register) for register, c in values.items()], squares)
 
 
 def _vector(data: object, registers: int, what: str) -> Vector:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
-from verify_rates.proofs_check._checker.steps.known import Vector
+from verify_rates.proofs_check._checker.algebra.vectors import Vector
 from verify_rates.proofs_check.checker import _list, _need, fraction
 
 STATING = ("free", "has_gradient", "require")

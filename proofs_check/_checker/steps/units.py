@@ -14,6 +14,8 @@ Degrees are checked as units are.  A certificate with
 
 speaks of every c > 0, which grows like a gradient.  Its other parameters have these degrees, or 0.  So a proof for
 L = c = 1 is one for every L and c.  ``known.py`` says how the operators scale.
+
+This is Lemma S of ``docs/soundness.md``.
 """
 
 from __future__ import annotations
@@ -81,8 +83,11 @@ class Units:
         return sum(power * self._of_terms(dict(factor)) for factor, power in factors.items())
 
     def _of_terms(self, polynomial: polynomials.Polynomial) -> int:
-        all_powers = (polynomials.powers_of(key, self.box.count) for key in polynomial)
-        units = {sum(a * b for a, b in zip(powers, self.of_names.values(), strict=True)) for powers in all_powers}
+        """The unit of a polynomial.  Refused unless all its terms have it."""
+        units = set()
+        for monomial in polynomial:
+            powers = polynomials.powers_of(monomial, self.box.count)
+            units.add(sum(power * unit for power, unit in zip(powers, self.of_names.values(), strict=True)))
         _need(len(units) == 1, f"a formula adds terms that scale differently with {self.stretch.name}")
         return units.pop()
 
@@ -119,6 +124,7 @@ class Units:
         return 2 * unit
 
     def _registers(self, script: Script, places: int) -> dict[int, int]:
+        """The units of the places and of the results of the calls.  A register that is missing holds 0."""
         registers = dict(self.places)
         for k, call in enumerate(script.calls, 1 + places):
             if call.word == "free":
@@ -130,6 +136,7 @@ class Units:
         return registers
 
     def _of_result(self, call: Call, registers: Mapping[int, int]) -> int | None:
+        """The unit of a call's result.  Refused if it asks a function elsewhere than at a point."""
         unit = self._of_vector(call.argument, registers)
         _need(self.of(call.step_size) == (-self.stretch.L if call.word == "prox" else 0), self.unscaled)
         if call.word in (*GRADIENTS, "prox", "value"):
@@ -146,7 +153,7 @@ class Units:
         return unit if grows is Grows.ALIKE else 0
 
     def _of_free(self, register: int, script: Script, registers: Mapping[int, int]) -> int:
-        """That of a vector to which it is added.  Any guess is sound, since all its uses are then checked."""
+        """The unit of a free vector: that of one to which it is added.  Any guess is sound, as all uses are checked."""
         for v in (*script.inputs, *script.vectors):
             for side in (side for side in v if side.get(register)):
                 for unit in (self.of(c) + registers[k] for k, c in side.items() if c and k in registers):
@@ -154,6 +161,7 @@ class Units:
         return self.stretch.point
 
     def _check_stated(self, call: Call, registers: Mapping[int, int]) -> None:
+        """Refuse unless all terms of a requirement have one unit, and its points and gradients have theirs."""
         points = [call.argument]
         if call.requirement:
             squares, values, _, bound = call.requirement
@@ -166,7 +174,7 @@ class Units:
     def _of_form(
         self, of_values: Iterable[Number], squares: Iterable[tuple[Number, Vector]], registers: Mapping[int, int]
     ) -> set[int]:
-        """The squares are multiplied out, since an inner product is written as two that mix its factors."""
+        """The units of a form's terms.  Squares are multiplied out first, as two of them may stand for a product."""
         products: dict[tuple[int, int, int], Number] = defaultdict(int)
         for (c, v), side in itertools.product(squares, BOTH):
             for k, m in itertools.product(v[side].keys() & registers.keys(), repeat=2):
@@ -175,6 +183,7 @@ class Units:
         return units | {self.of(c) + self.stretch.value for c in of_values if c}
 
     def _of_vector(self, v: Vector, registers: Mapping[int, int]) -> int | None:
+        """The unit of a vector, or None if it is 0.  Refused unless all its terms have it."""
         units = {self.of(c) + registers[k] for side in v for k, c in side.items() if c and k in registers}
         _need(len(units) <= 1, self.unscaled)
         return min(units, default=None)

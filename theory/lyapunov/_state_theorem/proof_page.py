@@ -173,6 +173,6 @@ def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Envir
     elif smaller:
         opening += f" The region is cut into {len(proof.charts)} parts with their own weights."
     storages = len(program.shape.factors) if program.shape.two_storages else 1
-    lemmas = lemmas_of(program.round, wording.bound.progress is None, storages)
+    lemmas = lemmas_of(program.round, program.shape.take, storages, is_for_every_H=bool(wording.said.every_H))
     descent, limits = _descent(wording, own, letters)
     return _page.proof(setting, [Paragraph(opening), *lemmas, *(definition or lyapunov.outline()), *limits], descent)

@@ -1,6 +1,6 @@
 """The lemmas by which a proof covers every number H of local steps, or every delay tau, as a page states them.
 
-The checker tests their hypotheses, in ``steps/summed.py`` and ``steps/queues.py``.
+The checker tests their hypotheses.  ``docs/soundness.md`` proves them, and a page cites them by their names there.
 """
 
 from __future__ import annotations
@@ -8,8 +8,10 @@ from __future__ import annotations
 import math
 
 from verify_rates.theory.lyapunov._adam.long_run import LARGE_ROOT, LEAST_EPS, LOGARITHM
+from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic._scripts.script import Word
+from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.typeset.text import Block, NewParagraph
 
 LEFT_OVER = "Z"  # the part of V that holds what the lemma on delays leaves over
@@ -34,7 +36,10 @@ PROXIMAL = (
     r"If $x_j - x_0 = \frac1W \sum_{l<j} r^{j-1-l}\,(v + b\,G_l)$, where $v$ is known at the start of the round, then "
     rf"$(1 - 8\,b^2 L^2)\,\mathbb E\|x_J - x_0\|^2 \le 2\,T(v, b)$, where ${SIZE}W$. "
 )
-ONE_STEP = "So a round is one step along that mean, and the lemma joins the assumptions' inequalities."
+ONE_STEP = "So a round is one step along that mean, and this bound on the drift is used like an assumption. "
+SCALED = r"That step depends on $H$ only through $\gamma @count$ and $\sigma^2/@count$, so one proof covers every $H$. "
+INSIDE = "The mean of the measure over a round is its expectation at a step that has the distribution of $J$. "
+MANUAL = "the chapter ``Why a certificate proves its sentence'' of the manual of verify-rates"
 MASK = (
     r"Lemma (masks). A shared mask $M$ gives $M v_i = M \bar v + M e_i$, where $e_i = v_i - \bar v$. "
     r"The first part cancels before it reaches a model or a gradient, so all fields below are meant without it. "
@@ -67,11 +72,28 @@ SECOND_STORAGE = (
 )
 
 
-def _of_local_steps(scripted: ScriptedRound) -> str:
+def _reference(*names: str) -> str:
+    """The sentence that says where these lemmas are proved."""
+    return f"This is proved in Lemma{'s' * (len(names) > 1)} {listed(names)} of {MANUAL}."
+
+
+def _of_local_steps(scripted: ScriptedRound, is_inside: bool, is_for_every_H: bool) -> str:
     calls = [call for step in scripted.all_steps for call in step.calls if call.drift]
-    if any(call.drift and call.drift.loop for call in calls):
-        return PROXIMAL + ONE_STEP
-    return EQUAL_WEIGHTS + (MOMENTUM if Word.LOCAL_REST in scripted.words else DRIFT) + ONE_STEP
+    is_weighted = any(call.drift and call.drift.loop for call in calls)
+    if is_weighted:
+        text, names = PROXIMAL, ["H3"]
+    elif Word.LOCAL_REST in scripted.words:
+        text, names = EQUAL_WEIGHTS + MOMENTUM, ["H1", "H2"]
+    else:
+        text, names = EQUAL_WEIGHTS + DRIFT, ["H1"]
+    text += ONE_STEP
+    if is_inside:
+        text += INSIDE
+        names.append("H4")
+    if is_for_every_H:
+        text += SCALED.replace("@count", "W" if is_weighted else "H")
+        names.append("H5")
+    return text + _reference(*names)
 
 
 def _of_delays(is_mean: bool, may_vary: bool) -> str:
@@ -95,11 +117,15 @@ def _of_the_long_run() -> str:
     return text.replace("@root", str(LARGE_ROOT)).replace("@logarithm", str(LOGARITHM))
 
 
-def lemmas_of(scripted: ScriptedRound, is_mean: bool, storages: int = 1) -> list[Block]:
+def lemmas_of(scripted: ScriptedRound, take: Take, storages: int = 1, is_for_every_H: bool = False) -> list[Block]:
     """Those that the proof about this round uses."""
-    texts = [_of_local_steps(scripted)] if scripted.setting.summed is not None else []
+    texts = []
+    if scripted.setting.summed is not None:
+        texts.append(_of_local_steps(scripted, take is Take.MEAN_OF_STEPS, is_for_every_H))
     if scripted.keeps_sums:
-        texts.append(_of_delays(is_mean, scripted.setting.any_delays) + SECOND_STORAGE * (storages > 1))
-    texts += [MASK] if scripted.setting.mask else []
+        delays = _of_delays(take is not Take.LAST, scripted.setting.any_delays) + SECOND_STORAGE * (storages > 1)
+        texts.append(f"{delays} {_reference('D1', 'D2')}")
+    if scripted.setting.mask:
+        texts.append(f"{MASK} {_reference('M')}")
     texts += [_of_the_long_run()] if scripted.long_run else []
     return list(map(NewParagraph, texts))

@@ -125,7 +125,7 @@ def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound, one_page: bo
         first=program.round.first_rounds,
         faster=_page.Faster(faster[0], starts[1], text(costs.descents[1])) if faster else None,
     )
-    lemmas = lemmas_of(program.round, is_mean=program.shape.take is not Take.LAST)
+    lemmas = lemmas_of(program.round, program.shape.take)
     return _page.proof(setting, [*lemmas, *_definition(setting, proof, one_page)], descent)
 
 
