@@ -1,5 +1,5 @@
 # make install: on a fresh machine with Python 3.11 or newer, into .venv
-# make demo:    the same, and set runs on real data beside their bounds
+# make demo:    the same, and measure, predict and bound four methods on real data
 # make verify:  the same as install, and check the claims on embedded real data
 # make test:    the same as install with the development tools, and the tests; all are quick the second time
 
@@ -21,7 +21,7 @@ install: $(VENV)/.installed
 
 demo: $(VENV)/.installed
 	@mkdir -p build
-	$(BIN)/verify-rates compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot build/demo.png
+	$(BIN)/verify-rates compare gd ef_sgd local_sgd dd_ef_sgd --plot build/demo.png
 
 verify: $(VENV)/.installed
 	@$(BIN)/verify-rates check --suite quick; code=$$?; case $$code in \
@@ -67,7 +67,7 @@ notebooks-check: $(VENV)/.installed-dev
 
 # The figures of the README and the manual; the check compares data.
 figures: $(VENV)/.installed
-	$(BIN)/verify-rates compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot docs/figures/compare.png
+	$(BIN)/verify-rates compare gd ef_sgd local_sgd dd_ef_sgd --plot docs/figures/compare.png
 	$(BIN)/verify-rates simulate ef_sgd gamma=0.15/L_max --problem 'logistic(lam=0.1, batch=32)' --compressor topk:20 \
 		--steps 100 --seeds 20 --measure distance --guarantee --worst-cases 2,4,6 --plot docs/figures/guarantee.png
 	$(BIN)/verify-rates figures --out docs/figures --only error-feedback

@@ -17,17 +17,18 @@ from pathlib import Path
 from page import processor, write_section
 
 from verify_rates._compare.judge import Judge
+from verify_rates._compare.messages import CONTRACTIVE, UNBIASED, Messages
 from verify_rates._compare.runner import Runner
-from verify_rates._compare.testbeds import TARGETS, hard_testbed
+from verify_rates._compare.testbeds import HARD_TARGETS, hard_testbed
 from verify_rates.guaranteed._laws import OF_VARIANTS
 from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
 
-EXAMPLE = "compare dd_ef_sgd local_sgd gd --latency 1ms:10s:5 --plot figure.pdf"
+EXAMPLE = "compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.pdf"
 MOST_SECONDS = {
-    "nothing is compiled, as after the installation": 60,
-    "the code is compiled": 50,
-    "the runs are kept": 50,
+    "nothing is compiled, as after the installation": 90,
+    "the code is compiled": 75,
+    "the runs are kept": 30,
 }
 SETTINGS = {"H": 4, "tau": 2, "delta": 0.5}
 ERRORS = (1, 100)  # the noise and the heterogeneity, in units of the accuracy
@@ -56,8 +57,9 @@ def over_hard_run(theorem, errors: float) -> float:
     """The steps that a theorem promises, over those of a run with its step size.  NaN without a promise or a run."""
     law = law_of_theorem(theorem)
     convex = law.take == "last"
-    bed = hard_testbed(convex, TARGETS[convex], n=4, d=30, mu=0.1, noise=errors, heterogeneity=errors)
-    runner = Runner(law.method, law.measure, law.take, unbiased=law.unbiased, tosses_coins=True)
+    bed = hard_testbed(convex, HARD_TARGETS[convex], n=4, d=30, mu=0.1, noise=errors, heterogeneity=errors)
+    messages = Messages.of(UNBIASED if law.unbiased else CONTRACTIVE, 30) if "delta" in law.settings else None
+    runner = Runner(law.method, law.measure, law.take, messages, tosses_coins=True)
     judge = Judge(runner, law, {})
     settings = judge.complete(bed.values, {name: SETTINGS[name] for name in law.settings})
     promise = judge.promise(bed.values, settings, runner.eps(bed))
@@ -81,7 +83,7 @@ def theorems_over_runs() -> list[str]:
         "## Theorems over hard runs",
         "",
         "`python benchmarks/compare.py --theorems` divides the steps that a [stored theorem](complexities.md) promises"
-        " by those of a run on the [hard function](compare.md#the-gap) with the same step size.",
+        " by those of a run on the [hard function](compare.md#why-a-bound-lies-so-far-above-the-runs) with the same step size.",
         "There are 4 workers, mu = 0.1 L, H = 4, tau = 2 and delta = 0.5."
         " Noise and heterogeneity are 1 and 100 times the accuracy. Theorems with gossip or samples are left out.",
         "",
@@ -102,7 +104,7 @@ if __name__ == "__main__" and "--theorems" in sys.argv:
 elif __name__ == "__main__":
     seconds = dict(zip(MOST_SECONDS, measured(), strict=True))
     lines = [
-        "## Runs beside bounds",
+        "## The time of a comparison",
         "",
         f"`python benchmarks/compare.py` times `verify-rates {EXAMPLE}` in a new process, on {processor()}.",
         "",

@@ -24,8 +24,8 @@ ABSOLUTE_PATH = re.compile(r"/(?:tmp|home|root|Users|usr|var|opt)/|site-packages
 FINDINGS = {
     "compare_with_bounds": (
         "consistent: no run lies above its bound",
-        "my_method +proved",
-        r"disagrees\nmy_method against draft\.1: .* in 1/delta, and the bound has 0\.50",
+        r"my_method +measured.*\n +predicted.*\n +forced.*\n +proved",
+        r"disagrees\nmy_method against draft\.1: no C works",
     ),
     "design_a_method": (
         r"E\|\|x_k - x\*\|\|\^2 <= 1\.4",
@@ -60,7 +60,7 @@ HANDED_OVER = {
     "test_an_optimiser": ("test_optimiser.py", "vr.conforms"),
 }
 PICTURES = {
-    "compare_with_bounds": 2,
+    "compare_with_bounds": 1,
     "design_a_method": 1,
     "check_a_theorem": 0,
     "plan_training": 2,

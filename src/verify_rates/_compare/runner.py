@@ -17,7 +17,8 @@ from verify_rates._compare.curves import DIVERGED, STAYS, Curve, running_mean
 from verify_rates._compare.kept import Kept
 from verify_rates._compare.messages import Messages
 from verify_rates._compare.testbeds import Testbed
-from verify_rates.solvers.compressors.common import RandK, TopK
+from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.engine.plan import Measure
 from verify_rates.solvers.engine.run import simulate
@@ -193,7 +194,9 @@ class Runner:
         if self.messages is None:
             return None
         compressor = self.messages.at(bed.problem.d, settings.get("delta", 1))
-        return RandK(compressor.k) if bed.is_hard and isinstance(compressor, TopK) else compressor
+        if bed.is_hard and isinstance(compressor, TopK):
+            return get_compressor(f"randk:{compressor.k}")
+        return compressor
 
     def key(self, what: str, bed: Testbed, *arguments: object) -> list[object]:
         """Under which a result is kept."""
