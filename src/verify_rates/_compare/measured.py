@@ -50,7 +50,8 @@ class Measured:
         trusted = expected if expected is not None and not self.has_failed(expected) else None
 
         def steps_of(choice: Choice, most: float) -> float:
-            if trusted is not None and choice not in self._steps and self._is_far_behind(lattice, choice, trusted):
+            is_new = choice != trusted and choice not in self._steps
+            if is_new and trusted is not None and not self._may_win(lattice, choice, trusted, most):
                 return math.inf
             return self._search(choice, most)
 
@@ -58,8 +59,8 @@ class Measured:
             choice for choice in (expected, None if trusted is not None else lattice.mildest) if choice is not None
         ]
         best = lattice.descend(steps_of, self._steps, starts)
-        if best in self._searched:
-            found = self._searched[best]
+        found = self._searched.get(best)
+        if found and not (best in self._measured and self._measured[best].gamma == found.gamma):
             self._keep(best, confirmed(subject.runner, subject.bed, subject.complete(best), self._eps, found))
 
     def best_on(self, link: Link) -> tuple[Choice, Tuned]:
@@ -75,9 +76,19 @@ class Measured:
         if choice not in self._measured or tuned.run.steps < self._measured[choice].run.steps:
             self._measured[choice] = tuned
 
-    def _is_far_behind(self, lattice: Lattice, choice: Choice, best: Choice) -> bool:
-        seconds, least = (self._predicted.steps_of(one) * lattice.pace(one) for one in (choice, best))
-        return NEAR * least < seconds < math.inf
+    def _may_win(self, lattice: Lattice, choice: Choice, best: Choice, most: float) -> bool:
+        """Where runs agree with the model, a choice is searched only if it does well at the model's step size."""
+        expected = self._predicted.steps_of(choice)
+        if expected > MOST_STEPS:
+            return True
+        if expected * lattice.pace(choice) > NEAR * self._predicted.steps[best] * lattice.pace(best):
+            return False
+        subject, gamma = self._subject, self._predicted.gammas[choice]
+        horizon = min(most, 2 * expected)
+        return (
+            subject.runner.run(subject.bed, subject.complete(choice), gamma, self._eps, horizon, fresh=False).steps
+            < math.inf
+        )
 
     def _search(self, choice: Choice, most: float) -> float:
         subject, known = self._subject, self._searched.get(choice)

@@ -178,8 +178,8 @@ def _worst_cases(group: Sequence[Study], networks: Sequence[Sequence[Point]]) ->
         yield "In the worst case the bands overlap, so it favours no method."
         return
     named = [f"{group[a].title} beats {group[b].title} on {wins[a, b]}" for a, b in parted[:MOST_PAIRS]]
-    more = ", and other bands part too" if len(parted) > MOST_PAIRS else ""
-    yield f"In the worst case, of {counted(len(networks), 'network')}, {in_a_row(named)}{more}."
+    more = " Other bands part too." if len(parted) > MOST_PAIRS else ""
+    yield f"In the worst case, of {counted(len(networks), 'network')}, {in_a_row(named)}.{more}"
 
 
 # --- the notes --------------------------------------------------------------------------------------------------------
