@@ -4,6 +4,7 @@ import html
 import math
 import re
 from dataclasses import replace
+from typing import NamedTuple
 
 import pytest
 from click.testing import CliRunner
@@ -16,6 +17,7 @@ from verify_rates.checks.reports._paper_letters import in_paper_letters
 from verify_rates.checks.reports.report import Report
 from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main
+from verify_rates.solvers.method import REGISTRY
 from verify_rates.theory.quadratic.parabolas import Parabolas
 
 LETTERS = {"T": "N/H", "tau": "H", "N": "n", "M": "sampled", "eta_c": "gamma", "eta_s": "alpha"}
@@ -121,12 +123,33 @@ def test_the_algorithm_and_the_assumptions_show_the_sampled_workers(tmp_path):
     rule = algorithm.partition("Its code")[0]
     assert "<mi>M</mi>" in rule and "are the workers that step" in rule
     assert "<mi>N</mi>" not in rule and "each" not in rule
+    assert "the code with p = M/N takes the same steps" in rule
 
 
-def test_a_step_that_samples_by_itself_keeps_its_mean_over_all_workers(tmp_path):
-    claim = replace(FEDAVG, lets={"p": "M/N"}, letters=LETTERS | ROOTS, bound="O(1/T)", when=())
+class State(NamedTuple):
+    x: vr.Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+    p: float = 1.0
+
+
+@pytest.fixture
+def unweighted():
+    @vr.method(state=State, hyper=Hyper)
+    def unweighted(s, w, h, t):
+        g = vr.grad(w, s.x)
+        return State(x=s.x - h.gamma * vr.mean(w, g if h.p == 1 else vr.sample(w, g, h.p)))
+
+    yield unweighted
+    REGISTRY.pop("unweighted")
+
+
+def test_a_step_that_weighs_its_sample_otherwise_keeps_its_mean_over_all_workers(unweighted, tmp_path):
+    claim = replace(FEDAVG, method=unweighted, letters={"N": "n", "M": "sampled"}, bound="O(1/M)", when=())
     rule = page_of(Result(claim, Verdict.CONSISTENT, [], LOG), tmp_path).partition("The algorithm")[2]
-    assert "each step draws M of the N workers" in rule and "<mi>N</mi>" in rule
+    assert "each step draws M of the N workers" in rule and "; p = M/N" in rule and "<mi>N</mi>" in rule
     assert "which has each with probability" not in rule
 
 
@@ -152,6 +175,7 @@ def test_english_words_stay():
     sentence = "a run with sampled workers meets the bound's term at gamma = 1, sampled = 2, N = 3 as sampled grows"
     expected = "a run with sampled workers meets the bound's term at a = 1, M = 2, N_steps = 3 as M grows"
     assert in_paper_letters(claim, sentence) == expected
+    assert in_paper_letters(claim, "gamma/sampled (0.5)") == "a/M (0.5)"
 
 
 @pytest.mark.slow

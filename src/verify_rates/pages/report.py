@@ -47,7 +47,7 @@ from verify_rates.checks.reports.store import versions
 from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.pages import mathml
-from verify_rates.pages._sampled import draws_workers, means_are_sampled, sampling
+from verify_rates.pages._sampled import draws_workers, means_are_sampled, samples_by_p, sampling
 from verify_rates.pages.evidence import assumptions, refuting
 from verify_rates.pages.methods import code_of, rule_of
 from verify_rates.pages.words import as_typed, formula_rows, in_own_letters, letters_as_typed, renamed_in, tex, typeset
@@ -190,6 +190,7 @@ def _claim(r: Result, files: str, unfolded: bool) -> str:
                 outcome(k).value if k.state is State.OK else own(k.status),
             )
             for k in r.checks
+            if not (witness and k.bound is None and k.lower == math.inf)  # the summary of the refuting search
         ]
         table = _table(("by", "point", "at least", "at most", "bound", "result"), rows)
         parts.append(f"<details><summary>Checked points: {len(rows)}</summary>{table}</details>")
@@ -260,6 +261,9 @@ def _algorithm(claim: Claim, unfolded: bool) -> str:
         names = names._replace(drawn=symbol(in_paper_letters(claim, "sampled")))
     elif draws_workers(claim):
         sample = f"{sampling(claim)}; {AT_THE_DRAWN}"
+    if draws_workers(claim) and samples_by_p(method) and "p" not in claim.lets:
+        share = in_paper_letters(claim, "p = sampled/n")
+        sample = f"{sample}; {share}" if sample else f"the code with {share} takes the same steps"
     heading = f"<summary>The algorithm: <code>{escape(method.name)}</code></summary>"
     return (
         f"<details{' open' * unfolded}>{heading}{_rule_and_code(method, claim.setting.noise, names, sample)}</details>"

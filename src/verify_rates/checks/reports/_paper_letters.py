@@ -10,11 +10,12 @@ from collections.abc import Iterator
 
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.letters._meanings import LETTERS
-from verify_rates.theory.letters._own import NAME, ROUNDS, OwnLetters, renamings
+from verify_rates.theory.letters._own import ROUNDS, OwnLetters, renamings
 
 STEPS = "N_steps"  # our N, if a paper has no name for it and uses N for something else
 ALSO_WORDS = ("a", "sampled")  # letters that are English too
 BEFORE_A_NOUN = re.compile(r" (?!(?:in|and|or|goes|grows|falls|is|from)\b)[a-z]")
+LETTER = r"(?<![\w.])[A-Za-z]\w*+(?!\()"  # in a sentence, a bracket after a space is no argument
 GENITIVE = re.compile(r"\w'$")
 ROOT = re.compile(r"sqrt\((\w+)\)")
 CALL = re.compile(r"\w+\([^()]*\)")
@@ -71,7 +72,7 @@ def in_paper_letters(claim: Claim, text: str) -> str:
         needs_brackets = before.endswith(("/", "**", "^")) or after.startswith(("**", "^"))
         return f"({name})" if needs_brackets and not name.isidentifier() else name
 
-    return re.sub("|".join([*map(re.escape, formulas), NAME.pattern]), replaced, text)
+    return re.sub("|".join([*map(re.escape, formulas), LETTER]), replaced, text)
 
 
 def _is_english(before: str, name: str, after: str) -> bool:
