@@ -2,8 +2,8 @@
 
 A plan needs dozens of rates, so each gets only a few programs.  Quadratics forecast the factor and the floor from
 noise.  Every program then shows how much the class adds to that floor, and the next step size allows for it.
-The search is local and only proposes.  Its best proposal is checked in fractions, so every number that is returned
-was proved.
+The search is local and only proposes.  The independent checker must accept its best proposal, so every number that
+is returned was proved.
 """
 
 from __future__ import annotations
