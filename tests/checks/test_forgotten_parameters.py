@@ -59,7 +59,7 @@ def test_a_domain_keeps_a_parameter_near():
 def test_the_true_theorem_passes_names_its_ranges_and_is_attacked():
     result = checked(delayed(RIGHT), attack="3 points")["mine.1"]
     assert result.verdict is Verdict.CONSISTENT or result.verdict is Verdict.CERTIFIED
-    assert "tau in 0..1000" in result.message and "n <= 1e+06" in result.message
+    assert "tau in 0..1000" in result.message and "n in 1.." in result.message
     assert result.attack.points > 100 and not result.attack.beaten
 
 

@@ -23,8 +23,9 @@ with later():
     import flint
 
 BITS = 400
+DIVERGED = 1e6  # times the least error
 DENSE = 8  # the first rounds, which are all read
-INNER_STEPS = 4  # that are read in each stretch of a round, besides its first
+INNER_STEPS = 4  # that are read in each stretch of a round, besides its ends
 ERROR, MODEL, DISTANCE, START, REACH, INNER = range(6)  # the rows that are read; pairs of error and reach follow
 
 
@@ -137,6 +138,8 @@ class Curve:
             for bit, square in enumerate(squares):
                 if repeats >> bit & 1:
                     before = square if before is None else square @ before
+            if reads_inside:
+                inner.append(rows @ before)
         return inner, before
 
     @np.errstate(all="ignore")
@@ -228,9 +231,9 @@ def _least_between(table: np.ndarray) -> np.ndarray:
 
 
 def _least_so_far(ends: np.ndarray, between: np.ndarray, dips: np.ndarray) -> np.ndarray:
-    """An error that has settled or grows keeps its least value, also where rounding or an overflow hides it."""
+    """An error that diverges keeps its least value, also after it has overflown."""
     least = np.minimum.accumulate(np.minimum(ends, between * dips))
     known = int(np.isfinite(least).sum())
-    if 2 < known < len(least) and ends[known - 1] >= 0.99 * ends[known - 3]:
+    if 2 < known < len(least) and ends[known - 1] > max(DIVERGED * least[known - 1], ends[known - 2]):
         least[known:] = least[known - 1]
     return least

@@ -170,13 +170,15 @@ def _growth(after: Number, before: Number, rounds: int) -> Number:
 
 
 def _least(moments: HalvesMoments, row: np.ndarray, enough: float = math.inf) -> tuple[float, float]:
-    """The least value of the row lies between these ends.  A lower end above ``enough`` is not improved."""
+    """The least value of the row lies between these ends.  They stay wide once ``enough`` is outside of them."""
     order = itertools.count()
     heap = [(block.lower, next(order), block) for block in _blocks(moments, row)]
     heapq.heapify(heap)
     upper = min(block.reached for _, _, block in heap)
     for _ in range(min(MOST_HALVINGS, int(MOST_WORK / len(row) ** 3) + 200)):
         lower, _, lowest = heap[0]
+        if upper < enough < math.inf:
+            break
         if lower >= min(enough, upper - GAP * abs(upper)) or not (lowest.rows.level or lowest.states.level):
             break
         heapq.heappop(heap)
@@ -206,6 +208,11 @@ class _Watched(_Halves):
     """A step that adds up the squares of the points at which it takes gradients."""
 
     squares: Number = 0
+    noises = 0
+
+    def _with_noise(self, *gradients: Form) -> tuple[Form, ...]:
+        self.noises += bool(self.problem.sigma2)
+        return super()._with_noise(*gradients)
 
     def full_grad(self, x: Form) -> Form:
         self.squares = self.squares + self.square(x).sum(axis=0)
@@ -215,24 +222,32 @@ class _Watched(_Halves):
 class _Reaches(HalvesMoments):
     """After a step, the last entry has the squares of that step's models and of the points of its gradients."""
 
+    noises = 0  # of a worker in a step, at most
+
     def _map(self, hyper: Fields, t: Times | int) -> np.ndarray:
         world = _Watched(self)
         self.run.step(self.state, world, self._numbers(at(hyper, 0)), t)
-        if world.variances or world.tosses:
-            raise Unsupported("the reach of a random run")
+        if world.calls > world.noises or world.tosses:
+            raise Unsupported("the reach of a run with coins")
+        self.noises = max(self.noises, world.noises)
         step = super()._map(hyper, t)
         step[-1, :-1] = world.squares + world.square(self.state.x).sum(axis=0)
         return step
 
 
 def stays_in_box(run: Run) -> bool:
-    """Whether a run without draws is shown never to leave the box of its problem, inside which that is linear."""
-    limit = run.problem.box**2 * (1 - 1e-12)
+    """Whether a run without coins is shown never to leave the box of its problem, inside which that is linear.
+
+    A point is its mean plus multiples of D independent signs.  By Cauchy-Schwarz, its square is at most 1 + D times its
+    expected square.
+    """
     with flint.ctx.workprec(BITS):
         try:
             moments = _Reaches(replace(run, take="last", steps=run.steps + 1), flint.arb)
         except (Unsupported, TypeError, AttributeError):
             return False
+        signs = moments.noises * run.problem.n * (run.steps + 1)
+        limit = run.problem.box**2 / (1 + signs) * (1 - 1e-12)
         row = np.zeros(len(moments.measure), int)
         row[-1] = -1
         return _least(moments, row, enough=-limit)[0] >= -limit

@@ -10,7 +10,7 @@ import math
 import time
 from collections.abc import Iterator
 
-from verify_rates.checks.attacks._stability import tested_stability
+from verify_rates.checks.attacks._growth.search import finding_on
 from verify_rates.checks.attacks.attack_arenas import Arena, Exact, arenas
 from verify_rates.checks.attacks.attack_border import Inquiry
 from verify_rates.checks.attacks.attack_faces import Face
@@ -74,7 +74,7 @@ def attack(
         going = (search for search in searches if not search.front.over)
         points -= min(going, key=lambda search: search.effort(timed)).advance(record)
     if so_far is None and places and not record.beaten:  # a nearer counterexample would come with its border
-        _test_stability(claim, record, seed)
+        _search_far_out(claim, record, seed)
     record.tested = largest_terms(claim, record.terms) if record.terms else ""
     return record
 
@@ -91,14 +91,15 @@ def _begun(places: list[Arena], faces: list[Face]) -> Attack:
     return Attack(fronts)
 
 
-def _test_stability(claim: Claim, record: Attack, seed: int) -> None:
+def _search_far_out(claim: Claim, record: Attack, seed: int) -> None:
+    """A condition that forgets a parameter admits divergent runs, but only beyond the ranges of the arenas."""
     if claim.check or claim.free:
         return
-    stability = tested_stability(testable_faces(claim), seed)
-    if stability.refutation and stability.refutation.witness:
-        record.check = stability.refutation
-        record.beaten = stability.refutation.witness["point"]
-        record.border = stability.sentence
+    finding = finding_on(claim, seed, is_quick=True)
+    if finding.witness:
+        record.check = finding.check
+        record.beaten = finding.witness["point"]
+        record.border = finding.reason
 
 
 class _InArena:

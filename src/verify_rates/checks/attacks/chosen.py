@@ -8,21 +8,13 @@ from dataclasses import replace
 
 import numpy as np
 
-from verify_rates.checks.attacks._stability import tested_stability
+from verify_rates.checks.attacks._growth.search import finding_on
 from verify_rates.checks.attacks.attack_arenas import Exact, Ranges, natural_range
 from verify_rates.checks.attacks.attack_climb import STEP_SIZES
 from verify_rates.checks.attacks.attack_domain import START, Domain, Range, declared
 from verify_rates.checks.attacks.attack_points import candidates
 from verify_rates.checks.attacks.attack_record import Front
-from verify_rates.checks.attacks.attack_terms import (
-    Turn,
-    domain_of,
-    has_errors,
-    largest_terms,
-    merged,
-    take_turn,
-    testable_faces,
-)
+from verify_rates.checks.attacks.attack_terms import has_errors
 from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import PART, Check, State, Verdict, outcome
@@ -100,26 +92,18 @@ def _as_part_if_undecided(check: Check) -> Check:
 
 
 def on_faces(claim: Claim, seed: int) -> list[Check]:
-    """The far corners, and then each source of error."""
-    faces = testable_faces(claim)
-    stability = tested_stability(faces, seed)
-    if stability.refutation:
-        return [stability.refutation.with_remark(stability.sentence)]
-    turns: list[Turn] = []
-    for number, face in enumerate(faces):
-        turn = take_turn(face, seed, number, [])
-        if turn.refutation:
-            return [replace(turn.refutation, message=f"{turn.refutation.message}; {turn.hint}")]
-        turns.append(turn)
-    points = sum(turn.points for turn in turns)
-    if not points:
+    """The search on parabolas, with each source of error alone."""
+    finding = finding_on(claim, seed)
+    tested = finding.coverage.to_data()
+    if finding.check:
+        return [replace(finding.check.with_remark(finding.reason), tested=tested)]
+    if finding.outcome == "untested":
         return []
-    best = max(turns, key=lambda turn: turn.ratio)
-    searched = f"{points} estimates on parabolas, largest measured/bound {best.ratio:.3g} on {best.face.description}"
-    tested = largest_terms(claim, merged(*(turn.terms for turn in turns)))
-    message = "; ".join(filter(None, (searched, tested, f"searched: {domain_of(faces)}", stability.sentence)))
-    status = f"an estimate beats the bound, but the full check does not ({best.doubt})" if best.doubt else State.OK
-    return [Check(KIND, best.face.where(best.point), None, best.ratio, math.inf, status=status, message=message)]
+    status = finding.reason if finding.outcome == "inconclusive" else State.OK
+    largest = finding.coverage.largest
+    return [
+        Check(KIND, finding.closest, None, largest, math.inf, status=status, message=finding.sentence, tested=tested)
+    ]
 
 
 def with_chosen_letters(claim: Claim) -> Claim:

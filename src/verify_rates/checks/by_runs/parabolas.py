@@ -48,6 +48,8 @@ LONG_DELAY = 20  # from here on a state has too many second moments, and a run g
 DRAWN_LENGTHS, DRAWN_TRIALS = 14, 8  # of the shorter runs in a picture
 LOOKS = 1000  # an attack draws fewer samples than this, so together they keep the level of one
 NEGLIGIBLE = 1e-18  # a share of the squared size of a problem that the rounding of a step size can cause
+TELLING = 1e3  # a search looks at values that are so many times as large
+FAR_OUT = 1e-10  # times that share, for unknown constants: they grow where errors are tiny, and leave a wide margin
 
 Enclosure = tuple[float, float, float | None]  # the ends of the expected measure, and V0
 
@@ -226,6 +228,8 @@ def _exact(claim: Claim, run: Run, values: Numbers, blank: Check, enclosure: Enc
     lower, upper, V0 = enclosure
     bound = bound_of_run(claim, values, V0)
     slack = negligible(run.problem, values["L"])
+    if claim.unknown_constants and lower < TELLING * slack:
+        slack *= FAR_OUT
     safe = lower - slack if lower < -slack else max(lower - slack, min(upper, 0.0))
     message = f"exact expectation/bound = {ratio_text(safe, bound)}"
     return replace(blank, bound=bound, lower=safe, upper=upper + slack, message=message)

@@ -9,7 +9,10 @@ growing along a path.  The files, in the order in which they build on each other
     climb      the places where runs come closest to each term
     paths      the rule of growth, and small witnesses
     delays     runs with delays that are too long for second moments
+    needs      the unknown constant that runs need
     coverage   what the runs have and have not tested
+    trends     what a path says about the cause of a refutation
+    stepwise   growth where runs have no exact expectation
     finding    the outcome and its sentence
     search     the whole search on a claim
     laws       a bound of ``compare`` as a claim

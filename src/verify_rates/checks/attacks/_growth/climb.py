@@ -33,6 +33,8 @@ class Effort(NamedTuple):
 
 
 QUICK = Effort(scattered=12, climb=20, starts=1, strides=(3, 1, 0.3), is_thorough=False)
+USUAL = Effort(scattered=30, climb=35, starts=1, strides=(3, 1, 0.3), is_thorough=True)
+FINE = Effort(scattered=0, climb=80, starts=1, strides=(0.3, 0.1, 0.03), is_thorough=False)
 THOROUGH = Effort(scattered=120, climb=110, starts=2, strides=(3, 1, 0.3), is_thorough=True)
 
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 
 from verify_rates.checks.attacks._growth.formulas import letters_behind
 from verify_rates.checks.attacks._growth.probe import Probe, Reading
 from verify_rates.checks.attacks.attack_axes import Scale
+from verify_rates.checks.base.arithmetic import names_in
 from verify_rates.checks.base.records import Json
 from verify_rates.support.plain import plain
 
@@ -60,13 +61,10 @@ class Coverage:
             close and f"runs came close to these terms, with the largest {what} in brackets: {close}",
             far and f"not tested, because no run came within a factor of {1 / CLOSE:g}: {far}",
             narrow and f"tested in a narrow range, so that a missing factor would not show: {narrow}",
+            self.ranges and f"searched: {_ranges(self.ranges)}",
             self.not_tried and f"not tried: {', '.join(self.not_tried)}",
         )
         return "; ".join(filter(None, parts))
-
-    @property
-    def searched(self) -> str:
-        return _ranges(self.ranges)
 
 
 def _ranges(ranges: Ranges) -> str:
@@ -75,25 +73,25 @@ def _ranges(ranges: Ranges) -> str:
 
 def _range(name: str, ends: tuple[float, ...]) -> str:
     low, high = ends
-    return f"{name} = {low:.6g}" if low == high else f"{name} in {low:.6g}..{high:.6g}"
+    return f"{name} = {low:.10g}" if low == high else f"{name} in {low:.10g}..{high:.10g}"
 
 
-def coverage_of(probes: list[Probe], others: Mapping[str, float]) -> Coverage:
-    """``others`` has the highest ratios of some terms in runs that no probe has made."""
+def coverage_of(probes: list[Probe]) -> Coverage:
+    """What the readings of the probes have tested."""
     runs = [(probe, reading) for probe in probes for reading in probe.readings.values() if reading.ratio]
     if not runs:
         return Coverage()
     names = dict.fromkeys(name for probe, _ in runs for name in probe.parameters)
     return Coverage(
         largest=max(reading.ratio for _, reading in runs),
-        terms=[_term(runs, number, others) for number in range(len(probes[0].terms))],
+        terms=[_term(runs, number) for number in range(len(probes[0].terms))],
         ranges={name: _ends(reading.point[name] for _, reading in runs if name in reading.point) for name in names},
         instances=list(dict.fromkeys(probe.description for probe, _ in runs)),
         runs=len(runs),
     )
 
 
-def _term(runs: list[tuple[Probe, Reading]], number: int, others: Mapping[str, float]) -> Term:
+def _term(runs: list[tuple[Probe, Reading]], number: int) -> Term:
     first = runs[0][0]
     text = first.terms[number]
     ratios = [_where_largest(reading, number) for _, reading in runs]
@@ -102,14 +100,14 @@ def _term(runs: list[tuple[Probe, Reading]], number: int, others: Mapping[str, f
     untested: Ranges = {}
     own = letters_behind(first.claim, [text])
     for name in first.parameters:
-        ends = _ends(reading.point[name] for reading in close)
+        ends = _ends(reading.point[name] for reading in close if name in reading.point)
         sizes = [end / (1 - end) for end in ends] if first.face.axes[name].scale is Scale.ODDS else ends
         is_wide = bool(ends) and sizes[1] >= WIDE * (sizes[0] or 1)
         if is_wide and name in own:
             tested[name] = ends
-        elif not is_wide and (name in own or name != "tau"):  # no delay is long, which is said once
+        elif not is_wide and name not in first.claim.domain and (name != "tau" or name in names_in(text)):
             untested[name] = ends
-    closest = max(*ratios, others.get(text, 0.0))
+    closest = max(ratios)
     return Term(text, closest, closest >= CLOSE, tested, untested)
 
 

@@ -21,6 +21,7 @@ DELAYS = (20, 100, 1000)
 FURTHEST_DELAY = 10_000  # it is tried only where a run is known to diverge with a longer step
 SPANS = 8  # delays, or rounds under way, for which a run is watched
 DIVERGES = 4.0  # the error of a divergent run grows to so many times its first value
+UNEVEN = 0.937  # times the curvature, so that no step lands on x*
 FAINT = (1e-8, 1e-14, 1e-20)  # variances of a noise that keeps a divergent run away from x*
 
 
@@ -63,6 +64,8 @@ def _point(space: Space, tau: int) -> Numbers:
     point = (space.point(space.origin) or space.face.plain) | {"tau": tau}
     if "form" in point:
         point["form"] = -1
+    if space.face.claim.take == "best" and "mu" in space.moving and "mu" not in space.face.claim.domain:
+        point["mu"] *= UNEVEN
     if not space.has_every_n:
         point["N"] = max(point["N"], SPANS * _span(space.face, point))
     return point | {space.step_size: space.longest_step(point)} if space.step_size else point

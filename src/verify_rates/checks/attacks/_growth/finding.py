@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from verify_rates.checks.attacks._growth.coverage import Coverage
+from verify_rates.checks.attacks._growth.needs import Need
 from verify_rates.checks.base.records import Json, Values
 from verify_rates.checks.base.verdicts import Check
 from verify_rates.support.plain import plain
@@ -23,7 +24,7 @@ class Finding:
     reason : the part of the sentence that says why a bound is contradicted, inconclusive or untested.
     check : the run above the bound, in verified arithmetic; ``replay`` repeats its witness against ``claim``.
     closest : where the largest ratio was found.
-    least_constant : an unknown constant is at least this, in verified arithmetic; 0 if nothing was verified.
+    needs : the unknown constants that the closest runs need, unless these kept growing.
     """
 
     outcome: Outcome
@@ -33,7 +34,7 @@ class Finding:
     claim: Claim | None = None
     check: Check | None = None
     closest: Values = field(default_factory=dict)
-    least_constant: float = 0.0
+    needs: tuple[Need, ...] = ()
 
     @property
     def witness(self) -> Json | None:

@@ -8,9 +8,8 @@ from functools import partial
 
 import sympy as sp
 
-from verify_rates.checks.attacks._growth.climb import QUICK, THOROUGH
 from verify_rates.checks.attacks._growth.finding import Finding, untested
-from verify_rates.checks.attacks._growth.search import searched
+from verify_rates.checks.attacks._growth.search import finding_on
 from verify_rates.checks.base._mean_of_rounds import MeanOfRounds
 from verify_rates.checks.base.ignored import letters_of
 from verify_rates.errors import Unsupported, UsageError
@@ -42,7 +41,8 @@ def examine(
             return untested("it says nothing about sampled workers")
         fixed = {name: value for name, value in (law.numbers | dict(hyper)).items() if name in method.hyper._fields}
         domain = {name: [value] for name, value in fixed.items() if name not in (*claim.lets, "gamma")}
-        return searched(replace(claim, domain={**claim.domain, **domain}), THOROUGH if law.claim else QUICK)
+        claim = replace(claim, domain={**claim.domain, **domain})
+        return finding_on(claim, is_quick=law.claim is None and law.has_constants)
     except (Unsupported, UsageError) as reason:
         return untested(str(reason).rstrip("."))
 

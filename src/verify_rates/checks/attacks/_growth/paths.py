@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from dataclasses import dataclass
 
 from verify_rates.checks.attacks._growth.climb import Effort, climbed
@@ -9,9 +10,9 @@ from verify_rates.checks.attacks._growth.probe import Probe, Reading
 from verify_rates.checks.attacks._growth.space import Place
 from verify_rates.checks.attacks.attack_faces import NO_BOUND
 
-STRETCH = 1.5  # of the decades, from one place of a path to the next
+STRETCH, SHORT_STRETCH = 1.5, 1.2  # of the decades, from one place of a path to the next; the second near a limit
 GROWTH = 1.3  # of the ratio in such a step, at least
-GROWTH_AT_A_CUT = 0.35  # the least power of a parameter with which the ratio grows up to the search's limit for it
+GROWTH_AT_A_CUT = 0.6  # the least power of a parameter with which the ratio grows up to the search's limit for it
 NEAR = 0.6  # decades; a parameter that is nearer to its plain value stays where it is
 KEPT = 0.7  # the share of its ratio that a place keeps when parameters return to plain values
 MOST_STEPS = 8
@@ -40,7 +41,7 @@ def _far_names(probe: Probe, place: Place) -> list[str]:
     return [name for name in probe.space.moving if abs(place[name]) > NEAR]
 
 
-def plainer(probe: Probe, place: Place, least: float, factors: tuple[float, ...] = (0,)) -> Place:
+def plainer(probe: Probe, place: Place, least: float, factors: tuple[float, ...]) -> Place:
     """The place with its decades multiplied by these factors, one parameter at a time, where the ratio allows it."""
     for factor in factors:
         for name in probe.space.names:
@@ -53,17 +54,20 @@ def plainer(probe: Probe, place: Place, least: float, factors: tuple[float, ...]
 
 def followed(probe: Probe, top: Place, goal: float, effort: Effort) -> Path:
     """The path through a place.  It ends where the ratio has settled or reached the goal, or where the search must."""
-    top = plainer(probe, top, KEPT * probe.read(top).ratio)
+    top = plainer(probe, top, KEPT * probe.read(top).ratio, (0, 0.5, 0.75) if effort.is_thorough else (0,))
     inner = _scaled(probe, top, 1 / STRETCH, _far_names(probe, top))
-    places, readings = [inner, top], [probe.read(inner), probe.read(top)]
+    read = probe.read_closely if effort.is_thorough else probe.read
+    places, readings = [inner, top], [read(inner), read(top)]
     if readings[-1].ratio >= NO_BOUND:
         return Path(places[1:], readings[1:], grows=True)
-    if readings[1].ratio < GROWTH * readings[0].ratio and not _at_a_cut(probe, top):
+    if readings[1].ratio < GROWTH * readings[0].ratio and not _growing_at_a_cut(probe, top):
         return Path(places[1:], readings[1:], grows=False)
     for _ in range(MOST_STEPS):
         place, reading = _further(probe, places[-1], effort, is_growing=len(places) > 2)
         if reading.ratio < GROWTH * readings[-1].ratio:
-            limit = _at_a_cut(probe, places[-1])
+            limit = _growing_at_a_cut(probe, places[-1])
+            if len(places) > 3:  # several parameters may have to move together, and one of them cannot
+                limit = limit or next((name for name in _at_a_cut(probe, places[-1]) if name != "tau"), "")
             is_stopped = bool(limit) or (len(places) > 2 and not reading.ratio)
             return Path(places, readings, grows=is_stopped, limit=limit)
         places.append(place)
@@ -81,8 +85,8 @@ def _further(probe: Probe, place: Place, effort: Effort, is_growing: bool) -> tu
     furthest = max((abs(place[name]) for name in names), default=0)
     directions = [names, [name for name in names if abs(place[name]) > furthest / 2]]
     trials = []
-    for direction in directions:
-        trials.append(_scaled(probe, place, STRETCH, direction))
+    for stretch, direction in itertools.product((STRETCH, SHORT_STRETCH)[: 1 + is_growing], directions):
+        trials.append(_scaled(probe, place, stretch, direction))
         if read(trials[-1]).ratio >= wanted:
             return trials[-1], read(trials[-1])
     best = max(trials, key=lambda trial: read(trial).ratio)
@@ -91,15 +95,18 @@ def _further(probe: Probe, place: Place, effort: Effort, is_growing: bool) -> tu
     return best, read(best)
 
 
-def _at_a_cut(probe: Probe, place: Place) -> str:
-    """A parameter at the end of the search's range, if the ratio still grows with it there."""
-    space = probe.space
-    for name in space.moving:
-        ends = space.ends[name]
-        if ends.is_cut and place[name] >= ends.high - 0.01:
-            before = probe.read_closely(place | {name: place[name] - 0.3}, like=place).ratio
-            if probe.read_closely(place, like=place).ratio > before * 2**GROWTH_AT_A_CUT > 0:
-                return name
+def _at_a_cut(probe: Probe, place: Place) -> list[str]:
+    """The parameters at the end of the search's range."""
+    ends = probe.space.ends
+    return [name for name in probe.space.moving if ends[name].is_cut and place[name] >= ends[name].high - 0.01]
+
+
+def _growing_at_a_cut(probe: Probe, place: Place) -> str:
+    """One of them with which the ratio still grows."""
+    for name in _at_a_cut(probe, place):
+        before = probe.read_closely(place | {name: place[name] - 0.3}, like=place).ratio
+        if probe.read_closely(place, like=place).ratio > before * 2**GROWTH_AT_A_CUT > 0:
+            return name
     return ""
 
 

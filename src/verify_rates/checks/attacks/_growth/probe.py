@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
@@ -24,7 +25,7 @@ from verify_rates.checks.base.letters import NotApplicable
 from verify_rates.checks.base.records import Numbers, Values
 from verify_rates.checks.base.trust import Broken
 from verify_rates.checks.base.verdicts import Check
-from verify_rates.checks.by_runs.parabolas import KIND, check_parabolas, negligible
+from verify_rates.checks.by_runs.parabolas import FAR_OUT, KIND, TELLING, check_parabolas, negligible
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory.quadratic._curves import Curve, Errors
 from verify_rates.theory.quadratic.parabolas import Parabolas
@@ -34,6 +35,7 @@ SPARE_DOUBLINGS = 30  # of the rounds, beyond the time that the slowest part of 
 MOST_DOUBLINGS, MOST_PRECISE_DOUBLINGS = 90, 200
 OTHER_TERMS = 10  # a climb towards one term counts the others so many times
 PRECISE_WORK = 40  # times the work in doubles
+TRIAL_WORK = 0.04  # of testing the conditions at a point
 CUBES_A_UNIT = 2e5  # of the size of a map; a unit of work is a run with a small one
 
 
@@ -57,6 +59,7 @@ class Reading:
     ratios: np.ndarray = field(default_factory=lambda: np.zeros(1))
     shares: np.ndarray = field(default_factory=lambda: np.zeros((0, 1)))
     is_blurred: bool = False
+    V0: float = 0.0
 
     @property
     def ratio(self) -> float:
@@ -77,13 +80,16 @@ class Reading:
 class Probe:
     """Reads places, and remembers them.  ``work`` counts the runs, so that a search is the same on every machine."""
 
-    def __init__(self, face: Face) -> None:
+    def __init__(self, face: Face, is_sure: bool = False) -> None:
+        """If it ``is_sure``, a box is so wide that no noise can carry the run out of it."""
+        self.is_sure = is_sure
         self.description = face.description
-        settles = face.claim.take == "best" and "R2" not in face.sources  # from x* the first step would be the best
+        is_at_rest = "R2" not in face.sources and not face.stepwise
+        settles = face.claim.take == "best" and is_at_rest  # from x* the first step would be the best
         self.sources = face.sources
         self.face = Face(face.claim, ("R2", *face.sources), face.shape) if settles else face
         self.claim = face.claim
-        self.space = Space(self.face, settles)
+        self.space = Space(self.face, settles, searches_steps=is_sure)
         self.terms = multiplied_out(face.claim)
         self.by_steps = {
             name: text for name, text in face.claim.lets.items() if "N" in letters_behind(face.claim, [text])
@@ -101,8 +107,9 @@ class Probe:
 
     def read(self, place: Place, precise: bool = False) -> Reading:
         """The reading is empty if the place lies outside of the claim, or if its run cannot be computed."""
-        self.work += 0.1
+        trials = self.space.trials
         point = self.space.point(place)
+        self.work += TRIAL_WORK * (1 + self.space.trials - trials)
         if point is None:
             return Reading()
         key = (precise, *sorted(point.items()))
@@ -132,6 +139,8 @@ class Probe:
         if case is None:
             return Reading()
         run = face.run(*case)
+        if self.is_sure and face.is_random(case._replace(problem=replace(case.problem, sigma2=0.0))):
+            return Reading()
         if space.has_every_n:
             run = replace(run, steps=space.period(point) * 2 ** self._doublings(place, case, precise))
         curve = Curve(run, precise)
@@ -146,13 +155,38 @@ class Probe:
         errors = curve.errors(x0)
         reach = None
         if math.isfinite(case.problem.box):
-            reach = float(f"{(NOISY_ROOM if face.is_random(case) else ROOM) * errors.reach:.2g}")
+            reach = float(f"{self._room(case) * errors.reach:.2g}")
         fitted = face.case(point, reach) if space.settles or reach is not None else case
         if fitted is None or face._of_the_run(fitted) != face._of_the_run(case) or (face.small_start and errors.V0 > 1):
             return Reading()
         if not space.has_every_n:
             errors = errors._replace(steps=errors.steps[-1:], values=errors.values[-1:])
         return self._beside_the_bound(point, fitted, errors)
+
+    def _room(self, case: Case) -> float:
+        """A box is so many times as wide as the reach of its run."""
+        if self.is_sure:
+            return ROOM * math.sqrt(1 + 2 * case.problem.n * case.values["N"])
+        return NOISY_ROOM if self.face.is_random(case) else ROOM
+
+    def adopt_estimates(self) -> None:
+        """Count the runs that a random climb has made on the face."""
+        face = self.face
+        for key, estimate in face.estimates.items():
+            point = dict(zip((*face.axes, *face.choices), key, strict=True))
+            if estimate.ratio and (case := face.case(point)):
+                errors = Errors([int(case.values["N"])], np.ones(1), case.values.get("V0", 1.0), 0.0)
+                with np.errstate(all="ignore"), suppress(*FAILURES):
+                    shares = self._shares(self._at_all_steps(case, errors), 1)
+                    self.readings[key] = Reading(point, case.problem, errors.steps, np.array([estimate.ratio]), shares)
+
+    def forget_above(self, ratio: float) -> None:
+        """Drop the estimates that a full check has not confirmed."""
+        self.readings |= {key: Reading() for key, reading in self.readings.items() if reading.ratio > ratio}
+
+    def _shares(self, values: Arrays, count: int) -> np.ndarray:
+        sizes = np.array([np.zeros(count) + on_arrays(term)(values) for term in self.terms]).clip(0)
+        return np.nan_to_num(sizes / sizes.sum(axis=0))
 
     def _doublings(self, place: Place, case: Case, precise: bool) -> int:
         """Of the rounds.  Every parameter that lies far out may slow the run down."""
@@ -165,13 +199,13 @@ class Probe:
 
     def _beside_the_bound(self, point: Numbers, case: Case, errors: Errors) -> Reading:
         values = self._at_all_steps(case, errors)
-        counts = (errors.values > 1e3 * negligible(case.problem, case.values["L"])) & (errors.values < LARGEST_VALUE)
+        least = TELLING * negligible(case.problem, case.values["L"]) * (FAR_OUT if self.claim.unknown_constants else 1)
+        counts = (errors.values > least) & (errors.values < LARGEST_VALUE)
         for condition in self.space.least_steps:
             counts &= np.asarray(on_arrays(condition)(values), bool)
         ratios = needed(self.claim, np.where(counts, errors.values, 0.0), values)
-        sizes = np.array([np.zeros(len(ratios)) + on_arrays(term)(values) for term in self.terms]).clip(0)
-        shares = np.nan_to_num(sizes / sizes.sum(axis=0))
-        return Reading(point, case.problem, errors.steps, ratios, shares, _is_blurred(errors.values, ratios))
+        shares = self._shares(values, len(ratios))
+        return Reading(point, case.problem, errors.steps, ratios, shares, _is_blurred(errors.values, ratios), errors.V0)
 
     def _at_all_steps(self, case: Case, errors: Errors) -> Arrays:
         values: Values = case.values | dict.fromkeys(self.claim.unknown_constants, 1.0)

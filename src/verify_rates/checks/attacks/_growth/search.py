@@ -1,198 +1,255 @@
-"""The whole search on a claim: long delays, then each face whose runs have exact expectations."""
+"""The whole search on a claim: long delays, the faces with exact expectations, and then random climbs."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterator
 from dataclasses import replace
 
-from verify_rates.checks.attacks._growth.climb import Effort, climbed, tops
+from verify_rates.checks.attacks._growth.climb import FINE, QUICK, THOROUGH, USUAL, Effort, climbed, tops
 from verify_rates.checks.attacks._growth.coverage import Coverage, Ranges, coverage_of
 from verify_rates.checks.attacks._growth.delays import Delays, tested_delays
 from verify_rates.checks.attacks._growth.finding import Finding, untested
+from verify_rates.checks.attacks._growth.needs import SUSPECT, TOO_LARGE, Need, needs_in_words
 from verify_rates.checks.attacks._growth.paths import Path, followed, smallest
 from verify_rates.checks.attacks._growth.probe import Probe, confirmed, where
 from verify_rates.checks.attacks._growth.space import LONGEST_DELAY, Place
-from verify_rates.checks.attacks.attack_climb import CLEAR
-from verify_rates.checks.attacks.attack_faces import NO_BOUND, OF_THE_SHAPE, Face, Shape, faces_of
-from verify_rates.checks.attacks.attack_terms import VIOLATED
+from verify_rates.checks.attacks._growth.stepwise import UNCONFIRMED, growth_in_long_rounds, growth_on_a_ray, need_at
+from verify_rates.checks.attacks._growth.trends import direction_of, family_of, growth_in_words, hint_at
+from verify_rates.checks.attacks.attack_climb import CLEAR, Climb
+from verify_rates.checks.attacks.attack_faces import NO_BOUND, Face, Shape, faces_of
+from verify_rates.checks.attacks.attack_terms import VIOLATED, searched, take_turn
 from verify_rates.checks.attacks.summands import least_constant
-from verify_rates.checks.base.verdicts import Check, Verdict, outcome, shown
+from verify_rates.checks.base.records import Values
+from verify_rates.checks.base.verdicts import Check, Verdict, outcome
 from verify_rates.errors import Unsupported
 from verify_rates.theory.claims import Claim
 
-TOO_LARGE = 1e4  # a bound with unknown constants is refuted if a witness on a growing path beats it with this constant
-SUSPECT = 100.0  # one that needs a larger constant does not pass
-MOST_FAILURES = 4  # of full checks, after which no more estimates are checked
-FINE = Effort(scattered=0, climb=80, starts=1, strides=(0.3, 0.1, 0.03), is_thorough=False)
+MOST_FAILURES = 4  # of full checks on one face, after which no more of its estimates are checked
+NOTICEABLE = 5.0  # a smaller constant that grows may still be on its way to its final value
+NOTICEABLE_AT_A_CUT = 0.5  # the same where it grows like a power of a parameter up to the end of its range
 
 
-def searched(
-    claim: Claim, effort: Effort, seed: int = 0, furthest: bool = False, others: Mapping[str, float] | None = None
-) -> Finding:
+def finding_on(claim: Claim, seed: int = 0, *, is_quick: bool = False, furthest: bool = False) -> Finding:
     """The finding on a claim whose conditions have no unknown constants.
 
-    ``furthest`` tries still longer delays.  ``others`` has the highest ratios of some terms in another search.
+    A quick search has fewer runs, all with exact expectations.  ``furthest`` tries still longer delays.
     """
     try:
-        faces = [face for face in faces_of(claim) if not face.stepwise]
+        faces = faces_of(claim)
     except Unsupported as reason:
         return untested(str(reason).rstrip("."))
-    if not faces:
-        return untested("its runs have no exact expectation")
-    if not effort.is_thorough:
-        faces = [face for face in faces if len(face.sources) == 1 and (face.sources, face.shape) != _MINOR]
-    return _Search(claim, effort, seed, others or {}).finding(faces, furthest)
+    effort = QUICK if is_quick else THOROUGH if claim.unknown_constants else USUAL
+    return _Search(claim, effort, seed, furthest).finding(faces)
 
 
-_MINOR = (("sigma2",), Shape.HALVES)
+def _is_minor(probe: Probe) -> bool:
+    """Whether other faces show nearly all that this one does."""
+    return len(probe.sources) > 1 or (probe.sources, probe.face.shape) == (("sigma2",), Shape.HALVES)
 
 
 class _Search:
-    def __init__(self, claim: Claim, effort: Effort, seed: int, others: Mapping[str, float]) -> None:
-        self.claim, self.effort, self.seed, self.others = claim, effort, seed, others
+    """Each stage returns a refutation or None.  It leaves its runs in ``probes``, and what it could not decide."""
+
+    def __init__(self, claim: Claim, effort: Effort, seed: int, furthest: bool) -> None:
+        self.claim, self.effort, self.seed, self.furthest = claim, effort, seed, furthest
         self.is_order = bool(claim.unknown_constants)
         self.constant = TOO_LARGE if self.is_order else 1.0
         self.delays = Delays()
         self.probes: list[Probe] = []
         self.tops: list[tuple[Probe, Place]] = []
+        self.closest: list[tuple[float, Values]] = []
+        self.needs: list[Need] = []
         self.doubts: list[tuple[float, str, Ranges]] = []
         self.failures = 0
 
-    def finding(self, faces: list[Face], furthest: bool) -> Finding:
-        self.delays = tested_delays(faces[0], self.seed, self.constant, furthest)
-        if self.delays.refutation:
-            return self._contradicted(self.delays.refutation, self.delays.sentence, {})
-        for number, face in enumerate(faces):
-            probe = Probe(face)
+    def finding(self, faces: list[Face]) -> Finding:
+        return next(filter(None, self._stages(faces)), None) or self._not_contradicted()
+
+    def _stages(self, faces: list[Face]) -> Iterator[Finding | None]:
+        if not faces[0].stepwise:
+            yield self._with_long_delays(faces[0])
+        for number, probe in enumerate(self._exact_probes(faces)):
             self.probes.append(probe)
-            for top in tops(probe, self.effort, f"{self.seed} {number}", NO_BOUND if self.is_order else CLEAR):
-                if (probe, top) not in self.tops and (found := self._from_top(probe, top)):
-                    return found
-        if not self.tops:
-            reasons = [reason for probe in self.probes for reason in probe.refusals]
-            return untested(reasons[0] if reasons else "no parameter values were found that meet its conditions")
-        probe, top = max(self.tops, key=lambda one: one[0].read_closely(one[1], like=one[1]).ratio)
-        if self.effort.is_thorough:
-            top = climbed(probe, top, lambda reading: reading.ratio, FINE, math.inf)
-            if not self.is_order and (found := self._from_top(probe, top)):
-                return found
-        return self._not_contradicted(probe, top)
+            self.failures = 0
+            effort = USUAL if self.effort is THOROUGH and _is_minor(probe) else self.effort
+            for top in tops(probe, effort, f"{self.seed} {number}", NO_BOUND if self.is_order else CLEAR):
+                yield None if (probe, top) in self.tops else self._from_top(probe, top)
+        if self.tops:
+            yield self._from_highest_top()
+        for number, face in enumerate(faces if self.effort.is_thorough else ()):
+            if not self.is_order:  # a random climb also ends runs inside a round, and tunes every digit
+                yield self._turn(face, number)
+            elif face.stepwise:
+                yield self._order_turn(face, number)
+
+    # --- exact expectations ---
+
+    def _with_long_delays(self, face: Face) -> Finding | None:
+        self.delays = tested_delays(face, self.seed, self.constant, self.furthest)
+        if self.delays.refutation:
+            return self._contradicted(self.delays.refutation, self.delays.sentence)
+        if self.delays.where and self.is_order:
+            self.doubts.append((math.inf, f"{self.delays.sentence}, but no such run was shown to beat the bound", {}))
+        return None
+
+    def _exact_probes(self, faces: list[Face]) -> Iterator[Probe]:
+        for face in faces:
+            if face.stepwise or (_is_minor(probe := Probe(face)) and not self.effort.is_thorough):
+                continue
+            if self.is_order and "G2" in face.used and face.sources == ("sigma2",):
+                yield Probe(face, is_sure=True)
+            yield probe
 
     def _from_top(self, probe: Probe, top: Place) -> Finding | None:
         """The refutation that the top of a climb leads to, if there is one."""
         self.tops.append((probe, top))
         reading = probe.read(top)
+        path = Path([top], [reading], grows=False)
         if self.is_order or reading.ratio < CLEAR:
-            path = followed(probe, top, 5 * CLEAR * self.constant, self.effort)
-        if not self.is_order and (reading.ratio >= CLEAR or reading.ratio > path.ratio):
-            path = Path([top], [reading], grows=False)
+            further = followed(probe, top, 5 * CLEAR * self.constant, self.effort)
+            path = further if self.is_order or further.ratio > reading.ratio else path
         is_above = path.ratio > VIOLATED * self.constant and (path.grows or not self.is_order)
-        trouble = "the search has reached its limit" + (path.limit and f" for {path.limit}")
+        trouble: str | None = "the search has reached its limit" + (path.limit and f" for {path.limit}")
         if is_above and self.failures < MOST_FAILURES:
             check, trouble = self._witness(probe, path)
+            if check and self.is_order:
+                check = replace(check, witness=(check.witness or {}) | {"family": family_of(probe, path)})
+                return self._contradicted(check, growth_in_words(probe, path), direction_of(probe, path))
             if check:
-                return self._contradicted(check, self._growth(probe, path), _direction(probe, path))
+                return self._contradicted(check, hint_at(probe, path))
             self.failures += 1
-        if self.is_order and path.grows:
-            self.doubts.append((path.ratio, f"{self._growth(probe, path)}, but {trouble}", _direction(probe, path)))
-        elif is_above:
-            doubt = f"an estimate is {path.ratio:.3g} times the bound on {probe.description}, but {trouble}"
-            self.doubts.append((path.ratio, doubt, {}))
+            if trouble is None:  # the estimate was wrong
+                probe.forget_above(VIOLATED * self.constant)
+                return None
+        if self.is_order and path.grows and path.ratio >= (NOTICEABLE_AT_A_CUT if path.limit else NOTICEABLE):
+            doubt = f"{growth_in_words(probe, path)}; but {trouble}"
+            self.doubts.append((path.ratio, doubt, direction_of(probe, path)))
+        elif is_above:  # the full check has the last word, and a random climb looks for runs that a sample confirms
+            probe.forget_above(VIOLATED)
         elif path.ratio > reading.ratio:
             self.tops.append((probe, path.places[-1]))
         return None
 
-    def _witness(self, probe: Probe, path: Path) -> tuple[Check | None, str]:
-        """A small run above the bound, in verified arithmetic; or why there is none."""
+    def _witness(self, probe: Probe, path: Path) -> tuple[Check | None, str | None]:
+        """A small run above the bound, in verified arithmetic; or why there is none, unless the full check keeps the bound."""
         least = self.constant * min(CLEAR, 1 + 0.8 * (path.ratio / self.constant - 1))
         end = path.places[-1]
         small = smallest(probe, end, least)
-        trouble = ""
         for place in [small] if small == end else [small, end]:
-            reading = probe.read_closely(place, like=place)
-            check, trouble = confirmed(probe.face, reading.spot(least), self.seed, self.constant)
+            spot = probe.read_closely(place, like=place).spot(least)
+            check, trouble = confirmed(probe.face, spot, self.seed, self.constant)
             if check and outcome(check) is Verdict.REFUTED:
                 return check, ""
-        return None, f"no run was confirmed ({trouble})" if trouble else "verified arithmetic does not confirm it"
+        if check and check.bound is not None and check.upper <= check.bound:
+            return None, None
+        return None, f"no run was confirmed ({trouble})" if trouble else "verified arithmetic leaves it open"
 
-    def _growth(self, probe: Probe, path: Path) -> str:
-        found = f"found on {probe.description}"
-        if not self.is_order:
-            return found
-        moves = [f"{name} goes from {a:.6g} to {b:.6g}" for name, (a, b) in _direction(probe, path).items()]
-        if not moves:
-            return f"the left side is more than {NO_BOUND:g} times the bound; this was {found}"
-        first = next(reading for reading in path.readings if reading.ratio)
-        listed = " and ".join(filter(None, (", ".join(moves[:-1]), moves[-1])))
-        growth = f"the constant that runs need grows from {first.ratio:.3g} to {path.ratio:.3g}"
-        return f"{growth} as {listed}; this was {found}"
+    def _from_highest_top(self) -> Finding | None:
+        """Tune the best place, and note how close it comes."""
+        probe, top = max(self.tops, key=lambda one: one[0].read_closely(one[1], like=one[1]).ratio)
+        is_in_doubles = probe.read_closely(top, like=top) is probe.read(top)
+        if self.effort.is_thorough and is_in_doubles and probe.space.is_in_box(top):
+            top = climbed(probe, top, lambda reading: reading.ratio, FINE, math.inf)
+            if not self.is_order and (found := self._from_top(probe, top)):
+                return found
+        reading = probe.read_closely(top, like=top)
+        if not reading.ratio:
+            return None
+        spot = reading.spot()
+        self.closest.append((reading.ratio, where(probe.face, spot)))
+        if self.is_order:
+            self.needs.append(Need(reading.ratio, where(probe.face, spot), exact=False))
+            case = probe.face.case(spot.point, spot.problem.box)
+            is_exact = case and (probe.is_sure or spot.problem.linear or not probe.face.is_random(case))
+            check = confirmed(probe.face, spot, self.seed)[0] if is_exact else None
+            if case and check and not check.samples and check.lower > 0:
+                constant = least_constant(self.claim)(check.lower, case.values | {"V0": reading.V0})
+                self.needs.append(Need(constant, where(probe.face, spot), exact=True))
+        return None
+
+    # --- random climbs ---
+
+    def _count(self, face: Face) -> None:
+        probe = Probe(face)
+        if probe.face is face:
+            probe.adopt_estimates()
+            self.probes.append(probe)
+
+    def _turn(self, face: Face, number: int) -> Finding | None:
+        turn = take_turn(face, self.seed, number, [])
+        if turn.refutation:
+            return self._contradicted(turn.refutation, turn.hint)
+        self._count(face)
+        if turn.doubt:
+            doubt = f"an estimate beats the bound, but the full check does not ({turn.doubt})"
+            self.doubts.append((turn.ratio, doubt, {}))
+        if turn.ratio:
+            self.closest.append((turn.ratio, face.where(turn.point)))
+        elif self.probes and self.probes[-1].face is face:
+            self.probes[-1].forget_above(VIOLATED)
+        return None
+
+    def _order_turn(self, face: Face, number: int) -> Finding | None:
+        """From x* the best step is the first.  The mean stands in for it, and can raise a doubt but not refute."""
+        stands_in = self.claim.take == "best" and "R2" not in face.sources
+        if stands_in:
+            face = Face(replace(self.claim, take="mean"), face.sources, face.shape)
+        climb = Climb(face, f"{self.seed} {number}")
+        turn = searched(climb, [], NO_BOUND)
+        if not turn.ratio:
+            return None
+        if not stands_in:
+            self.needs.append(need_at(face, turn.point, self.seed))
+            self.closest.append((turn.ratio, face.where(turn.point)))
+        growth = growth_on_a_ray(climb, turn.point, self.seed, self.furthest) or growth_in_long_rounds(
+            climb, turn.point
+        )
+        if growth and growth.check and not stands_in:
+            return self._contradicted(growth.check, growth.reason)
+        if not stands_in:
+            self._count(face)
+        if growth:
+            of_the_mean = ", for the mean over the steps" * stands_in
+            self.doubts.append((turn.ratio, f"{growth.reason}{of_the_mean}; {UNCONFIRMED}", growth.direction))
+        return None
+
+    # --- the finding ---
 
     def _coverage(self) -> Coverage:
-        coverage = coverage_of(self.probes, self.others)
-        not_tried = ["functions other than quadratics"] if not self.others else []
+        coverage = coverage_of(self.probes)
+        has_kink = any(probe.face.shape is Shape.KINK and probe.readings for probe in self.probes)
+        not_tried = [f"functions other than quadratics{' and ones with a kink' * has_kink}"]
         if "tau" in coverage.ranges and self.delays.stable:
             coverage.ranges["tau"] = (coverage.ranges["tau"][0], self.delays.stable)
             not_tried.append(f"noise, heterogeneity or compression with delays above {LONGEST_DELAY}")
         return replace(coverage, not_tried=not_tried)
 
-    def _contradicted(self, check: Check, reason: str, direction: Ranges) -> Finding:
-        assert check.bound is not None
+    def _contradicted(self, check: Check, reason: str, direction: Ranges | None = None) -> Finding:
         with_constant = f" with C = {TOO_LARGE:g}" if self.is_order else ""
-        sizes = f"the left side is {check.lower:.4g}, and the bound{with_constant} is {check.bound:.4g}"
-        run = f"at {check.where}, {sizes}"
+        run = f"at {check.where}, the left side is {check.lower:.4g}, and the bound{with_constant} is {check.bound:.4g}"
         sentence = f"no C works: {reason}; {run}" if self.is_order else f"a run lies above the bound: {run}; {reason}"
-        coverage = replace(self._coverage(), direction=direction)
+        coverage = replace(self._coverage(), direction=direction or {})
         return Finding("contradicted", sentence, reason, coverage, self.claim, check)
 
-    def _not_contradicted(self, probe: Probe, top: Place) -> Finding:
-        reading = probe.read_closely(top, like=top)
-        closest = where(probe.face, reading.spot())
-        coverage = replace(self._coverage(), largest=reading.ratio)
-        least = self._verified_constant(probe, top) if self.is_order else 0.0
+    def _not_contradicted(self) -> Finding:
+        if not (self.closest or self.doubts):
+            reasons = [reason for probe in self.probes for reason in probe.refusals]
+            if not (self.probes or self.effort.is_thorough):
+                reasons.append("its runs have no exact expectation")
+            return untested(reasons[0] if reasons else "no parameter values were found that meet its conditions")
+        largest, closest = max(self.closest, key=lambda one: one[0], default=(0.0, {}))
+        coverage = replace(self._coverage(), largest=largest)
         tested = coverage.in_words("constant" if self.is_order else "measured/bound")
-        if self.delays.where:
-            self.doubts.append((math.inf, f"{self.delays.sentence}, but no such run was shown to beat the bound", {}))
         if self.doubts:
             _, doubt, direction = max(self.doubts, key=lambda one: one[0])
             reason = f"no C seems to work: {doubt}" if self.is_order else doubt
             coverage = replace(coverage, direction=direction)
-            return Finding("inconclusive", f"{reason}; {tested}", reason, coverage, self.claim, None, closest, least)
+            return Finding("inconclusive", f"{reason}; {tested}", reason, coverage, self.claim, closest=closest)
+        reason = f"none of {coverage.runs} runs beat the bound; the largest measured/bound is {largest:.3g}"
         if self.is_order:
-            reason = needs(self.claim, least, reading.ratio, shown(closest))
-        else:
-            reason = f"none of {coverage.runs} runs on quadratics beat the bound"
-            reason += f"; the largest measured/bound is {reading.ratio:.3g}"
-        is_suspect = self.is_order and reading.ratio >= SUSPECT
-        verdict = "inconclusive" if is_suspect else "consistent"
-        return Finding(verdict, f"{reason}; {tested}", reason, coverage, self.claim, None, closest, least)
-
-    def _verified_constant(self, probe: Probe, top: Place) -> float:
-        spot = probe.read_closely(top, like=top).spot()
-        case = probe.face.case(spot.point, spot.problem.box)
-        if case is None or (math.isfinite(spot.problem.box) and probe.face.is_random(case)):
-            return 0.0
-        check, _ = confirmed(probe.face, spot, self.seed)
-        if check is None or check.samples or not check.lower > 0 or "V0" not in case.values:
-            return 0.0
-        return least_constant(self.claim)(check.lower, case.values)
-
-
-def needs(claim: Claim, verified: float, estimate: float, place: str) -> str:
-    """How large the unknown constants must be."""
-    *others, last = claim.unknown_constants
-    subject = f"the largest of {', '.join(others)} and {last}" if others else last
-    if estimate > 1.05 * verified:
-        return f"by an estimate, {subject} must be at least {estimate:.2g}, as at {place}"
-    unit = 10.0 ** (math.floor(math.log10(verified)) - 2)
-    return f"{subject} must be at least {math.floor(verified / unit + 1e-9) * unit:.3g}, as at {place}"
-
-
-def _direction(probe: Probe, path: Path) -> Ranges:
-    """The parameters that move along a path, each with its first and its last value."""
-    first, last = (next(one for one in readings if one.ratio) for readings in (path.readings, path.readings[::-1]))
-    names = [name for name in probe.space.names if name not in OF_THE_SHAPE and first.point[name] != last.point[name]]
-    return {
-        "the curvature" if name == "mu" and name not in probe.face.used else name: (first.point[name], last.point[name])
-        for name in names
-    }
+            reason = needs_in_words(self.claim, self.needs)
+        finding = Finding(
+            "consistent", f"{reason}; {tested}", reason, coverage, self.claim, None, closest, tuple(self.needs)
+        )
+        return replace(finding, outcome="inconclusive") if self.is_order and largest >= SUSPECT else finding

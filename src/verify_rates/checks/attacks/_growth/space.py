@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import math
+from decimal import Decimal
 from typing import NamedTuple
 
 from verify_rates.checks.attacks._growth.formulas import letters_behind
@@ -40,7 +41,7 @@ class Ends(NamedTuple):
 class Space:
     """``names`` move.  N is among them only if the run depends on it; otherwise one run serves every N."""
 
-    def __init__(self, face: Face, settles: bool) -> None:
+    def __init__(self, face: Face, settles: bool, searches_steps: bool = False) -> None:
         """If the run ``settles``, its start is not searched but set to the size of its later errors."""
         self.face = face
         claim = face.claim
@@ -53,12 +54,14 @@ class Space:
         of_steps = [text for text in face.conditions if "N" in self.behind[text] and not asks_for_whole_rounds(text)]
         self.least_steps = [text for text in of_steps if text not in self.of_the_step and self._is_least_n(text)]
         self.has_every_n = "N" in free and "N" not in (*of_the_run, *claim.domain) and of_steps == self.least_steps
+        self.has_every_n &= not searches_steps
         self.settles = settles and of_the_run.union(*self.behind.values()).isdisjoint(START)
         self.choices = {name: options for name, options in face.choices.items() if name != "side"}
         self.choices |= {name: self._switch(name) for name in free if self._is_switch(name)}
         idle = {*self.choices, *["N"] * self.has_every_n, *["R2"] * self.settles}
         self.names = [name for name in free if name not in idle]
         self.ends = {name: self._ends(name) for name in self.names}
+        self.trials = 0  # of the conditions
         self.idle: set[str] = set()  # names on which no ratio depends
         self.longest_steps: dict[tuple[float, ...], float] = {}
         of_the_limit = set().union(*(self.behind[text] for text in self.of_the_step))
@@ -104,6 +107,9 @@ class Space:
         """How far a climb moves a parameter."""
         return STEP_BOX if name == self.step_size else STEPS_BOX if name == "N" else BOX
 
+    def is_in_box(self, place: Place) -> bool:
+        return all(abs(place[name]) <= self.width(name) for name in self.names)
+
     def moved(self, place: Place, decades: Numbers, in_box: bool = True) -> Place:
         """The place with these decades for some parameters, as far as their ends allow."""
         place = dict(place)
@@ -121,7 +127,7 @@ class Space:
             smaller = _two_digits(1 / (1 + 10 ** abs(decades)))
             return smaller if decades < 0 else round(1 - smaller, 14)
         if axis.scale is Scale.WHOLE:
-            return round(_two_digits(max(axis.plain, 1) * 10**decades))
+            return round(Decimal(f"{max(axis.plain, 1) * 10**decades:.2g}"))
         return _two_digits(axis.plain * 10**decades)
 
     def point(self, place: Place) -> Numbers | None:
@@ -157,6 +163,7 @@ class Space:
         )
 
     def _unmet(self, point: Numbers) -> list[str] | None:
+        self.trials += 1
         unmet = self.face._unmet(point)
         return unmet and [text for text in unmet if text not in self.of_the_step]
 

@@ -1,0 +1,43 @@
+"""The unknown constant that runs need."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from verify_rates.checks.base.records import Values
+from verify_rates.checks.base.verdicts import shown
+from verify_rates.theory.claims import Claim
+
+TOO_LARGE = 1e4  # a bound is refuted if the constant keeps growing along a path, and a witness needs more than this
+SUSPECT = 100.0  # a bound that needs a larger constant does not pass
+
+
+@dataclass(frozen=True)
+class Need:
+    """A constant that some instance needs.  It is ``exact`` unless it comes from a sample or an estimate."""
+
+    constant: float
+    where: Values
+    exact: bool
+
+
+def needs_in_words(claim: Claim, needs: Sequence[Need]) -> str:
+    """The largest constant that is known to be needed, and before it an estimate that is larger."""
+    *others, last = claim.unknown_constants
+    subject = f"the largest of {', '.join(others)} and {last}" if others else last
+    most = max(needs, key=lambda need: need.constant)
+    sure = max((need for need in needs if need.exact), key=lambda need: need.constant, default=None)
+    parts = []
+    if sure is None or most.constant > 1.05 * sure.constant:
+        parts.append(f"by an estimate, {subject} must be at least {most.constant:.2g}, as at {shown(most.where)}")
+    if sure:
+        parts.append(f"{subject} must be at least {_floor(sure.constant):g}, as at {shown(sure.where)}")
+    return "; ".join(parts)
+
+
+def _floor(value: float) -> float:
+    """The value with three digits, rounded down."""
+    unit = 10.0 ** (math.floor(math.log10(value)) - 2) if value > 0 else 1.0
+    return float(f"{math.floor(value / unit + 1e-9) * unit:.3g}")
