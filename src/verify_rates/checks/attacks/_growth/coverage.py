@@ -13,6 +13,7 @@ from verify_rates.checks.base.records import Json
 from verify_rates.support.plain import plain
 
 CLOSE = 0.01  # of measured/bound, or of the constant that is needed
+NEEDED = 1.5  # a run needs a term if it lies so many times above the others
 WIDE = 50  # a parameter is tested if it varies by this factor among the close runs
 
 Ranges = dict[str, tuple[float, ...]]  # the least and the largest value, or none
@@ -20,7 +21,7 @@ Ranges = dict[str, tuple[float, ...]]  # the least and the largest value, or non
 
 @dataclass(frozen=True)
 class Term:
-    """A term of the bound, with the highest ratio among the runs in which it is the largest term."""
+    """A term of the bound, with the highest ratio among the runs that need it."""
 
     term: str
     closest: float
@@ -59,7 +60,7 @@ class Coverage:
         )
         parts = (
             close and f"runs came close to these terms, with the largest {what} in brackets: {close}",
-            far and f"not tested, because no run came within a factor of {1 / CLOSE:g}: {far}",
+            far and f"not tested, because no run needed them and came within a factor of {1 / CLOSE:g}: {far}",
             narrow and f"tested in a narrow range, so that a missing factor would not show: {narrow}",
             self.ranges and f"searched: {_ranges(self.ranges)}",
             self.not_tried and f"not tried: {', '.join(self.not_tried)}",
@@ -82,19 +83,21 @@ def coverage_of(probes: list[Probe]) -> Coverage:
     if not runs:
         return Coverage()
     names = dict.fromkeys(name for probe, _ in runs for name in probe.parameters)
+    largest = max(reading.ratio for _, reading in runs)
+    level = largest if probes[0].claim.unknown_constants else 1.0
     return Coverage(
-        largest=max(reading.ratio for _, reading in runs),
-        terms=[_term(runs, number) for number in range(len(probes[0].terms))],
+        largest=largest,
+        terms=[_term(runs, number, level) for number in range(len(probes[0].terms))],
         ranges={name: _ends(reading.point[name] for _, reading in runs if name in reading.point) for name in names},
         instances=list(dict.fromkeys(probe.description for probe, _ in runs)),
         runs=len(runs),
     )
 
 
-def _term(runs: list[tuple[Probe, Reading]], number: int) -> Term:
+def _term(runs: list[tuple[Probe, Reading]], number: int, level: float) -> Term:
     first = runs[0][0]
     text = first.terms[number]
-    ratios = [_where_largest(reading, number) for _, reading in runs]
+    ratios = [_where_needed(reading, number, level) for _, reading in runs]
     close = [reading for (_, reading), ratio in zip(runs, ratios, strict=True) if ratio >= CLOSE]
     tested: Ranges = {}
     untested: Ranges = {}
@@ -111,9 +114,11 @@ def _term(runs: list[tuple[Probe, Reading]], number: int) -> Term:
     return Term(text, closest, closest >= CLOSE, tested, untested)
 
 
-def _where_largest(reading: Reading, number: int) -> float:
+def _where_needed(reading: Reading, number: int, level: float) -> float:
+    """The highest ratio where the term is the largest, and the others times ``level`` would not cover the error."""
     share = reading.shares[number]
-    return float(reading.ratios[(share >= reading.shares.max(axis=0)) & (share > 0)].max(initial=0.0))
+    is_needed = (share >= reading.shares.max(axis=0)) & (share > 0) & (reading.ratios > NEEDED * level * (1 - share))
+    return float(reading.ratios[is_needed].max(initial=0.0))
 
 
 def _ends(values: Iterable[float]) -> tuple[float, ...]:

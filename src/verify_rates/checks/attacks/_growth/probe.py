@@ -33,7 +33,7 @@ from verify_rates.theory.quadratic.parabolas import Parabolas
 ROOM = 2.0  # a box is so many times as wide as the reach of a run without draws
 SPARE_DOUBLINGS = 30  # of the rounds, beyond the time that the slowest part of a run should take
 MOST_DOUBLINGS, MOST_PRECISE_DOUBLINGS = 90, 200
-OTHER_TERMS = 10  # a climb towards one term counts the others so many times
+OTHER_TERMS = 30  # a climb towards one term counts the others so many times
 PRECISE_WORK = 40  # times the work in doubles
 TRIAL_WORK = 0.04  # of testing the conditions at a point
 CUBES_A_UNIT = 2e5  # of the size of a map; a unit of work is a run with a small one

@@ -132,7 +132,7 @@ class _Search:
         return None
 
     def _witness(self, probe: Probe, path: Path) -> tuple[Check | None, str | None]:
-        """A small run above the bound, in verified arithmetic; or why there is none, unless the full check keeps the bound."""
+        """A small run above the bound; or why there is none, unless the full check keeps the bound."""
         least = self.constant * min(CLEAR, 1 + 0.8 * (path.ratio / self.constant - 1))
         end = path.places[-1]
         small = smallest(probe, end, least)
@@ -202,9 +202,8 @@ class _Search:
         if not stands_in:
             self.needs.append(need_at(face, turn.point, self.seed))
             self.closest.append((turn.ratio, face.where(turn.point)))
-        growth = growth_on_a_ray(climb, turn.point, self.seed, self.furthest) or growth_in_long_rounds(
-            climb, turn.point
-        )
+        growth = growth_on_a_ray(climb, turn.point, self.seed, self.furthest)
+        growth = growth or growth_in_long_rounds(face)
         if growth and growth.check and not stands_in:
             return self._contradicted(growth.check, growth.reason)
         if not stands_in:

@@ -10,8 +10,9 @@ from dataclasses import dataclass, field, replace
 
 from verify_rates.checks.attacks._growth.coverage import Ranges
 from verify_rates.checks.attacks._growth.needs import SUSPECT, TOO_LARGE, Need
+from verify_rates.checks.attacks._growth.space import Space
 from verify_rates.checks.attacks.attack_climb import CLEAR, Climb, Ray
-from verify_rates.checks.attacks.attack_faces import NO_BOUND, Face
+from verify_rates.checks.attacks.attack_faces import NO_BOUND, Face, Shape
 from verify_rates.checks.attacks.attack_terms import SHRINK_WORK, TURN_WORK, confirmed
 from verify_rates.checks.attacks.monomial import monomial
 from verify_rates.checks.attacks.summands import least_constant
@@ -21,7 +22,8 @@ from verify_rates.checks.base.verdicts import Check, Verdict, outcome
 GROWTH = 3.0  # if the whole range has this much more ratio than its inner half, a ray is sought
 MAX_DECADES = 12
 RAY_WORK = 2000.0
-DOUBLINGS, DOUBLING_GROWTH = 5, 1.3  # of the rounds, and the least growth of the constant in each
+LOCAL_STEPS, KINK_ROUNDS = (4, 16, 64, 256), 40
+ROUNDS_GROWTH = 1.7  # of the constant from each of these rounds to the next, at least
 NOTICEABLE = 0.05  # a smaller constant may still be on its way to a limit
 UNCONFIRMED = f"this is an estimate, and no witness beats the bound with C = {TOO_LARGE:g}"
 
@@ -85,16 +87,21 @@ def growth_on_a_ray(climb: Climb, point: Numbers, seed: int, furthest: bool = Fa
     return Growth(reason)
 
 
-def growth_in_long_rounds(climb: Climb, point: Numbers) -> Growth | None:
-    """A climb keeps its runs short.  Double their rounds, and say so if the constant grows up to the longest run."""
-    face = climb.face
-    if "H" not in climb.free or "H" in face.claim.domain or not climb.steps:
+def growth_in_long_rounds(face: Face) -> Growth | None:
+    """At a kink, noise makes many workers drift.  Say so if the constant grows with their rounds up to the longest."""
+    space = Space(face, settles=False)
+    has_letters = space.step_size and {"H", "n"} <= set(space.names) - face.claim.domain.keys()
+    if face.shape is not Shape.KINK or not has_letters or not (plain := space.point(space.origin)):
         return None
     face.allow_large_runs()
-    first = point = point | {"n": face.axes["n"].high} if "n" in climb.free else point
-    for _ in range(DOUBLINGS):
-        longer = climb.admitted(point | {"H": 2 * point["H"], climb.steps: 2 * point[climb.steps]})
-        if not face.ratio(longer) > DOUBLING_GROWTH * face.ratio(point) > 0:
+
+    def with_rounds_of(steps: int) -> Numbers:
+        point = plain | {"n": face.axes["n"].high, "H": steps, "N": KINK_ROUNDS * steps}
+        return point | {space.step_size: min(space.longest_step(point), 1 / (4 * steps))}
+
+    first = point = with_rounds_of(LOCAL_STEPS[0])
+    for longer in map(with_rounds_of, LOCAL_STEPS[1:]):
+        if not face.ratio(longer) > ROUNDS_GROWTH * face.ratio(point) > 0:
             return None
         point = longer
     if face.ratio(point) < NOTICEABLE:
