@@ -1,6 +1,7 @@
 """Sentences and theorems that were accepted or printed although they are false when read literally."""
 
 import copy
+import inspect
 import json
 import re
 from fractions import Fraction
@@ -20,6 +21,7 @@ from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement, require_agreement
 from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
 from verify_rates.theory.lyapunov._stored import FOLDER, stored_theorem
+from verify_rates.theory.lyapunov.readable import _lemmas
 
 
 def mean(form):
@@ -272,3 +274,13 @@ def test_a_parameter_inside_another_function_keeps_its_number(step_size, value):
 
     text = str(vr.rate(with_other_step_size, {"gamma": 0.25}, mu=0.1).formula(100))
     assert f"({1 / value} - mu)**2/{1 / value**2} (proved)" in text and "gamma is fixed at 0.25" in text
+
+
+# --- the manual ---
+
+
+def test_the_manual_proves_every_lemma_that_a_page_may_cite(request):
+    manual = (request.config.rootpath / "docs" / "soundness.md").read_text(encoding="utf-8")
+    cited = re.findall(r"""["']([HD][0-9]|M)["']""", inspect.getsource(_lemmas))
+    assert manual.startswith(f"# {_lemmas.CHAPTER}\n") and len(set(cited)) == 8
+    assert all(f"**Lemma {name} (" in manual for name in cited)

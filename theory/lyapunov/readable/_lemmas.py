@@ -39,7 +39,7 @@ PROXIMAL = (
 ONE_STEP = "So a round is one step along that mean, and this bound on the drift is used like an assumption. "
 SCALED = r"That step depends on $H$ only through $\gamma @count$ and $\sigma^2/@count$, so one proof covers every $H$. "
 INSIDE = "The mean of the measure over a round is its expectation at a step that has the distribution of $J$. "
-MANUAL = "the chapter ``Why a certificate proves its sentence'' of the manual of verify-rates"
+CHAPTER = "Why a certificate proves its sentence"
 MASK = (
     r"Lemma (masks). A shared mask $M$ gives $M v_i = M \bar v + M e_i$, where $e_i = v_i - \bar v$. "
     r"The first part cancels before it reaches a model or a gradient, so all fields below are meant without it. "
@@ -74,7 +74,7 @@ SECOND_STORAGE = (
 
 def _reference(*names: str) -> str:
     """The sentence that says where these lemmas are proved."""
-    return f"This is proved in Lemma{'s' * (len(names) > 1)} {listed(names)} of {MANUAL}."
+    return f"This is proved in the manual of verify-rates ({CHAPTER}, Lemma{'s' * (len(names) > 1)} {listed(names)})."
 
 
 def _of_local_steps(scripted: ScriptedRound, is_inside: bool, is_for_every_H: bool) -> str:
