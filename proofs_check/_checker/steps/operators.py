@@ -140,7 +140,7 @@ class Operators:
         if "norm" in problem:
             name, rows = _list(problem["norm"], "the norm", 2)
             _need(name in ("max", "spectral") and problem["functions"] == "smooth", "the norm is max or spectral")
-            self.norm = (name, fraction(rows, "rows"))
+            self.norm = (str(name), fraction(rows, "rows"))
         self.declared: dict[Spec, Known] = {}
         for entry in _list(problem.get("operators", []), "operators"):
             data = _keys(entry, ("operator", "arguments", *FLAGS, "mean", "each", "pair"), "an operator")

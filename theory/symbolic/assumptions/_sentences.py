@@ -2,6 +2,7 @@
 
 Each must be true when it is read literally: a problem that meets all of them must be one that the proof covers.
 What a certificate of a rate can assume takes its words from the checker's table, so that both say the same.
+In a sentence, @ stands for the constant, and f for the workers' function.
 """
 
 from __future__ import annotations
@@ -10,7 +11,8 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from verify_rates.proofs_check._checker.clauses import ANEW, AVERAGE, CLAUSES, DUAL_NORMS, ERROR, PARTS, Clause
+from verify_rates.proofs_check._checker.clauses import ANEW, AVERAGE, CLAUSES, DUAL_NORMS, ERROR, PARTS
+from verify_rates.proofs_check._checker.clauses import Clause as Sentence
 from verify_rates.solvers.words import Kind, of_each_worker
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions._numbers import as_text, as_typed
@@ -22,10 +24,9 @@ with later():
 
 DOWNLINK = r"\mathcal C_{\mathrm{down}}"
 STARTS = {"free": "the first state is arbitrary", "reachable": "the first state has the linear relations of a run"}
-Sentence = Clause  # @ stands for the constant, and f for the workers' function
 
 
-def clause(name: str, **parts: str | Clause) -> Sentence:
+def clause(name: str, **parts: str | Sentence) -> Sentence:
     """A row of the checker's table, with these parts."""
     return CLAUSES[name].filled(**parts)
 
@@ -144,13 +145,13 @@ def _of_each_worker(record: Record) -> list[str]:
     return [name for name in record.objective if name == record.own_function or of_each_worker(name)]
 
 
-def _which_subgradients(record: Record) -> Clause:
+def _which_subgradients(record: Record) -> Sentence:
     """At a corner, other subgradients may be smaller than those that the bound speaks of."""
     kinds = [get_class(record.terms[name]["class"]) for name in _of_each_worker(record)]
     has_corners = any(
         kind.lipschitz or kind.indicator or not kind.takes_L or kind.name == "convex_quadratic_growth" for kind in kinds
     )
-    return PARTS["at corners"] if has_corners else Clause("")
+    return PARTS["at corners"] if has_corners else Sentence("")
 
 
 def _own_sum(record: Record, index: str, written: Callable[[str], str] = str) -> str:
@@ -183,7 +184,7 @@ def at_minimiser(record: Record) -> Iterator[Sentence]:
     elif record.is_sum:
         text += " - grad f(x*)"
         latex += r" - \nabla f(x^\star)"
-    yield clause("zeta2_star", gradient=Clause(text, latex), which=_which_subgradients(record))
+    yield clause("zeta2_star", gradient=Sentence(text, latex), which=_which_subgradients(record))
 
 
 def everywhere(record: Record) -> Iterator[Sentence]:
@@ -202,10 +203,10 @@ def gradients(record: Record) -> Iterator[Sentence]:
     if record.data.get("G2") is None:
         return
     if record.is_rate:
-        where = Clause(PARTS["where runs ask"].text + _with_any_coins(record))
+        where = Sentence(PARTS["where runs ask"].text + _with_any_coins(record))
     else:
         text = "wherever a run or a measure evaluates them"
-        where = Clause(f"{text}, and at x*", rf"{text}, and at $x^\star$") if record.has_minimiser else Clause(text)
+        where = Sentence(f"{text}, and at x*", rf"{text}, and at $x^\star$") if record.has_minimiser else Sentence(text)
     yield clause("G2", where=where)
 
 
@@ -321,7 +322,7 @@ def operators(record: Record) -> Iterator[Sentence]:
 def norm(record: Record) -> Iterator[Sentence]:
     """Smoothness in the norm of the method's steps.  It implies the Euclidean one."""
     if name := record.data.get("norm"):
-        of_points = Clause(name, r"\infty" if name == "max" else r"\mathrm{op}")
+        of_points = Sentence(name, r"\infty" if name == "max" else r"\mathrm{op}")
         yield clause("norm", dual=DUAL_NORMS[name], norm=of_points)
 
 
