@@ -198,3 +198,15 @@ def test_the_gap_costs_runs_only_when_it_is_read(monkeypatch):
         copy = pickle.loads(pickle.dumps(result))
         assert str(copy) == str(result) and result.to_dict()["studies"][0]["gap"] is None
     assert result.studies[0].gap.total > 1 and result.to_dict()["studies"][0]["gap"]
+
+
+@pytest.mark.parametrize(
+    ("method", "options"),
+    [
+        ("saef(P=20)", {"compressor": "topk:25%"}),  # a round of many tasks
+        ("streaming_diloco(adam=0)", {}),  # it refuses fewer local steps than parts
+    ],
+)
+def test_a_method_with_an_unusual_time_line_gets_a_time(method, options):
+    result = runs(method, problem="hard(d=16, mu=0.5)", latency="10ms", engine="numpy", **options)
+    assert math.isfinite(first_point(result).tuned)

@@ -93,7 +93,8 @@ class LetteredRound:
             cost = costs(task.word, task.stream, task.load, task.copies)
             times.append((sum(cost) if arrives else cost.occupies) * copies[source])
         if self.cycles is None:
-            return np.vectorize(self._largest_ratio)(*times, *tokens) / steps
+            numbers = np.array(np.broadcast_arrays(*times, *tokens), dtype=float)
+            return np.apply_along_axis(lambda each: self._largest_ratio(*each), 0, numbers) / steps
         ratios = [sum(times[e] for e in cycle) / sum(tokens[e] for e in cycle) for cycle in self.cycles]
         return np.max(np.broadcast_arrays(*ratios), axis=0) / steps
 

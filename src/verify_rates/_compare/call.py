@@ -200,7 +200,9 @@ def _task(entry: Entry, bed: Testbed, plan: Plan) -> _Task:
     if units.seconds(plan.network["compute"], "compute") == 0:
         raise UsageError("compute must be above 0, or more steps would cost nothing.")
     plan.network_of(entry, bed).seconds_per_step(entry.method, entry.fixed)
-    messages_of(entry, bed, None)
+    messages = messages_of(entry, bed, None)
+    if messages and messages.compressor.bits(bed.problem.d) is None:
+        raise UsageError(f"compare needs messages of a fixed length, and those of {messages.words} depend on the data.")
     options = described(bed.problem)
     named = [*(options or {}).values(), *plan.runs.values(), entry.compressor or entry.method.compressor]
     names = sweeps._names(*map(_as_text, named))

@@ -54,6 +54,7 @@ class Paces:
         self._method = method
         self._first = network
         self._complete = complete
+        self.refusal: UsageError | None = None  # the first
         self._networks: dict[Link, Network] = {}
         self._seconds: dict[tuple[Link, Choice], float] = {}
 
@@ -67,7 +68,8 @@ class Paces:
         if (link, choice) not in self._seconds:
             try:
                 seconds = self.network(link).seconds_per_step(self._method, self._complete(choice))
-            except UsageError:
+            except UsageError as refusal:
+                self.refusal = self.refusal or refusal
                 seconds = math.inf
             self._seconds[link, choice] = float(seconds)
         return self._seconds[link, choice]
@@ -91,8 +93,11 @@ class Lattice:
 
     @property
     def mildest(self) -> Choice:
-        """The first choice that the method takes."""
-        return next((choice for choice in self._places if self.pace(choice) < math.inf), next(iter(self._places)))
+        """The first choice that the method takes.  If the time line refuses all, its reason is raised."""
+        for choice in self._places:
+            if self.pace(choice) < math.inf:
+                return choice
+        raise self._paces.refusal or UsageError("a step takes no finite time on this network.")
 
     def best_of(self, steps: Mapping[Choice, float]) -> Choice | None:
         """The fastest among choices whose steps are known; None if none arrives."""

@@ -25,7 +25,9 @@ class Predicted:
         """The reason if the method has no prediction on this problem; empty otherwise."""
         subject = self._subject
         found = self._on_model(subject.lattice(subject.plan.axes[0].links[0]).mildest)
-        return found if isinstance(found, str) else ""
+        if not isinstance(found, str):
+            return ""
+        return found if "no prediction" in found else f"{subject.entry.method.name} has no prediction: {found}"
 
     def choice_on(self, link: Link) -> Choice | None:
         """The fastest choice by the model; None if there is no prediction, or if the model never arrives."""

@@ -157,7 +157,7 @@ def entries_of(
     if not 1 <= len(methods) <= MOST_METHODS:
         raise UsageError(f"compare takes 1 to {MOST_METHODS} methods, such as local_sgd and gd, not {len(methods)}.")
     entries = [replace(entry, claims=tuple(c for c in claimed if c.method == entry.method.name)) for entry in methods]
-    takers = [entry for entry in entries if "compress" in entry.words and not entry.names_compressor]
+    takers = [entry for entry in entries if _takes(entry, compressor) and not entry.names_compressor]
     if compressor is not None and not takers:
         raise UsageError("the compressor has no effect, since no method is left to use it; add one, such as ef_sgd.")
     entries = [replace(entry, compressor=compressor) if entry in takers else entry for entry in entries]
@@ -169,6 +169,12 @@ def entries_of(
         if len({is_convex(claim) for claim in entry.claims}) < len(entry.claims):
             raise UsageError(f"{entry.method.name} has two claims about the same functions; compare one at a time.")
     return entries
+
+
+def _takes(entry: Entry, compressor: str | Compressor | None) -> bool:
+    """A mask must be drawn at random, or it would never move."""
+    is_random_mask = str(getattr(compressor, "name", compressor)).casefold().startswith("randk")
+    return "compress" in entry.words or ("masked" in entry.words and is_random_mask)
 
 
 def _method(spec: MethodSpec) -> Entry:

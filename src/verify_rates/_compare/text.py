@@ -216,7 +216,7 @@ def _what_is_missing(study: Study) -> Iterator[str]:
     if study.shortfall:
         yield f"{name} does not reach the accuracy on every network: {study.shortfall}"
     if study.why_no_prediction:
-        yield f"{name} has no prediction: {study.why_no_prediction}"
+        yield study.why_no_prediction
     if study.why_not_forced:
         yield f"The worst case of {name} has no lower edge: {study.why_not_forced}"
     if study.basis is Basis.ORDER:
