@@ -58,7 +58,7 @@ def test_cocoa_is_a_loop_over_dual_variables(run, nu):
                 change += gamma * lam / nu * (columns.dual_point(slopes)[part] - a[part] - change)
             after[part] += nu * change
         a = after
-    hyper = {"gamma": gamma, "H": 4, "ridge": lam, "nu": nu}
+    hyper = {"gamma": gamma, "H": 4, "ridge": lam, "divisor": 1 / nu}
     assert run("cocoa", vr.get_problem("ridge", **RIDGE), hyper, 20, x0=np.zeros(D))["y"] == close(columns.A @ a)
 
 
@@ -66,7 +66,7 @@ def test_cocoa_is_a_loop_over_dual_variables(run, nu):
 def test_many_local_steps_of_cocoa_are_exact_solves(run, nu):
     columns = vr.get_problem("ridge_dual", **RIDGE).columns()
     a, _ = next(itertools.islice(cocoa.rounds(columns, nu, 3 * nu), 3, None))
-    hyper = {"gamma": 0.25, "H": 250, "ridge": RIDGE["lam"], "nu": nu}
+    hyper = {"gamma": 0.25, "H": 250, "ridge": RIDGE["lam"], "divisor": 1 / nu}
     assert run("cocoa", vr.get_problem("ridge", **RIDGE), hyper, 750, x0=np.zeros(D))["y"] == close(columns.A @ a)
 
 
@@ -148,6 +148,8 @@ def test_het_sends_a_share_of_its_table():
     sent = vr.traffic("het", {"push": 99}, d=1000, n=8)
     assert (sent.up_per_step, sent.down_per_step) == pytest.approx((32 * 10, 7 * 32 * 10))
     assert "without indices" in str(sent)
+    line = vr.timeline("het", {"push": 99}, compute=1, latency=1, bandwidth=320, size=4000, n=8)
+    assert line.seconds_per_step == pytest.approx(1 + 1 + 7) and "download of 7 messages" in str(line)
 
 
 # --- AB-training -----------------------------------------------------------------------------------------------------

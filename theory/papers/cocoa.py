@@ -33,7 +33,7 @@ PAPER = Paper(
     kind="convergence",
     optimiser=Optimiser(
         "cocoa",
-        {"H": 10, "nu": 1},
+        {"H": 10, "divisor": 1},
         problem="logistic(lam=0.01)",
         chosen=("H", "problem"),
         differs="The released local solver changes one dual variable at a time, while ours moves all at once and "

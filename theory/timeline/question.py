@@ -178,7 +178,7 @@ class Question:
             if compressed and c.sums_grow:
                 lines.append(f"  A sum of messages grows on its way, up to a whole vector. {Hint.ONE_MESSAGE}")
         elif words & AVERAGES:
-            lines += self._charged_as_one_transfer(compressed)
+            lines += self._charged_as_one_transfer(compressed or "seldom" in words)
         return lines + [f"note: {note}" for note in self.notes]
 
     def _charged_as_one_transfer(self, compressed: bool) -> list[str]:
@@ -367,7 +367,8 @@ def _one_task(q: Question) -> bool:
 
 def _with_downloads(q: Question, n: int | None) -> Question:
     """Let every average that is one transfer last as long as its download, unless only a server needs it."""
-    if n is None or n <= 2 or not q.costs.sums_grow or AVERAGES.isdisjoint(q.words):
+    sums_grow = q.costs.sums_grow or "seldom" in q.words
+    if n is None or n <= 2 or not sums_grow or AVERAGES.isdisjoint(q.words):
         return q
     neighbours = tuple(map(tuple, q.workers.neighbours))
     if "chance" not in q.words and not _workers_need_averages(q.method, q.hyper, neighbours):
