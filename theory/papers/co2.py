@@ -39,7 +39,7 @@ PAPER = Paper(
         differs="Ours takes SGD steps inside, and its gap penalty is the released code's constant.",
     ),
 )
-COMPARED = {"methods": ("co2(beta=0.5, tau=1)", "slowmo(beta=0.5)", "gd"), "latency": "1ms:10s:5"}
+COMPARED = {"methods": ("co2(beta=0.5, tau=1)", "slowmo(beta=0.5)", "gd"), "latency": "1ms:1s:4"}
 EDGE: dict[str, Any] = {
     "problem": {"name": "quadratic", "n": 1, "d": 1, "L": 0.732, "mu": 0.732},
     "alpha": 1.0,

@@ -44,7 +44,7 @@ PAPER = Paper(
         "keeps them.",
     ),
 )
-COMPARED = {"methods": ("dd_ef_sgd", "ef_sgd", "gd"), "claim": ("deco.5", "deco.7"), "latency": "1ms:10s:5"}
+COMPARED = {"methods": ("dd_ef_sgd", "ef_sgd", "gd"), "claim": ("deco.5", "deco.7"), "latency": "1ms:1s:4"}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 20, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}
 REAL = {"problem": {"name": "logistic", "data": "breast_cancer", "n": 10, "lam": 1e-2, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}

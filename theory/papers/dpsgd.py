@@ -37,7 +37,7 @@ PAPER = Paper(
         "with a bounded delay; we lack its pseudo-code.",
     ),
 )
-COMPARED = {"methods": ("dd_ef_sgd", "gd"), "claim": "dpsgd.2", "delta": 1, "latency": "1ms:10s:5"}
+COMPARED = {"methods": ("dd_ef_sgd", "gd"), "claim": "dpsgd.2", "delta": 1, "latency": "1ms:1s:4"}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 6, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}
 QUIET = {"problem": {"name": "quadratic", "n": 1, "d": 1, "L": 1.0, "mu": 1.0, "sigma2": 1e-3}}

@@ -28,7 +28,7 @@ PAPER = Paper(
     kind="convergence, schedule",
     optimiser=Optimiser("local_sgd", {"H": 91}, workers=4),
 )
-COMPARED = {"methods": ("local_sgd", "gd"), "latency": "1ms:10s:5"}
+COMPARED = {"methods": ("local_sgd", "gd"), "latency": "1ms:1s:4"}
 PUBLISHED = "a**3/(N+a)**3*F0 + 4*kappa*sigma2*N*(N+2*a)/(mu*n*(N+a)**3) + 256*kappa**2*sigma2*N*(H-1)/(mu*n*(N+a)**3)"
 RECALLED = Source("LUPA-SGD", "the main theorem", Reading.MEMORY)
 STEPS = {"kappa": "L/mu", "a": "Max(4*H + 4, 4*kappa)", "gamma": "4/(mu*(t+a))"}

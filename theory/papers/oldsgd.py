@@ -32,7 +32,7 @@ PAPER = Paper(
     kind="convergence",
     optimiser=Optimiser("oldsgd", {"H": 4}, topology="ring", chosen=("H", "topology")),
 )
-COMPARED = {"methods": ("oldsgd(H=4)", "gossip_sgd"), "latency": "1ms:1s:4"}
+COMPARED = {"methods": ("oldsgd(H=4)", "gossip_sgd"), "latency": "1ms:1s:4", "formula_seconds": 0}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 6, "L": 1.0, "mu": 0.05, "zeta2_star": 0.5, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "one_minus_cos", "n": 6, "d": 3, "L": 1.0, "omega": 1.5, "shift": 0.7, "sigma2": 0.3}}
 LETS = {"s": "sqrt(rho)", "gamma": "c*(1-s)/(4*sqrt(2)*H*L)"}

@@ -26,7 +26,7 @@ with later():
 
 
 PAPER = Paper("SlowMo", "arXiv 1910.00643", kind="convergence")
-COMPARED = {"methods": ("slowmo(beta=0.5)", "local_sgd", "gd"), "latency": "1ms:10s:5"}
+COMPARED = {"methods": ("slowmo(beta=0.5)", "local_sgd", "gd"), "latency": "1ms:1s:4"}
 SUBMISSION = Source("SlowMo", "", Reading.PAPER, "the submission to ICLR 2020, OpenReview SkxJ8REYPH", submitted=True)
 THEOREM = (
     "(2*F0 + sigma2*L)/sqrt(n*N) + 4*sigma2*L**2*(H-1)/N*((1-beta)/alpha - 1)**2 "
