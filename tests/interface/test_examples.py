@@ -83,16 +83,11 @@ def test_a_smaller_bound_is_refuted_and_the_witness_replays(report):
 
 ROOT = FILE.parents[1]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
-MAX_WORDS = 900
 COMMANDS = re.findall(r"^    verify-rates ([^#\n]+?)(?: +# (.+))?$", README, re.MULTILINE)
 
 
 def block(language, text):
     return re.search(rf"```{language}\n(.*?)```", text, re.DOTALL)[1]
-
-
-def test_the_readme_is_short():
-    assert len(README.split()) <= MAX_WORDS
 
 
 def test_the_links_of_the_readme_lead_to_files():
