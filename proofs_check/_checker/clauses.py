@@ -51,6 +51,7 @@ CLAUSES = {
         r"$\|\nabla f_i(x) - \nabla f_i(y)\|_{<dual>} \le L \|x - y\|_{<norm>}$ for all $x, y$",
     ),
     "own minimisers": Clause("in this class, x* and f* are those of each worker's own function"),
+    "one subgradient": Clause("a worker that asks twice at one point gets the same subgradient"),
     "G2": Clause("mean ||grad f_i||^2 <= @ <where>", rf"${AVERAGE}\|\nabla f_i\|^2 \le @$ <where>"),
     "zeta2_sup": Clause(
         "mean ||grad f_i(x) - grad f(x)||^2 <= @ for every x",
@@ -66,6 +67,10 @@ CLAUSES = {
     "omega": Clause(
         "given the past, E C(v) = v and E||C(v) - v||^2 <= @ ||v||^2",
         rf"given the past, $\mathbb E\,\mathcal C(v) = v$ and $\mathbb E{ERROR} \le @ \|v\|^2$",
+    ),
+    "compression": Clause(
+        "C(v) depends only on v, and on draws of its own that are independent of the past",
+        r"$\mathcal C(v)$ depends only on $v$, and on draws of its own that are independent of the past",
     ),
     "one compressor": Clause("C is one compressor that has <all> of these properties"),
     "downlink": Clause(
@@ -96,7 +101,7 @@ CLAUSES = {
     ),
     "independence": Clause(
         "<draws> are independent across workers and calls; a worker's distribution may depend only on the step, "
-        "and on that worker's own points and earlier draws"
+        "on that worker's earlier draws, and on the points of these draws and of this one"
     ),
     "coins": Clause("the method's coins are independent of each other and of the past"),
     "any coins": Clause("the shared coins may fall in any way, which may depend on all earlier steps"),
@@ -130,7 +135,6 @@ CLAUSES = {
 MEANINGS = {
     "minimiser": Clause("x* is a solution, at which (sub)gradients of <terms> add up to 0 in the workers' mean"),
     "class at x*": Clause("the inequalities that define the class hold for this x*"),
-    "compression": Clause("C(v) depends only on v, and on draws that every call makes anew"),
     "gossip": Clause("gossip applies a matrix that keeps the mean and equal vectors<fixed>"),
     "own coins": Clause("each worker joins a sample by its own coin, independently of the others and of the past"),
     "tau": Clause("a delayed message arrives @ rounds late"),
@@ -162,6 +166,7 @@ PARTS = {
         r"the product $\mathbf W$ of the matrices of a round of <steps> steps",
     ),
     "where runs ask": Clause("wherever a run asks for gradients"),
+    "in conditions": Clause(" or values, and at every point at which its conditions read the function"),
     "with any coins": Clause(", also after a coin's outcome that has the probability 0"),
     "at corners": Clause(
         ", for subgradients that show x* to be optimal", r", for subgradients that show $x^\star$ to be optimal"

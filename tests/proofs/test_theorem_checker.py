@@ -76,7 +76,7 @@ def test_the_textbook_proof_of_sgd_is_accepted():
         "for n workers with L-smooth mu-strongly convex functions, "
         "where given the past, the noise of a gradient has mean 0 and E||noise||^2 <= sigma2; "
         "random draws are independent across workers and calls; a worker's distribution may depend only on the step, "
-        "and on that worker's own points and earlier draws"
+        "on that worker's earlier draws, and on the points of these draws and of this one"
     )
 
 

@@ -53,7 +53,7 @@ def test_noise_whose_law_follows_the_other_workers():
         squares.append(np.sum(((first + second) / 2) ** 2))
     rate = vr.rate(plain_and_compressed, {"gamma": 1}, mu=0.9, delta=0.5, sigma2=1, n=4)
     assert np.mean(squares) > rate.bound(1, 0)
-    assert all("that worker's own points and earlier draws" in text for text in (str(rate), rate.latex()))
+    assert all("on the points of these draws and of this one" in text for text in (str(rate), rate.latex()))
 
 
 def test_a_correction_by_the_gradient_of_the_mean_function():

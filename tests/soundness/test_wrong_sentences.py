@@ -18,6 +18,7 @@ from verify_rates.proofs_check._checker.formats import FORMAT, migrated
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS
 from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.proofs_check.rates import certificate_of
 from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement, require_agreement
 from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
 from verify_rates.theory.lyapunov._stored import FOLDER, stored_theorem
@@ -170,6 +171,61 @@ def test_what_holds_along_runs_is_assumed_for_an_outcome_that_never_occurs():
     fields = stored("scaffnew.strong")
     fields["problem"]["G2"] = "G2"
     assert "asks for gradients, also after a coin's outcome that has the probability 0" in unproved(fields).sentence
+
+
+@vr.method(state=Model, hyper=StepSize)
+def with_compressed_model(s, w, h, t):
+    """The gradient is drawn first, and the compressor's argument does not read it."""
+    gradient = vr.grad(w, s.x)
+    return Model(x=vr.mean(w, vr.compress(w, vr.spread(w, s.x)) - h.gamma * gradient))
+
+
+@pytest.mark.slow
+def test_a_biased_compressor_is_said_not_to_follow_the_noise():
+    """An error that mostly equals the noise gives a squared distance of 3.8, and the bound is 2.03."""
+    answer = vr.rate(with_compressed_model, {"gamma": 1}, mu=0.99, n=1, sigma2=1, compressor={"Delta2": 1})
+    for text in (str(answer), confirm(certificate_of(answer), with_compressed_model)):
+        assert "C(v) depends only on v, and on draws of its own that are independent of the past" in text
+
+
+@vr.method(state=Model, hyper=StepSize)
+def asks_twice(s, w, h, t):
+    """The subgradient method, if both calls agree."""
+    first, second = vr.mean(w, vr.grad(w, s.x)), vr.mean(w, vr.grad(w, s.x))
+    return Model(x=s.x - h.gamma * (first + 100 * (first - second)))
+
+
+@pytest.mark.slow
+def test_a_corner_is_said_to_give_one_subgradient():
+    """On |x| from 0, the subgradients 1 and -1 give a mean gap of 17.7, and the bound is 0.05."""
+    answer = vr.rate(asks_twice, {"gamma": 0.1}, functions="convex", G2=1, n=1)
+    for text in (str(answer), answer.latex(), confirm(certificate_of(answer), asks_twice)):
+        assert "asks twice at one point gets the same subgradient" in text
+
+
+def test_a_distribution_may_follow_only_the_points_of_draws():
+    """The checker takes the second noise to be independent of the others' first, although a point has seen those."""
+    calls = [["grad", mean({1: "1"})], ["full_grad", mean({1: "1", 2: "-1"})], ["grad", mean({1: "1"})]]
+    sentence = unproved(GD | {"problem": PROBLEM | {"n": "2"}, "steps": [script(calls, [X])]}).sentence
+    assert "on the points of these draws and of this one" in sentence and "own points" not in sentence
+
+
+def test_a_quotient_in_the_measure_is_not_taken_as_derived():
+    """Its entries are said to be at most 1, but g/(sqrt(v) + 1) is 100 at the start if g is."""
+    spread = ["operate", mean({3: "1"}), ["running_spread", "1/2"], [mean({2: "-1", 4: "1"})], True]
+    quotient = ["operate", mean({4: "1"}), ["adam_quotient", *"011100"], [mean({2: "1"}), mean({3: "1"})], True]
+    ask = ["full_grad", mean({1: "1"})]
+    squares = {"theta": "1/2", "shared": True, "mean": 1, "spread": 2, "momenta": [], "clock": None, "reserve": None}
+    fields = GD | {
+        "problem": PROBLEM | {"d": "1"},
+        "start": [1, 0, 0],
+        "steps": [script([ask, spread], [mean({1: "1", 4: "-1/10"}), mean({2: "1/2", 4: "1/2"}), mean({5: "1"})])],
+        "squares": [squares],
+    }
+    assert unproved(fields)
+    measure = script([ask, quotient], forms=[{"values": [], "squares": [["1", mean({5: "1"})]]}])
+    with pytest.raises(Refused, match="not in the measure"):
+        unproved(fields | {"measure": measure})
 
 
 def test_a_name_adds_no_claim_to_the_sentence():

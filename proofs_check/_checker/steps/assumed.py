@@ -104,6 +104,8 @@ def _of_functions(problem: Problem) -> Iterator[Assumed]:
     if own.of_minimiser:
         have_one_minimiser = problem.n == 1 or problem.shares_gradients
         yield _clause("class at x*" if have_one_minimiser else "own minimisers")
+    if problem.takes_subgradients:
+        yield _clause("one subgradient")
     yield from _stated(problem, "pl")
     if problem.operators.norm:
         name, rows = problem.operators.norm
@@ -114,7 +116,10 @@ def _of_functions(problem: Problem) -> Iterator[Assumed]:
 
 def _of_gradients(problem: Problem) -> Iterator[Assumed]:
     """The bounds on their size and on their heterogeneity."""
-    yield from _stated(problem, "G2", where=PARTS["where runs ask"].text + _with_any_coins(problem))
+    where = PARTS["where runs ask"].text
+    if not problem.words.isdisjoint(STATING):  # a script asks for the gradient where such a step reads a value
+        where += PARTS["in conditions"].text
+    yield from _stated(problem, "G2", where=where + _with_any_coins(problem))
     yield from _stated(problem, "zeta2_sup")
     gradient, which = "grad f_i(x*)", ""
     if len(problem.classes) > 1:
@@ -128,23 +133,28 @@ def _of_gradients(problem: Problem) -> Iterator[Assumed]:
 # --- compressors and draws -------------------------------------------------------------------------------------------
 
 
-def _of_one_compressor(written: dict[str, object]) -> Iterator[Assumed]:
+def _of_one_compressor(problem: Problem, written: dict[str, object]) -> Iterator[Assumed]:
+    """Its constants.  The error of a biased one is taken to know no draw that its argument does not know."""
     names = [name for name in OF_COMPRESSORS if written.get(name) is not None]
     for name in names:
         yield _clause(name, written[name])
     if len(names) > 1:
         yield _clause("one compressor", all="both" if len(names) == 2 else "all")
+    has_draws = _workers_draw(problem) or not problem.words.isdisjoint(SAMPLES)
+    is_called = not problem.words.isdisjoint(COMPRESSIONS)
+    if is_called and "omega" not in names and (has_draws or not names):
+        yield _clause("compression")
 
 
 def _of_compressors(problem: Problem) -> Iterator[Assumed]:
     """The compressors of both links, and the masks."""
-    uplink = list(_of_one_compressor(problem.written))
-    yield from uplink
-    if not uplink and not problem.words.isdisjoint(COMPRESSIONS):
-        yield _clause("compression")
+    is_unused = problem.downlink and "compress" not in problem.words
+    for clause in _of_one_compressor(problem, problem.written):
+        if not (is_unused and clause.name == "compression"):
+            yield clause
     if problem.downlink:
         yield _clause("downlink")
-        for clause in _of_one_compressor(cast(dict, problem.written["downlink"])):
+        for clause in _of_one_compressor(problem, cast(dict, problem.written["downlink"])):
             text = clause.template.replace("C(v)", "C_down(v)").replace("C is", "C_down is")
             yield clause._replace(name=f"{clause.name}_down", template=text)
     yield from _stated(problem, "mask")

@@ -210,7 +210,8 @@ class Running:
     def draw(self, at: Vector, shared: bool = False) -> Vector:
         """A new draw.  Given the past, it has the mean 0, and the workers draw independently.
 
-        Its distribution may depend on ``at``, and on all that the worker's earlier draws depend on.
+        Its distribution may depend on ``at``, and on all that the worker's earlier draws depend on.  It may not depend
+        on a point at which the worker has drawn nothing.
         """
         _need(self.problem.n, "draws need the number of workers")
         _, seen_by_argument = self.past(at)

@@ -47,7 +47,7 @@ A place starts at 0, so those of the clock and of the reserve hold ``1 - k`` and
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple
@@ -152,6 +152,8 @@ def check_squares(all_squares: Sequence[RunningSquares], steps: Sequence[Script]
     reserves = [one.reserve for one in all_squares if one.reserve]
     _need(len(set(reserves)) == len(reserves), "each running mean has a reserve of its own")
     _need(_registers(measure.inputs).isdisjoint(reserves), "the measure reads no reserve")
+    operators = (call.operation.spec[0] for call in measure.calls if call.operation)
+    _need(all(name not in QUOTIENTS for name in operators), "a quotient is derived only in a step, not in the measure")
     return any([SquaringStep(script, all_squares, d).states_more() for script in steps])
 
 
@@ -171,7 +173,7 @@ def _inputs(call: Call) -> list[Vector]:
 
 def _expanded(terms: Terms) -> dict[tuple[int, int, int], Number]:
     """The coefficient of each product of two registers, for the means and for the deviations."""
-    total: dict[tuple[int, int, int], Number] = Counter()
+    total: dict[tuple[int, int, int], Number] = defaultdict(int)
     for c, v in terms:
         for side in BOTH:
             for i, left in v[side].items():

@@ -19,6 +19,7 @@ from verify_rates.theory.lyapunov.rounds._changing_graphs import (
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered
 from verify_rates.theory.lyapunov.rounds._masks import require_means_cancel
 from verify_rates.theory.sdp.backends import checked_solver
+from verify_rates.theory.symbolic._scripts._classes import has_corners
 from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions._table import Analysis, parsed, taken_by
 from verify_rates.theory.symbolic.assumptions.inputs import with_sample_read
@@ -84,6 +85,9 @@ def statement_of(question: Question, take: str) -> dict[str, object]:
     name = statement["measure"]
     if callable(question.measure) and MEASURES.get(name, question.measure) is not question.measure:
         statement["measure"] = f"your {name}"  # it must not be printed as ours
-    statement |= told_by_words(question.setting, every_word(question.method, question.hyper))
+    words = every_word(question.method, question.hyper)
+    statement |= told_by_words(question.setting, words)
+    if has_corners(question.setting.functions.name) and any("grad" in word for word in words):
+        statement[Key.SUBGRADIENTS] = True
     steps = question.steps if question.setting.summed is None else question.hyper._asdict()["H"]
     return statement | {"take": str(take), Key.STEPS_PER_ROUND: steps}

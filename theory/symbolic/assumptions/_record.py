@@ -20,6 +20,7 @@ class Key:
     RESIDUAL_OF: Final = "residual of"
     COPIES: Final = "copies that start at 0"
     EXACT_CALLS: Final = "exact calls"
+    SUBGRADIENTS: Final = "subgradients"
     STATED: Final = "stated conditions"
     OWN_SAMPLE: Final = "own sample"
     BOUNDS_X: Final = "bounds x"

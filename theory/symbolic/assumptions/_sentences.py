@@ -203,7 +203,8 @@ def gradients(record: Record) -> Iterator[Sentence]:
     if record.data.get("G2") is None:
         return
     if record.is_rate:
-        where = Sentence(PARTS["where runs ask"].text + _with_any_coins(record))
+        in_conditions = PARTS["in conditions"].text if record.data.get(Key.STATED) else ""
+        where = Sentence(PARTS["where runs ask"].text + in_conditions + _with_any_coins(record))
     else:
         text = "wherever a run or a measure evaluates them"
         where = Sentence(f"{text}, and at x*", rf"{text}, and at $x^\star$") if record.has_minimiser else Sentence(text)
@@ -269,9 +270,22 @@ def downlink(record: Record) -> Iterator[Sentence]:
             )
 
 
+def _biased_compressors(record: Record) -> Iterator[Sentence]:
+    """An error that followed an earlier draw would add to it, where a proof takes the two to be orthogonal."""
+    text, latex = clause("compression")
+    is_biased = record.constant("delta") is not None or record.constant("Delta2") is not None
+    if is_biased and record.constant("omega") is None:
+        yield Sentence(text, latex)
+    if "downlink" in record.data and "omega" not in record.data["downlink"]:
+        yield Sentence(text.replace("C(v)", "C_down(v)"), latex.replace(r"\mathcal C", DOWNLINK))
+
+
 def independence(record: Record) -> Iterator[Sentence]:
     """Independence given the past is not enough: a distribution that follows the others' draws can beat the bound."""
-    if record.constant("sigma2") or record.unbiased or record.data.get("drawing"):
+    workers_draw = record.constant("sigma2") or record.unbiased or record.data.get("drawing")
+    if record.is_rate and (workers_draw or record.data.get("sampled") or record.data.get("coins")):
+        yield from _biased_compressors(record)
+    if workers_draw:
         draws = "all other random draws" if record.data.get("mask") else "random draws"
         yield clause("independence", draws=draws)
     if record.data.get("coins"):
@@ -284,6 +298,12 @@ def exact_calls(record: Record) -> Iterator[Sentence]:
         yield Sentence(
             "only the workers' stochastic gradients have noise; proximal steps and all other gradients are exact"
         )
+
+
+def one_subgradient(record: Record) -> Iterator[Sentence]:
+    """At a corner, the subgradient is any one, but not another one in each call."""
+    if record.data.get(Key.SUBGRADIENTS):
+        yield clause("one subgradient")
 
 
 def sample(record: Record) -> Iterator[Sentence]:

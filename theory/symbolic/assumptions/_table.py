@@ -332,6 +332,7 @@ TABLE = (
     Declared("operators", says=say.operators, field="drawing", draws=Draw.OPERATORS),
     Declared("laws", says=say.independence),
     Declared(Key.EXACT_CALLS, says=say.exact_calls),
+    Declared(Key.SUBGRADIENTS, says=say.one_subgradient),
     Declared(Key.STATED, says=say.stated_conditions),
     Declared(
         "G2",
