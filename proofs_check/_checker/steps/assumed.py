@@ -117,7 +117,7 @@ def _of_functions(problem: Problem) -> Iterator[Assumed]:
 def _of_gradients(problem: Problem) -> Iterator[Assumed]:
     """The bounds on their size and on their heterogeneity."""
     where = PARTS["where runs ask"].text
-    if not problem.words.isdisjoint(STATING):  # a script asks for the gradient where such a step reads a value
+    if problem.states_conditions:  # a script asks for the gradient where such a step reads a value
         where += PARTS["in conditions"].text
     yield from _stated(problem, "G2", where=where + _with_any_coins(problem))
     yield from _stated(problem, "zeta2_sup")
