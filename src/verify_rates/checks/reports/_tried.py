@@ -51,7 +51,7 @@ def _of_a_search(result: Result) -> Iterator[str]:
     ranges = [_range(name, ends) for name, ends in tested["ranges"].items()]
     within = f", with {_listed(ranges)}" if ranges else ""
     if functions:
-        yield f"Tried: {tested['runs']:,} runs in one dimension, on {_listed(functions, 'and on')}{within}."
+        yield f"Tried: {tested['runs']:,} runs in one dimension, on {_listed(functions)}{within}."
     if others := [check for check in result.checks if check.state is State.OK and check.bound is not None]:
         yield f"Also checked: {kinds_in_words(others)}."
     yield from _terms(result, tested["terms"])
@@ -82,7 +82,7 @@ def _terms(result: Result, terms: Sequence[Json]) -> Iterator[str]:
     elif close and far:
         yield f"Runs came close to {_named('term', [text(term) for term in close])}."
     if far:
-        yield f"No run came close to {_named('term', far)}, so a mistake there would go unnoticed."
+        yield f"No run near the bound needed {_named('term', far)}, so a mistake there could go unnoticed."
     for term in close:
         if narrow := [_range(name, ends) for name, ends in term["untested_letters"].items() if ends]:
             yield f"The term {text(term)} was tested only for {_listed(narrow)}."
@@ -130,6 +130,6 @@ def _named(noun: str, items: Sequence[str]) -> str:
     return f"the {noun}{'s' * (len(items) > 1)} {_listed(items)}"
 
 
-def _listed(items: Iterable[str], last_joint: str = "and") -> str:
+def _listed(items: Iterable[str]) -> str:
     *others, last = items
-    return f"{', '.join(others)} {last_joint} {last}" if others else last
+    return f"{', '.join(others)} and {last}" if others else last
