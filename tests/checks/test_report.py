@@ -179,7 +179,8 @@ def test_the_schema_names_every_field():
         set(data) == set(schema()["properties"]) == {*schema()["required"], "refuted_from", "errata"}
     )  # older reports lack them
     for name, entry in (("claim", data["claims"][0]), ("check", data["claims"][0]["checks"][0])):
-        assert set(entry) == set(schema()["$defs"][name]["properties"]) - {"every_n", "conditional_on"}  # if they apply
+        if_they_apply = {"every_n", "conditional_on", "tested"}
+        assert set(entry) == set(schema()["$defs"][name]["properties"]) - if_they_apply
         assert set(entry) - {"attack", "printed", "proof", "scope", "question"} == set(
             schema()["$defs"][name]["required"]
         )
