@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
+
 from verify_rates.proofs_check._checker.formats import FORMAT
 from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES
 from verify_rates.proofs_check._checker.subject import MAX_FIRST_STEPS, MAX_STEPS
@@ -18,6 +20,7 @@ from verify_rates.proofs_check._writers.fields import (
 from verify_rates.proofs_check.checker import seal
 from verify_rates.theory.lyapunov.long.long_program import LongProof
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 
 
 def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:
@@ -29,7 +32,7 @@ def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:
     certificate = {
         "format": FORMAT,
         **_stated(scripted),
-        "spans": [[_combination(direction) for direction in span] for span in scripted.spans],
+        "spans": _spans(scripted),
         "features": _script(scripted.features),
         "functions": [_function(proof, k) for k in range(count)],
         "lag": shape.lag,
@@ -44,6 +47,17 @@ def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:
     _require_size(certificate)
     certificate["sha256"] = seal(certificate)
     return certificate
+
+
+def _spans(scripted: ScriptedRound) -> list[list[list[list[int | str]]]]:
+    """The search's directions count from a state whose copies equal the model, and the checker's from the first state.
+
+    If the model itself is a copy that starts at 0, the direction between these two states is not among them yet.
+    """
+    of_means, of_deviations = map(list, scripted.spans)
+    if scripted.names[scripted.model] in scripted.copies:
+        of_means.append({k: Fraction(1) for k, name in enumerate(scripted.names) if name in scripted.copies})
+    return [list(map(_combination, span)) for span in (of_means, of_deviations)]
 
 
 def _require_size(certificate: Data) -> None:

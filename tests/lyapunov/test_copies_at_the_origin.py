@@ -133,3 +133,27 @@ def asks_at_old_models(s, w, h, t):
 def test_a_long_queue_of_models_is_named():
     with pytest.raises(vr.Unsupported, match="and not the model"):
         vr.rate(asks_at_old_models, {"gamma": 1e-4, "tau": 70}, L=L, mu=1, n=1, sigma2=1)
+
+
+class ModelAndSource(NamedTuple):
+    x: vr.Shared
+    y: vr.Shared
+
+
+class OnlyStepSize(NamedTuple):
+    gamma: float
+
+
+@vr.method(state=ModelAndSource, hyper=OnlyStepSize, start=("y",))
+def sgd_on_its_source(s, w, h, t):
+    """The model x is a copy of y, and starts at 0."""
+    y = s.y - h.gamma * vr.mean(w, vr.grad(w, s.y))
+    return ModelAndSource(x=y, y=y)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("problem", [{"mu": 0.5}, {"functions": "smooth"}])
+def test_the_checker_accepts_a_model_that_is_itself_a_copy(problem):
+    found = vr.rate(sgd_on_its_source, {"gamma": 1}, n=1, sigma2=1, **problem)
+    assert found.ok and found.checked
+    assert "|x_0|^2;" in confirm_rate(certificate_of(found), sgd_on_its_source)

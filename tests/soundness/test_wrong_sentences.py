@@ -203,6 +203,22 @@ def test_a_corner_is_said_to_give_one_subgradient():
         assert "asks twice at one point gets the same subgradient" in text
 
 
+@vr.method(state=Model, hyper=StepSize)
+def any_descent(s, w, h, t):
+    """It compares values, and asks for no gradient."""
+    y = vr.free(w, s.x)
+    vr.require(w, vr.gap(w, y), "<=", vr.gap(w, s.x))
+    return Model(x=y)
+
+
+@pytest.mark.slow
+def test_G2_is_said_to_hold_where_a_condition_reads_a_value():
+    """On x^2/2 from 100, y = 0.99 x has the squared distance 8179 after 10 steps, and the bound is 4."""
+    answer = vr.rate(any_descent, {"gamma": 0.1}, mu=0.5, n=1, G2=1)
+    for text in (str(answer), answer.latex(), confirm(certificate_of(answer), any_descent)):
+        assert "asks for gradients or values, and at every point at which its conditions read the function" in text
+
+
 def test_a_distribution_may_follow_only_the_points_of_draws():
     """The checker takes the second noise to be independent of the others' first, although a point has seen those."""
     calls = [["grad", mean({1: "1"})], ["full_grad", mean({1: "1", 2: "-1"})], ["grad", mean({1: "1"})]]
