@@ -52,7 +52,7 @@ def _call_at(call: object, values: Values) -> list[object]:
 
 
 def scripts_at(scripts: object, values: Values) -> list[dict[str, object]]:
-    """The same for a list."""
+    """A list of scripts, with the value of every formula."""
     return [script_at(script, values) for script in _list(scripts, "steps")]
 
 
@@ -98,7 +98,7 @@ class DeferredRun(Run):
             yield [(1, of_means), (1, of_deviations)] if are_apart else sides
 
     def settle(self, multipliers: object, what: str) -> tuple[Number, Number]:
-        """With parameters, the charges stay apart in the remainder."""
+        """Add the conditions, and keep the remainder.  With parameters, the charges stay there, letter by letter."""
         self.add_conditions(multipliers, what)
         self.remainders.append(Remainder(what, self.forms(), self.names, dict(self.charged)))
         if not self.problem.in_letters:

@@ -173,7 +173,7 @@ class Quotient(Symbolic):
         self.degree = degree
 
     def _new(self, top: Polynomial, whole: int, factors: Factors, degree: int) -> Scalar:
-        """In lowest terms, and as a fraction if it is constant."""
+        """A function on this box in lowest terms, or a fraction if it is constant."""
         if not top:
             return Fraction(0)
         if degree > MAX_DEGREE or factors:

@@ -52,7 +52,7 @@ IN_LETTERS = Hypothesis(lambda row: row.run.problem.in_letters, "the condition '
 
 
 def _fact(inequality: Inequality, letter: str) -> Fact:
-    """From the form ``0 <= constant + products``."""
+    """The fact ``0 <= constant + products``, whose constant is charged to this letter."""
     constant, terms = inequality
     return Fact([Product(-c, u, v) for c, u, v in terms], charges={letter: constant})
 

@@ -62,7 +62,7 @@ class Trial(NamedTuple):
 
 @dataclass(frozen=True)
 class Attack:
-    """On one printed inequality.  It takes under a second."""
+    """The attack on one printed inequality.  It takes under a second."""
 
     printed: Printed
     method: Method
@@ -115,7 +115,7 @@ class Attack:
         return None if formula is None else float(value_of(formula, {**dict.fromkeys(SIZES, 1.0), **point}))
 
     def _curvatures(self, point: Point) -> list[tuple[float, float]]:
-        """Of two halves of the workers."""
+        """The pairs of curvatures that are tried, for two halves of the workers."""
         L = point["L"]
         if self.printed.says("curvature between mu and L"):
             stated = self._constant("and L (mu = @)", point)
@@ -248,7 +248,7 @@ def _joined(L: float, values: Sequence[Point]) -> Point:
 
 
 def _values(condition: Condition, L: float) -> list[float]:
-    """Of one letter: in the middle of its range, and at its ends."""
+    """The values of one letter that are tried: in the middle of its range, and at its ends."""
     name = condition.name
     if name in COUNTS:
         return [count for count in COUNTS[name] if condition.holds({name: count})]

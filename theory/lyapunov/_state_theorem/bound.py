@@ -45,7 +45,7 @@ class LetterBound:
         return Monomial({name: power for name, power in term.powers.items() if name not in self.unknown})
 
     def for_every(self, count: str, share: str | None) -> LetterBound:
-        """From the bound of a summed round."""
+        """The bound for every H, from that of a summed round at H = 1."""
         written = partial(of_local_steps, count=count, share=share)
         start, floor = (list(map(written, terms)) for terms in (self.start, self.floor))
         limits = [written(limit) / factor(count) for limit in self.limits]
@@ -66,11 +66,11 @@ class LetterBound:
         return in_latex(self.first) if isinstance(self.first, str) else str(self.first)
 
     def limit(self, latex: bool = False) -> str:
-        """Of the step size."""
+        """The upper limit of the step size, as text or LaTeX."""
         return _extreme("min", [limit.latex() if latex else limit.text() for limit in self.limits], latex)
 
     def terms(self, latex: bool = False) -> list[str]:
-        """Of the bound."""
+        """The summands of the bound, as text or LaTeX."""
         written: Writer = Monomial.latex if latex else Monomial.text
         floor = [written(term, True) for term in self.floor]
         if self.progress is None:

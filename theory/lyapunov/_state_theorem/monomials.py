@@ -53,7 +53,7 @@ class Monomial:
         return self * Monomial((other**-1).powers, 1 / other.size)
 
     def __pow__(self, exponent: Power) -> Monomial:
-        """Without its number."""
+        """The factors to this power.  The coefficient is dropped: ``(3 gamma)**2`` is ``gamma^2``."""
         return Monomial({name: power * exponent for name, power in self.powers.items() if exponent})
 
     def power(self, name: str) -> Power:
@@ -75,7 +75,7 @@ class Monomial:
 
     @property
     def expression(self) -> sp.Expr:
-        """In SymPy."""
+        """The monomial in SymPy."""
         product = sp.S.One * self.size
         for name, power in self.powers.items():
             first, *rest = map(_word, name.split(" ")[::2])
@@ -106,7 +106,7 @@ class Monomial:
         return "-" * (self.size < 0) + (" ".join(top) or "1") + divisor
 
     def latex(self, as_decimal: bool = False) -> str:
-        """Without dollars."""
+        """The monomial in LaTeX, without dollars."""
         sides = self._sides(as_decimal)
         is_quotient = any(sides[1])
         top, bottom = (_product_in_latex(number, factors, is_quotient) for number, factors in sides)

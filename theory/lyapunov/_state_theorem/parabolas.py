@@ -79,7 +79,7 @@ class Instance:
 
     @property
     def rounds(self) -> np.ndarray:
-        """After which the moments are known."""
+        """The numbers of rounds after which the moments are known."""
         return self.first_rounds + LATER_ROUNDS
 
 

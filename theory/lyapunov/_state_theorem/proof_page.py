@@ -157,7 +157,7 @@ def _scaling(wording: Wording) -> str:
 
 
 def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Environment:
-    """On the first of the charts that cover the region."""
+    """The proof, as it is on the first of the charts that cover the region."""
     setting = Setting(wording.statement, parameters=wording.open_hypers)
     own = proof.charts[0]
     letters = _Letters(own.chart, sketch, wording)

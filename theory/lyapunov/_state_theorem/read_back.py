@@ -75,13 +75,13 @@ class Condition:
 
     @staticmethod
     def of(text: str) -> Condition:
-        """From one condition of a region."""
+        """The condition that a text such as ``0 < delta <= 1`` states."""
         parts = re.split(r" (<=?|=) ", text)
         low, name, *high = parts[::2]
         return Condition(low, name, next(iter(high), None), tuple(parts[1::2]))
 
     def holds(self, values: Values) -> bool:
-        """At these values."""
+        """Whether the condition holds at these values."""
         sides = [value_of(side, values) for side in (self.low, self.name, self.high) if side]
         return all(RELATIONS[sign](a, b) for sign, a, b in zip(self.relations, sides, sides[1:], strict=False))
 

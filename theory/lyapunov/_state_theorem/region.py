@@ -42,7 +42,7 @@ class Interval(NamedTuple):
     is_tied: bool = False
 
     def written(self, latex: bool = False) -> str:
-        """As a chain of inequalities."""
+        """The range as a chain of inequalities."""
         write = Monomial.latex if latex else Monomial.text
         text = f"{write(self.low)} {relation(self.has_low, latex)} {write(factor(self.name))}"
         if self.high is None:
@@ -98,7 +98,7 @@ class Region:
 
     @cached_property
     def _share(self) -> sp.Expr | None:
-        """Of the workers, in a sample of a fixed size."""
+        """The share of the workers that a sample of a fixed size draws."""
         problem = self.said.problem
         return read(problem["sampled"]) / read(problem["n"]) if "sampled" in problem else None
 
@@ -134,7 +134,7 @@ class Region:
         return shortest if shortest.is_Symbol else own
 
     def _name(self, value: sp.Expr | None) -> str | None:
-        """Of the letter that a formula is."""
+        """The name of the letter that a formula equals, or None."""
         return None if value is None else getattr(self._without_roots(value), "name", None)
 
     @property
@@ -193,7 +193,7 @@ class Region:
         return min(sums, key=len)
 
     def monomial(self, value: sp.Expr) -> Monomial:
-        """Of a formula that has one term."""
+        """The one term of a formula.  Unsupported if it has several."""
         first, *others = self.terms(value) or [ZERO]
         if others:
             raise Unsupported(f"a theorem is not printed with the sum {value}; check-certificate states it")

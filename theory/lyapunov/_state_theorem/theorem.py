@@ -32,7 +32,7 @@ class Theorem(Wording):
 
     @property
     def method(self) -> Method:
-        """Of which it speaks."""
+        """The method of which it speaks."""
         return self.question.method
 
     @property

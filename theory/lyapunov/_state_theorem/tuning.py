@@ -23,7 +23,7 @@ class Tuned(NamedTuple):
     bound: LetterBound
 
     def complexity(self, latex: bool = False) -> str:
-        """As O(...)."""
+        """The rounds to the accuracy eps, as O(...)."""
         total = " + ".join(term.latex() if latex else term.text() for term in self.rounds)
         return rf"O\Bigl({total}\Bigr)" if latex else f"O({total})"
 

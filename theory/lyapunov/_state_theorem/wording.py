@@ -62,7 +62,7 @@ class Wording:
 
     @cached_property
     def proved_bound(self) -> LetterBound:
-        """The same before a free weight is chosen."""
+        """The bound before a free weight is chosen."""
         return bound_of(self._region)
 
     @property
@@ -92,7 +92,7 @@ class Wording:
 
     @property
     def open_hypers(self) -> list[str]:
-        """Those that have no number."""
+        """The hyper-parameters that have no number."""
         return [name for name, value in self.hyper.items() if value.free_symbols]
 
     def written(self, value: sp.Expr, latex: bool = False) -> str:
@@ -224,7 +224,7 @@ class Wording:
 
     @property
     def steps(self) -> int | str:
-        """Of a round."""
+        """The number of steps in a round, or the letter H."""
         return "H" if self.said.every_H else self.question.steps
 
     @property
@@ -240,7 +240,7 @@ class Wording:
 
     @property
     def inequality(self) -> str:
-        """With the measure on the left."""
+        """The inequality as text, with the measure on the left."""
         left = {
             Take.LAST: self._quantity("k"),
             Take.MEAN: f"mean_{{j<k}} {self._quantity('j')}",
@@ -270,7 +270,7 @@ class Wording:
 
     @property
     def with_tuned_share(self) -> str:
-        """That in words."""
+        """The sentence that states that complexity, or nothing."""
         if not (best := self.tuned):
             return ""
         accuracy = f"eps >= {best.bound.least_accuracy()}" if best.bound.lasting else "eps"
@@ -285,7 +285,7 @@ class Wording:
 
     @property
     def _letters(self) -> set[str]:
-        """Those that the region, the bound and its complexity use."""
+        """The letters that the region, the bound and its complexity use."""
         formulas = [self.bound.expression, *(limit.expression for limit in self.bound.limits)]
         return {*self.parameters, *INDICES, *(one.name for formula in formulas for one in formula.free_symbols)}
 
