@@ -10,8 +10,9 @@ from published import ASKED
 import verify_rates as vr
 from verify_rates.proofs_check._writers.theorems import Refused, certificate_of
 from verify_rates.theory.lyapunov._find_theorem import constants, search
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock
 from verify_rates.theory.lyapunov._find_theorem.order import first_sketch
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided
 from verify_rates.theory.lyapunov._prove_theorem.ansatz import at_the_faces, settled
 from verify_rates.theory.lyapunov._prove_theorem.complexity import LIMIT, PROGRESS, terms_of_rounds, worth
 from verify_rates.theory.lyapunov._prove_theorem.family import Scales

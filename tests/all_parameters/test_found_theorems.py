@@ -105,7 +105,8 @@ def test_a_proof_that_the_checker_refuses_is_a_conjecture_without_numbers(monkey
 def test_a_search_without_time_finds_nothing():
     formula = vr.rate("gd", {"gamma": 0.1}, **NONCONVEX).formula(seconds=1e-4)
     assert not formula.ok
-    assert str(formula) == "no formula: the search gave up after 0.0001 s"
+    assert str(formula).startswith("no formula: the search gave up after 0.0001 s\n  cut short: ")
+    assert formula.to_dict()["cut short"]["option"] == "--formula-seconds"
 
 
 @pytest.mark.slow

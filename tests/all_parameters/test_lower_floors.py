@@ -9,9 +9,10 @@ import sympy as sp
 from published import ASKED
 
 import verify_rates as vr
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock
 from verify_rates.theory.lyapunov._find_theorem.lower_floor import lowered
 from verify_rates.theory.lyapunov._find_theorem.order import first_sketch
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, finding_for
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, finding_for
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, Form
 from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, Range, symbol

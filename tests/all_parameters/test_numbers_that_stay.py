@@ -99,6 +99,7 @@ def test_a_floor_division_keeps_its_number():
     assert formula.standing == "proved"
     assert "beta" not in formula.stated.parameters
     assert "no letter for beta: " in str(formula) and "no rational function" in str(formula)
+    assert "for beta, try a step that uses only +, -, * and /" in str(formula)
 
 
 @pytest.mark.slow

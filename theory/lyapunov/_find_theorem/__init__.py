@@ -6,6 +6,7 @@ limit is a monomial in the parameters or a minimum of such, and start and floor 
 ``_prove_theorem`` finds their constants and a proof.
 
     order           the door: which theorems are tried, and when
+    clock           the time of each stage, and where it ran out
     widest          as many letters as possible; every_h and fixed_integers treat H and tau
     last_resort     a crude theorem, where the plain one fails
     server_step     one more letter, for a step size of the server

@@ -18,8 +18,9 @@ from typing import NamedTuple
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, certified
+from verify_rates.theory.formulas.field import OutOfTime
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, certified
 from verify_rates.theory.lyapunov._prove_theorem.complexity import LIMIT, PROGRESS, of_first_term, terms_of_rounds
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.prover import proved_like
@@ -96,9 +97,10 @@ def _of_mean(first: Finding) -> _Better | None:
 
 def with_better_numbers(first: Finding, clock: Clock) -> Finding:
     """Within the time that is left.  A theorem with a threshold or a free weight has another kind of complexity."""
-    if not first.certificate or first.sketch.scale or not clock.left:
+    clock = clock.during(Stage.CONSTANTS)
+    if not first.certificate or first.sketch.scale or clock.stops():
         return first
     clock.report("searching for better constants")
-    with time_limit(clock.left):
+    with clock.limit():
         best = _of_linear_rate(first) if first.statement.take is Take.LAST else _of_mean(first)
     return best.theorem if best else first

@@ -13,8 +13,9 @@ from dataclasses import replace
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
 from verify_rates.theory.lyapunov._find_theorem.parameters import SHARE_OF_STEPS
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, counts_weights, finding_for
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, counts_weights, finding_for
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter
 from verify_rates.theory.lyapunov.rounds._summed import summed_question
@@ -38,8 +39,9 @@ def with_drift(theorem: Finding, clock: Clock) -> Finding:
     is_free = {DRIFT.name, "summed"}.isdisjoint(sketch.question.hyper._fields)
     if sketch.own or not is_free or counts_weights(sketch):
         return theorem
+    own = clock.during(Stage.DRIFT).part(SHARE_OF_DRIFT)
     with suppress(NoProof, OutOfTime, Unsupported):
-        finer = finding_for(sketch.with_parameter(DRIFT, {"summed": DRIFT.symbol}), clock.part(SHARE_OF_DRIFT), theorem)
+        finer = finding_for(sketch.with_parameter(DRIFT, {"summed": DRIFT.symbol}), own, theorem)
         if finer.certificate and not finer.law.exponents[DRIFT.name]:
             return finer
     return theorem

@@ -12,7 +12,8 @@ from dataclasses import replace
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, finding_for
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, finding_for
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.symbolic.reachable.reach import period
 from verify_rates.theory.worst_case.question import Question
@@ -50,6 +51,6 @@ def at_several(first: Finding, name: str, clock: Clock) -> Iterator[tuple[int, F
     for value in (value for value in SEVERAL[name] if value != own):
         with suppress(NoProof, OutOfTime, Unsupported):
             sketch = replace(first.sketch, question=with_integer(question, name, value))
-            finding = finding_for(sketch, clock.part(SHARE_OF_VALUE), first)
+            finding = finding_for(sketch, clock.during(Stage.SEVERAL).part(SHARE_OF_VALUE), first)
             if finding.certificate:
                 yield value, finding

@@ -15,10 +15,10 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.formulas.field import time_limit
 from verify_rates.theory.lyapunov._find_theorem.at_numbers import round_at
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock
 from verify_rates.theory.lyapunov._find_theorem.floor_law import FloorTerm, Part, conjecture
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, with_roots
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided, with_roots
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw, Steps
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS
@@ -43,7 +43,7 @@ def crude_theorem(sketch: Sketch, clock: Clock) -> Finding | None:
     """For a sketch without further parameters.  It may raise OutOfTime."""
     for reads in (FIELDS, ALL_FEATURES):
         try:
-            with time_limit(clock.left):
+            with clock.limit():
                 law = Steps(sketch, like=StepLaw(sp.S.One, {}, reads)).law()
         except NoProof:
             continue

@@ -16,10 +16,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.formulas.field import OutOfTime
 from verify_rates.theory.lyapunov._find_theorem.at_numbers import gap_of_floor
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
 from verify_rates.theory.lyapunov._find_theorem.floor_law import FloorTerm, Part, conjecture, floor_terms, is_below
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, with_roots
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided, with_roots
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw, Steps
 from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
@@ -100,11 +101,11 @@ def _refitted(finding: Finding, richer: _Richer) -> Finding:
 
 def lowered(finding: Finding, clock: Clock) -> Finding:
     """A theorem with a lower floor, if one is proved in time.  Otherwise what is given."""
-    own = clock.share_of_rest(SHARE_OF_TIME)
-    for richer in _richer(finding) if finding.certificate and own.left else ():
+    own = clock.during(Stage.FLOOR).share_of_rest(SHARE_OF_TIME)
+    for richer in _richer(finding) if finding.certificate and not own.stops() else ():
         own.report("searching for a lower floor")
         try:
-            with time_limit(own.left):
+            with own.limit():
                 refitted = _refitted(finding, richer)
             lower = decided(refitted, own, 1)
         except (NoProof, OutOfTime, Unsupported) as why:

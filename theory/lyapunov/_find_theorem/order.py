@@ -16,13 +16,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
 from verify_rates.theory.lyapunov._find_theorem.constants import with_better_numbers
 from verify_rates.theory.lyapunov._find_theorem.every_h import summed_sketch, with_drift
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import at_several, integer_of, within_reach
 from verify_rates.theory.lyapunov._find_theorem.lower_floor import lowered
 from verify_rates.theory.lyapunov._find_theorem.parameters import shared_names
 from verify_rates.theory.lyapunov._find_theorem.scale import with_scales
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding
+from verify_rates.theory.lyapunov._find_theorem.search import Finding
 from verify_rates.theory.lyapunov._find_theorem.server_step import with_server_step
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
@@ -75,12 +76,12 @@ def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:
     return with_scales(sketch, question)
 
 
-def search(question: Question, take: Take, one_matrix: bool, seconds: float) -> Found:
-    """Within so many seconds of CPU time.  NoProof if there is not even a conjecture."""
+def search(question: Question, take: Take, one_matrix: bool, clock: Clock) -> Found:
+    """Within the clock's time, which starts once the solver is loaded.  NoProof if there is not even a conjecture."""
     sketch = first_sketch(question, take, one_matrix)
     load_solver()
     with one_thread():
-        clock = Clock(seconds)
+        clock.start()
         found = _for_server_steps(_best(sketch, clock), clock)
         return found._replace(finding=with_better_numbers(found.finding, clock))
 
@@ -101,7 +102,7 @@ def _best(sketch: Sketch, clock: Clock) -> Found:
         why = str(refusal).removesuffix(RateKind.EVERY_H.instead).strip()
     else:
         with suppress(NoProof):
-            found = _improved(summed, clock, SHARE_OF_EVERY_H)
+            found = _improved(summed, clock.during(Stage.EVERY_H), SHARE_OF_EVERY_H)
             if found.finding.certificate:
                 return found._replace(finding=with_drift(found.finding, clock))
         why = summed.last_failure

@@ -8,7 +8,6 @@ eighth of it.  Only what the checker accepts has a certificate; all else stays a
 from __future__ import annotations
 
 import logging
-import time
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -16,8 +15,8 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._writers.theorems import Data, Refused, certificate_of, is_weighted
-from verify_rates.support._progress import doing
-from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.formulas.field import OutOfTime
+from verify_rates.theory.lyapunov._find_theorem.clock import GAVE_UP, Clock
 from verify_rates.theory.lyapunov._find_theorem.floor_law import FloorTerm, conjecture, floor_terms
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw, Steps
@@ -29,41 +28,7 @@ from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 DIVISORS = (1, 2, 4, 8)  # of the conjectured limit
 SHARE_OF_PROOF = 0.5  # of the time that is left; another sketch may need the rest
 CHECKED = "the independent checker accepted its certificate, in exact arithmetic"
-GAVE_UP = "gave up after"
 _log = logging.getLogger(__name__)
-
-
-class Clock:
-    """The CPU time of a search."""
-
-    def __init__(self, seconds: float) -> None:
-        self.seconds = seconds
-        self._end = time.process_time() + seconds
-        self._whole = self
-
-    @property
-    def left(self) -> float:
-        """In seconds."""
-        return max(0.0, self._end - time.process_time())
-
-    def part(self, share: float) -> Clock:
-        """For a part of the search, which gets at most this share of the whole time."""
-        part = Clock(min(self.left, share * self.seconds))
-        part._whole = self._whole
-        return part
-
-    def share_of_rest(self, share: float) -> Clock:
-        """For a part that gets this share of the time that is left."""
-        return self.part(share * self.left / self.seconds if self.seconds else 0)
-
-    @property
-    def gave_up(self) -> str:
-        """The reason, once the time is over."""
-        return f"the search {GAVE_UP} {self._whole.seconds:g} s"
-
-    def report(self, what: str) -> None:
-        """For the progress bar."""
-        doing(what, 1 - self._whole.left / self._whole.seconds)
 
 
 class Finding(NamedTuple):
@@ -103,7 +68,7 @@ def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Fi
     _log.debug("%s if gamma <= %s", finding.statement.floor, finding.statement.limits)
     seconds = share * clock.left
     try:
-        with time_limit(seconds):
+        with clock.limit(share):
             proof = ladder(finding.statement, DIVISORS)
         clock.report("checking the certificate")
         return certified(finding, proof)
@@ -124,7 +89,7 @@ def with_floor(sketch: Sketch, law: StepLaw, clock: Clock, like: Finding | None 
     clock.report("fitting the floor")
     limits = (law.limit(sketch),)
     sketch = with_roots(sketch, limits)
-    with time_limit(clock.left):
+    with clock.limit():
         terms = floor_terms(sketch, law, like.terms if like else None)
     return Finding(sketch, law, terms, conjecture(sketch, limits, terms), "")
 
@@ -133,7 +98,7 @@ def finding_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Fi
     """With the parameters of this sketch.  NoProof or OutOfTime if there is not even a conjecture."""
     _log.debug("in %s", [one.name for one in sketch.scaled])
     clock.report("searching for the longest step")
-    with time_limit(clock.left):
+    with clock.limit():
         law = Steps(sketch, like=like.law if like else None).law()
     return decided(with_floor(sketch, law, clock, like), clock)
 

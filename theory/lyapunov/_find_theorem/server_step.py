@@ -18,9 +18,10 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory.formulas.field import OutOfTime
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
 from verify_rates.theory.lyapunov._find_theorem.floor_law import conjecture
 from verify_rates.theory.lyapunov._find_theorem.parameters import MAX_OWN, RESERVED, TOO_MANY
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, with_floor, with_roots
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided, with_floor, with_roots
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter, Range, symbol
 
@@ -73,7 +74,8 @@ def with_server_step(theorems: Sequence[Finding], clock: Clock) -> tuple[Sequenc
     step = next(_server_steps(theorems[0].sketch), None)
     if step is None:
         return theorems, {}
-    if len(theorems[0].sketch.own) >= MAX_OWN or not clock.left:
+    clock = clock.during(Stage.SERVER_STEP)
+    if len(theorems[0].sketch.own) >= MAX_OWN or clock.stops():
         return theorems, {step.name: TOO_MANY}
     try:
         return [_widened(one, one.sketch.with_parameter(step, {step.name: step.symbol}), clock) for one in theorems], {}

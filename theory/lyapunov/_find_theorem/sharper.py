@@ -17,9 +17,10 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.formulas.field import OutOfTime
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
 from verify_rates.theory.lyapunov._find_theorem.floor_law import GUESS_AT_START, FloorTerm, Part, conjecture
-from verify_rates.theory.lyapunov._find_theorem.search import Clock, Finding, decided, with_roots
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided, with_roots
 from verify_rates.theory.lyapunov._find_theorem.sketch import HETEROGENEITY, MU
 from verify_rates.theory.lyapunov._find_theorem.step_law import Steps, in_halves, rays
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter
@@ -118,9 +119,10 @@ def sharper(finding: Finding, clock: Clock) -> Finding:
     hard = sum(map(bool, finding.law.exponents.values()))
     if not hard or hard + len(helpers) < 2:
         return finding
+    clock = clock.during(Stage.STEP)
     clock.report("searching for a longer step")
     try:
-        with time_limit(SHARE_OF_TIME * clock.left):
+        with clock.limit(SHARE_OF_TIME):
             choices = _limits(finding, helpers)
     except (NoProof, OutOfTime, Unsupported):
         return finding

@@ -21,7 +21,8 @@ from dataclasses import dataclass, field, replace
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.formulas.field import OutOfTime, time_limit
+from verify_rates.theory.formulas.field import OutOfTime
+from verify_rates.theory.lyapunov._find_theorem.clock import GAVE_UP, Clock
 from verify_rates.theory.lyapunov._find_theorem.last_resort import crude_theorem, require_short_steps
 from verify_rates.theory.lyapunov._find_theorem.parameters import (
     MAX_OWN,
@@ -32,7 +33,7 @@ from verify_rates.theory.lyapunov._find_theorem.parameters import (
     numbers_of,
     with_parameters,
 )
-from verify_rates.theory.lyapunov._find_theorem.search import GAVE_UP, Clock, Finding, decided, finding_for, with_floor
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided, finding_for, with_floor
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
@@ -100,11 +101,11 @@ class Attempts:
 
     def _theorem(self, variant: Sketch, freed: Freed, most: int, clock: Clock) -> Finding | None:
         sketch = variant
-        if self.failures and not clock.left:
+        if self.failures and clock.stops():
             return None
         try:
             clock.report("choosing the parameters")
-            with time_limit(clock.left):
+            with clock.limit():
                 sketch = with_parameters(variant, freed, most, self._viability)
             if sketch in self.tried:
                 return self._known(sketch)

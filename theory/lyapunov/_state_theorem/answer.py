@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import sympy as sp
@@ -11,6 +11,7 @@ import sympy as sp
 from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.support.later import later
 from verify_rates.theory.formulas.formula import Standing
+from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
 from verify_rates.theory.lyapunov._find_theorem.fixed_integers import integer_of
 from verify_rates.theory.lyapunov._find_theorem.order import Found, search
 from verify_rates.theory.lyapunov._find_theorem.search import Data, Finding
@@ -22,6 +23,7 @@ from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
 from verify_rates.theory.lyapunov._state_theorem.integers import laws_of
 from verify_rates.theory.lyapunov._state_theorem.page import theorem_of_page
 from verify_rates.theory.lyapunov._state_theorem.proof_page import proof_of_page
+from verify_rates.theory.lyapunov._state_theorem.shortcomings import about_time, what_to_try, why_empty
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory.lyapunov._state_theorem.tightness import better_orders, remarks
 from verify_rates.theory.lyapunov.proof.rate_program import Proof
@@ -53,6 +55,7 @@ class RateFormula:
     why : what that rests on.
     stated : the theorem or the conjecture.  Its text was tried on parabolas.
     statement : the question at numbers that led here.  Nothing is worded from it.
+    cut_short : the stages of the search in which the time ran out.
     """
 
     standing: Standing
@@ -60,6 +63,7 @@ class RateFormula:
     stated: Theorem | None = field(default=None, repr=False)
     found: Found | None = field(default=None, repr=False)
     statement: Statement | None = field(default=None, repr=False)
+    cut_short: tuple[Stage, ...] = ()
 
     @property
     def ok(self) -> bool:
@@ -118,19 +122,29 @@ class RateFormula:
         """The rounds to the accuracy eps with the best step size, as O(...)."""
         return self._required.complexity
 
-    @cached_property
-    def _law(self) -> tuple[str, LetterBound] | None:
-        """The first law in H or tau that parabolas do not refute."""
+    def _for_every_count(self) -> list[str]:
+        """The first conjecture in H or tau that parabolas support, or else why the last one is not shown."""
         if not (self.found and (name := integer_of(self.found.finding.sketch.question))):
-            return None
-        laws = laws_of(name, self.found.several)
-        return next(((name, law) for law in laws if not self._required.counterexample([_law_line(name, law)])), None)
+            return []
+        objection = ""
+        for law in laws_of(name, self.found.several):
+            line = _law_line(name, law)
+            if not (objection := self._required.objection([line])):
+                return [
+                    line,
+                    *[f"conjectured for every {name}: {self._required.complexity_of(law)}"] * bool(law.rounds),
+                ]
+        return [f"no conjecture for every {name}: the bound that fits these values {objection}"] * bool(objection)
+
+    @property
+    def _about_time(self) -> list[str]:
+        return [about_time(self.cut_short)] if self.cut_short else []
 
     @cached_property
     def _notes(self) -> list[str]:
         stated, found = self._required, self.found
         assert found is not None
-        notes: list[str] = []
+        notes = list(filter(None, [why_empty(stated)]))
         is_linear = not (stated.said.operators or stated.said.states_conditions or stated.said.scale)
         if stated.certificate and is_linear and not stated.said.every_H:
             notes += remarks(found.finding.statement, stated.bound)
@@ -141,24 +155,23 @@ class RateFormula:
         if len(found.several) > 1:
             values = listed(list(map(str, found.several)))
             notes += [f"proved at {integer_of(found.finding.sketch.question)} = {values}, each with its own constants"]
-        if self._law:
-            name, law = self._law
-            notes += [_law_line(name, law)]
-            notes += [f"conjectured for every {name}: {stated.complexity_of(law)}"] * bool(law.rounds)
-        return notes
+        return notes + self._for_every_count()
 
     def __str__(self) -> str:
         if self.stated is None:
-            return f"{self.standing}: {self.why}"
-        return f"{self.stated.text(self._notes)}\n  {self.why}"
+            return "\n  ".join([f"{self.standing}: {self.why}", *self._about_time])
+        return f"{self.stated.text([*self._notes, *self._about_time])}\n  {self.why}"
 
     def to_dict(self) -> dict[str, object]:
         """Plain data, without the certificate."""
         data: dict[str, object] = {"standing": str(self.standing), "why": self.why}
+        stages = list(map(str, self.cut_short))
+        data["cut short"] = {"stages": stages, "option": "--formula-seconds"} if stages else None
         if self.stated is None:
             return data
         several = {str(value): one.to_dict() for value, one in self.several.items()}
-        return data | self.stated.to_dict() | {"notes": self._notes, "several": several}
+        more = {"empty": bool(why_empty(self.stated)), "notes": self._notes, "several": several}
+        return data | self.stated.to_dict() | more
 
     def latex(self, proof: bool | None = None) -> Latex:
         """One page: the rule, the assumptions, the theorem, its complexity, V and the inequality of one round.
@@ -192,6 +205,7 @@ def _kept_numbers(found: Found, stated: Theorem) -> list[str]:
     for name, why in found.kept.items():
         by_reason.setdefault(why.rstrip("."), []).append("the sample's share" if name == SHARE else name)
     notes = [f"no letter for {listed(names)}: {why}" for why, names in by_reason.items()]
+    notes += what_to_try(found)
     wider = formula_from(Found(found.conjecture, {})) if found.conjecture else None
     if wider and wider.stated:
         own = [line for line in wider.stated.assumptions[1:] if line not in stated.assumptions]
@@ -222,8 +236,9 @@ def formula_from(found: Found) -> RateFormula:
         conjecture = conjecture_of(finding.statement)
     except Unsupported as why:
         return RateFormula(Standing.NONE, f"not supported: {why}")
-    if instance := conjecture.counterexample():
-        return RateFormula(Standing.NONE, f"nothing was proved, and the bound that fits at numbers fails on {instance}")
+    if objection := conjecture.objection():
+        why = finding.why.partition("; ")[2]
+        return RateFormula(Standing.NONE, f"nothing was proved ({why}), and the bound that fits the solves {objection}")
     return RateFormula(Standing.CONJECTURED, finding.why, conjecture, found)
 
 
@@ -235,8 +250,9 @@ def rate_formula(proof: Proof, seconds: float | None = None) -> RateFormula:
     round = proof.program.round
     require_covered(RateKind.LETTERS, round.question)
     require_round(RateKind.LETTERS, round)
+    clock = Clock(seconds)
     try:
-        found = search(round.question, proof.program.shape.take, round.one_matrix, seconds)
+        found = search(round.question, proof.program.shape.take, round.one_matrix, clock)
     except NoProof as why:
-        return RateFormula(Standing.NONE, str(why))
-    return formula_from(found)
+        return RateFormula(Standing.NONE, str(why), cut_short=tuple(clock.cut_short))
+    return replace(formula_from(found), cut_short=tuple(clock.cut_short))

@@ -4,12 +4,17 @@ From a point in the middle of the region, one letter at a time goes to each end 
 L is far from 1, the step is the longest one or a short one, and each source of error acts alone.  A theorem fails where
 the exact expectation is above its bound.  A conjecture has unknown constants.  They are fitted in the middle, with room
 to spare, so it fails where it has the wrong order.  Passing proves nothing.
+
+It is not even evidence where the attack is blind.  With ``zeta2_sup``, for example, all parabolas have one curvature,
+and local steps do not drift on them.  So a conjecture must fail once any of its terms is left out, and the ends of
+every range must have been tried.
 """
 
 from __future__ import annotations
 
 import itertools
 import math
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -25,9 +30,11 @@ from verify_rates.theory.lyapunov._state_theorem.read_back import Condition, Pri
 SMOOTHNESS = (2.0**10, 2.0**-14)  # in turn
 NEAR_AN_END = 2.0**-16  # as a share of the range
 SHORT_STEP = 2.0**-10  # as a share of the limit
+VERY_SHORT_STEP = 2.0**-20  # a large term in gamma^2 no longer hides a missing one in gamma
 FLAT = 2.0**-4  # the least curvature over L, where the class has no mu
 COUNTS = {"H": (2, 1, 128), "tau": (1, 0, 8, 64)}  # the first is in the middle
 WORKERS = ((1, 2), (1, 1), (2, 2), (1, 3), (1, 4), (2, 4), (8, 16))  # the size of a sample, and n
+MANY_WORKERS = (1, 64)  # for a conjecture, since a wrong power of n must outgrow the room of its constant
 SMALL_CONSTANTS = (2.0**-5, 2.0**-10)  # c; the first with which the middle has a C below the next
 LARGEST_CONSTANT = 1e6
 ROOM = 8  # by which C may grow on the way to an end
@@ -41,6 +48,7 @@ KNOWN = frozenset(
     "sampled delays coins mixing consensus mask start".split()
 ) | {"exact calls"}
 SIZES = ("D", "F0", "sigma2", "zeta2_sup", "zeta2_star", "Delta2")
+TERM = re.compile(r"\bC\b(?:[^+()]|\((?:[^()]|\([^()]*\))*\))*")  # of a conjecture, up to the next plus sign
 
 Point = Mapping[str, float]
 
@@ -79,7 +87,8 @@ class Attack:
         options = [[{one.name: value} for value in _values(one, L)] for one in ranges]
         if not self.printed.says("any number of workers"):
             return [*options, [{"n": int(self.printed.says("\n  @ workers, each") or 1)}]]
-        workers = [{"n": n, **({self._size: m} if self._size else {})} for m, n in WORKERS]
+        counts = (*WORKERS, MANY_WORKERS) if self.printed.is_conjecture else WORKERS
+        workers = [{"n": n, **({self._size: m} if self._size else {})} for m, n in counts]
         of_workers = [one for one in self.printed.conditions if one.name in ("n", self._size)]
         allowed = [sizes for sizes in workers if all(one.holds(sizes) for one in of_workers)]
         return [*options, [sizes for k, sizes in enumerate(allowed) if sizes not in allowed[:k]]]
@@ -97,15 +106,15 @@ class Attack:
             options = enumerate(self._options(L))
             yield _joined(L, [own[min(choice.get(letter, 0), len(own) - 1)] for letter, own in options if own])
 
-    def _with_steps(self, point: Point) -> Iterator[Point]:
-        """The longest step, and a short one."""
+    def _with_steps(self, point: Point, shares: Sequence[float]) -> Iterator[Point]:
+        """With these shares of the longest step."""
         if fade := self.printed.says("W = sum_{j<H} @^j\n"):
             point = {**point, "W": float(np.sum(value_of(fade, point) ** np.arange(point["H"])))}
         step_size = self.printed.conditions[-1]
         longest = float(value_of(str(step_size.high), point)) * (1 - NEAR_AN_END * (step_size.relations[-1] == "<"))
         if math.isinf(longest):
             longest = 1 / (NEAR_AN_END * point["L"])
-        for share in (1, SHORT_STEP):
+        for share in shares:
             yield {**point, "gamma": share * longest}
 
     # --- problems that the text allows -------------------------------------------------------------------------------
@@ -216,10 +225,12 @@ class Attack:
         first = int(np.argmax(own >= min(own.max(), ROOM * least)))
         return Trial(float(own.max()), point, instance, source, instance.rounds[first])
 
-    def trials(self, points: Iterator[Point], constants: Point, least: float = 1.0) -> Iterator[Trial]:
+    def trials(
+        self, points: Iterator[Point], constants: Point, least: float = 1.0, shares: Sequence[float] = (1, SHORT_STEP)
+    ) -> Iterator[Trial]:
         """On every instance at these points that is not too large, and at which the step is defined."""
         for point in points:
-            for whole in self._with_steps({**point, **constants}):
+            for whole in self._with_steps({**point, **constants}, shares):
                 for instance in self._instances(whole):
                     with suppress(Unsupported, UsageError, ArithmeticError, LookupError):
                         yield self._trial(whole, instance, least)
@@ -239,8 +250,33 @@ class Attack:
                 return None
             if in_middle[-1].ratio < LARGEST_CONSTANT:
                 allowed = ROOM * max(1.0, in_middle[-1].ratio)
-                return next((one for one in self.trials(self._ends(), constants, allowed) if one.ratio > allowed), None)
+                very_short = self.trials(self._middle(), constants, allowed, [VERY_SHORT_STEP])
+                trials = itertools.chain(self.trials(self._ends(), constants, allowed), very_short)
+                return next((one for one in trials if one.ratio > allowed), None)
         return in_middle[-1]
+
+    def _untried(self) -> Iterator[Point]:
+        """The ends of ranges at which no instance can be run.  Those of n count if the inequality depends on n."""
+        L = SMOOTHNESS[0]
+        *ranges, workers = self._options(L)
+        formulas = f"{self.printed.bound} {self.printed.conditions[-1].high}"
+        counts_workers = not {"n", self._size}.isdisjoint(re.findall(r"\w+", formulas))
+        ends = [end for own in ranges for end in own[1:]] + [*workers[-1:]] * counts_workers
+        middle = next(self._middle())
+        for end in ends:
+            if not any(self.trials(iter([{**middle, **end}]), {"c": SMALL_CONSTANTS[0], "C": 1.0}, math.inf, [1])):
+                yield end
+
+    def blind_spot(self) -> str:
+        """A part of a conjecture that no trial could have contradicted.  Nothing if there is none."""
+        bound = self.printed.bound
+        for term in TERM.finditer(bound):
+            without = replace(self.printed, bound=f"{bound[: term.start()]}0{bound[term.end() :]}")
+            if not replace(self, printed=without).counterexample():
+                return f"parabolas do not show the term {term[0].removeprefix('C ').strip()}"
+        for end in self._untried():
+            return f"parabolas could not be run at {', '.join(f'{name} = {x:.6g}' for name, x in end.items())}"
+        return ""
 
 
 def _joined(L: float, values: Sequence[Point]) -> Point:

@@ -79,17 +79,31 @@ class Theorem(Wording):
         """The theorem with its complexity.  The notes stand before the assumptions."""
         return self._with([self.complexity_of(self.bound), self.with_long_server_step, self.with_tuned_share, *notes])
 
-    def counterexample(self, notes: Iterable[str] = ()) -> Trial | None:
-        """Parabolas on which the text is false as it is printed.  With notes, only the laws among them are tried."""
+    def _attacks(self, notes: Iterable[str]) -> list[Attack]:
+        """There are none if parabolas may not meet the assumptions, or lack the measure."""
         if not KNOWN.issuperset(assumption.name for assumption in self.statement.assumptions):
-            return None
+            return []
         try:
             theorem, *laws = printed_in(self.text(notes), self.statement.data["method"])
         except Unsupported:
-            return None
-        trials = (Attack(printed, self.method).counterexample() for printed in laws or [theorem])
+            return []
+        return [Attack(printed, self.method) for printed in laws or [theorem]]
+
+    def counterexample(self, notes: Iterable[str] = ()) -> Trial | None:
+        """Parabolas on which the text is false as it is printed.  With notes, only the laws among them are tried."""
         with one_thread():
-            return next(filter(None, trials), None)
+            return next(filter(None, map(Attack.counterexample, self._attacks(notes))), None)
+
+    def objection(self, notes: Iterable[str] = ()) -> str:
+        """Why this conjecture, or one among the notes, is not shown: it fails, or it could not have failed."""
+        attacks = self._attacks(notes)
+        if not attacks:
+            return "cannot be tested: parabolas do not cover these assumptions or this measure"
+        if instance := self.counterexample(notes):
+            return f"fails on {instance}"
+        with one_thread():
+            blind_spot = next(filter(None, map(Attack.blind_spot, attacks)), "")
+        return blind_spot and f"cannot be tested: {blind_spot}"
 
     def __str__(self) -> str:
         return self.text()

@@ -50,6 +50,9 @@ class Hint(enum.Enum):
     ONE_MESSAGE = ("With bytes_share, it costs one message.", "With --bytes-share, it costs one message.")
     FULL_VALUES = ("value_bits=32 sends 32 bits", "--value-bits 32 sends 32 bits")
     TWO_WORKERS = ("n=2 takes two, with the slowest link", "--workers 2 takes two, with the slowest link")
+    MORE_TIME = ("formula(seconds=...) gives it more", "--formula-seconds gives it more")
+    ONE_WORKER = ("one worker (n=1)", "one worker (--workers 1)")
+    NONCONVEX = ("nonconvex functions (functions='smooth')", "nonconvex functions (--functions smooth)")
     ROUND_LENGTH = ("over={'H': [...]} chooses the H", "--over H=... chooses the H")
 
     def __str__(self) -> str:

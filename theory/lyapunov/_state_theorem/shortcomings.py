@@ -1,0 +1,77 @@
+"""What an answer says about its own limits: an empty bound, a search that was cut short, and numbers that stay."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+
+from verify_rates.theory.lyapunov._find_theorem.clock import Stage
+from verify_rates.theory.lyapunov._find_theorem.order import Found
+from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor
+from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
+from verify_rates.theory.lyapunov.proof.rate_program import Take
+from verify_rates.theory.symbolic.assumptions._sentences import listed
+from verify_rates.theory.symbolic.vectors.hints import Hint
+
+HALF = Fraction(1, 2)
+BY_G2 = {  # what a squared gradient of at most G2 implies for each measure
+    "grad_norm": factor("G2"),
+    "grad_clipped": factor("G2"),
+    "grad_clipped_entries": factor("G2"),
+    "grad_l2": factor("G2", HALF),
+    "grad_l1": factor("G2", HALF) * factor("d", HALF),
+    "function_gap": Monomial({"G2": 1, "mu": -1}, HALF),
+    "distance": Monomial({"G2": 1, "mu": -2}),
+}
+AT_LEAST_ONE = ("n", "H", "tau", "d", "1 + omega", "1 + omega_down")
+NOT_RATIONAL = ("no rational function", "compares one with a number")  # parts of the prover's refusals
+
+
+def _is_at_least_one(ratio: Monomial, theorem: Theorem) -> bool:
+    """Whether each factor is, in the whole region.  L/mu counts as one factor."""
+    shares = [name for name, one in theorem.parameters.items() if (one.low, one.high) == (ZERO, ONE)]
+    at_most_one = {*shares, *(f"1 - {name}" for name in shares)}
+    rest = ratio * Monomial({"L": -1, "mu": 1}) ** max(0, ratio.power("L"))
+    return ratio.size >= 1 and all(
+        name in (AT_LEAST_ONE if power > 0 else at_most_one) for name, power in rest.powers.items()
+    )
+
+
+def why_empty(theorem: Theorem) -> str:
+    """Why any method would meet the bound.  Nothing if that is not seen."""
+    trivial = BY_G2.get(theorem.measure.partition(".")[0])
+    for term in theorem.bound.lasting:
+        if trivial and _is_at_least_one(term / trivial, theorem):
+            return (
+                f"this bound is empty: it has the term {term.text(True)}, and the assumption on G2 alone gives "
+                f"{trivial.text(True)} for any method that takes its gradients at x"
+            )
+    return ""
+
+
+def about_time(stages: Sequence[Stage]) -> str:
+    """The stages in which the time ran out, and how to give them more."""
+    sought = listed([str(stage) for stage in stages])
+    return (
+        f"cut short: the time ran out in the search for {sought}, so more time may change this answer; {Hint.MORE_TIME}"
+    )
+
+
+def what_to_try(found: Found) -> Iterator[str]:
+    """For the method's own parameters that stay numbers.  The reason for H or tau already names the line to change."""
+    sketch = found.finding.sketch
+    hypers = [name for name in sketch.question.hyper._fields if name not in ("H", "tau")]
+    kept = [name for name in hypers if name in found.kept]
+    refused = [name for name in kept if any(words in found.kept[name] for words in NOT_RATIONAL)]
+    if refused:
+        yield f"for {listed(refused)}, try a step that uses only +, -, * and / on parameters, and compares none"
+    names = [name for name in kept if name not in refused]
+    if not names:
+        return
+    rivals = [one.name for one in sketch.own if one.name in hypers]
+    options = [f"a number in the step in place of {' or '.join(rivals)}"] * bool(rivals)
+    options += ["numbers in the step in place of all but one of them"] * (len(names) > 1)
+    options += [str(Hint.ONE_WORKER)] * (sketch.question.setting.n != 1)
+    options += [str(Hint.NONCONVEX)] * (sketch.take is Take.LAST)
+    options += ["other values, each of which is a question of its own"]
+    yield f"for {listed(names)}, try {'; or '.join(options)}"
