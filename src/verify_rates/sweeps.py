@@ -244,9 +244,9 @@ def _caveat(answer: Answer) -> Row:
     return {"checker": UNCHECKED} if answer.ok and not answer.checked else {}
 
 
-def _row(value: Any, lower: Any, upper: Any, status: str, checker: str = "", **further: float) -> Row:
+def _row(value: Any, lower: Any, upper: Any, status: str, **further: float) -> Row:
     ends = {"value": float(value), "lower": float(lower), "upper": float(upper), "status": str(status)}
-    return ends | {name: float(number) for name, number in further.items()} | ({"checker": checker} if checker else {})
+    return ends | {name: float(number) for name, number in further.items()}
 
 
 def _numbers_of(rate: Rate) -> dict[str, float]:
@@ -304,7 +304,9 @@ def _file(task: Task) -> Path:
 
 def _kept(task: Task) -> Row | None:
     with suppress(OSError, ValueError, TypeError):  # it is missing, or a kill cut it short
-        return _row(**json.loads(_file(task).read_text()))
+        cells = dict(json.loads(_file(task).read_text()))
+        caveat = {"checker": cells.pop("checker")} if "checker" in cells else {}
+        return _row(**cells) | caveat
     return None
 
 

@@ -92,8 +92,9 @@ def test_the_command_says_so_in_its_text_and_its_json():
 
 
 def test_a_sweep_marks_the_rows_that_the_checker_has_not_seen():
-    contracts, grows = sweeps.rows_of("gd", {"gamma": [1, 3], "mu": [0.1]}, measure="contraction", jobs=1)
-    assert (contracts["checker"], grows["checker"]) == ("", UNCHECKED)
+    for _ in range(2):  # the second sweep reads the kept rows
+        contracts, grows = sweeps.rows_of("gd", {"gamma": [1, 3], "mu": [0.1]}, measure="contraction", jobs=1)
+        assert (contracts["checker"], grows["checker"]) == ("", UNCHECKED)
 
 
 def test_a_copy_remembers_that_it_was_checked():

@@ -61,8 +61,8 @@ def through_the_checker(proposed: SomeRate) -> SomeRate:
     except checker.Refused as why:
         reason = f"the independent checker refuses the proof that was found ({why}); please report this."
         return type(proposed)(Status.NO_BOUND, reason, proposed.statement, proposed.hyper)
-    why = f"{proposed.why}, and {ACCEPTED}"
-    return replace(_with_numbers(proposed, said), why=why, statement=statement, checked=True)
+    verified = f"{proposed.why}, and {ACCEPTED}"
+    return replace(_with_numbers(proposed, said), why=verified, statement=statement, checked=True)
 
 
 def _written(proposed: Rate) -> PlainData:
