@@ -98,11 +98,44 @@ def _definitions(claim: Claim) -> dict[str, sp.Expr]:
 def _limit(claim: Claim, relations: list[sp.Rel]) -> tuple[sp.Expr, list[sp.Rel]]:
     """The longest step size, and the conditions that are not about it."""
     of_step = [one for one in relations if one.has(GAMMA)]
-    limits = [renamed(GAMMA * one.gts / one.lts, {}) for one in of_step if isinstance(one, sp.Le | sp.Ge)]
-    is_solved = all(STEP_SIZE not in map(str, limit.free_symbols) for limit in limits)
-    if not limits or len(limits) < len(of_step) or not is_solved:
+    limits = [_solved(one) if isinstance(one, sp.Le | sp.Ge) else None for one in of_step]
+    if not limits or None in limits:
         raise Unsupported(f"a law needs conditions of the form gamma <= ..., and the claim {claim.id} has others")
     return sp.Min(*limits), [one for one in relations if one not in of_step]
+
+
+def _solved(condition: sp.Le | sp.Ge) -> sp.Basic | None:
+    """The step size at which a condition ends, if its smaller side is a multiple of gamma, or a rising quadratic.
+
+    >>> L = sp.Symbol("L")
+    >>> _solved(L * GAMMA + 2 * L**2 * GAMMA**2 <= 1)
+    1/(2*L)
+    """
+    limit = renamed(GAMMA * condition.gts / condition.lts, {})
+    if STEP_SIZE not in map(str, limit.free_symbols):
+        return limit
+    excess = (condition.lts - condition.gts).as_poly(GAMMA)
+    if excess is None or not 1 <= excess.degree() <= 2:
+        return None
+    constant, linear, square = (sp.factor(excess.nth(power)) for power in range(3))
+    if not (_is_never_negative(linear) and _is_never_negative(square)):
+        return None
+    return _limit_of_quadratic(*(renamed(one, {}) for one in (square, linear, -constant)))
+
+
+def _limit_of_quadratic(square: sp.Expr, linear: sp.Expr, most: sp.Expr) -> sp.Expr:
+    """This form of the root also holds where ``square`` is 0."""
+    return 2 * most / (linear + sp.sqrt(linear**2 + 4 * square * most))
+
+
+def _is_never_negative(coefficient: sp.Expr) -> bool:
+    """For counts of at least 1, shares of at most 1, and other letters of at least 0."""
+
+    def in_its_range(name: str) -> sp.Expr:
+        free = sp.Symbol(name, nonnegative=True)
+        return 1 + free if name in ("H", "n") else 1 / (1 + free) if name in ("delta", "p") else free
+
+    return bool(sp.factor(renamed(coefficient, {}, others=in_its_range)).is_nonnegative)
 
 
 def _in_our_letters(claim: Claim, method: Method, hyper: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:

@@ -31,7 +31,7 @@ from verify_rates.theory.quadratic.spans import Times
 with later():
     import flint
 
-BITS = 512
+BITS, BITS_A_DOUBLING = 512, 12  # every squaring widens a ball
 GAP = 5e-3  # between the two ends, relatively, at which the halving stops
 MOST_HALVINGS = 3000
 MOST_WORK = 6e7  # halvings times the cubed size of a map
@@ -188,6 +188,10 @@ def _least(moments: HalvesMoments, row: np.ndarray, enough: float = math.inf) ->
     return heap[0][0], upper
 
 
+def _bits(run: Run) -> int:
+    return max(BITS, BITS_A_DOUBLING * run.steps.bit_length())
+
+
 def enclose_best(run: Run) -> tuple[float, float, float | None]:
     """``(lower, upper, V0)``: the least expected measure over all steps lies between the ends.
 
@@ -199,7 +203,7 @@ def enclose_best(run: Run) -> tuple[float, float, float | None]:
     >>> [round(end, 1) for end in enclose_best(run)[:2]]
     [1.0, 1.0]
     """
-    with flint.ctx.workprec(BITS):
+    with flint.ctx.workprec(_bits(run)):
         moments = HalvesMoments(replace(run, take="last"), flint.arb)
         return *_least(moments, moments.measure), moments.V0()
 
@@ -241,7 +245,7 @@ def stays_in_box(run: Run) -> bool:
     A point is its mean plus multiples of D independent signs.  By Cauchy-Schwarz, its square is at most 1 + D times its
     expected square.
     """
-    with flint.ctx.workprec(BITS):
+    with flint.ctx.workprec(_bits(run)):
         try:
             moments = _Reaches(replace(run, take="last", steps=run.steps + 1), flint.arb)
         except (Unsupported, TypeError, AttributeError):

@@ -1,0 +1,191 @@
+"""The verdict from concrete runs, as ``check`` and ``compare`` share it."""
+
+import json
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import sympy as sp
+
+import verify_rates as vr
+from verify_rates.checks.attacks._growth import examine
+from verify_rates.checks.attacks._growth.search import finding_on
+from verify_rates.checks.reports.witness import replay, stored
+from verify_rates.theory._seconds.claimed import law_of_claim
+from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
+
+sys.path.append(str(Path(__file__).parents[1] / "compare"))
+from planted import FAULTS, UNSEEN
+
+slow, exhaustive = pytest.mark.slow, pytest.mark.exhaustive
+
+
+def claim(method, measure, bound, *when, take="last", lets=None, letters=None, **setting):
+    about = {"method": method, "measure": measure, "take": take, "lets": lets or {}, "letters": letters or {}}
+    setting = vr.Setting(**{"noise": True, "per_worker": True, **setting})
+    return vr.Claim("mine.1", "A rate.", bound=bound, when=when, setting=setting, source="derived", **about)
+
+
+def damaged(true, old, new):
+    false = replace(true, bound=true.bound.replace(old, new), when=tuple(one.replace(old, new) for one in true.when))
+    assert false != true
+    return false
+
+
+def examined(stated, **hyper):
+    return examine(stated.method, law_of_claim(stated), hyper)
+
+
+def is_refuted(finding, stated=None):
+    stated = stated or finding.claim
+    return finding.outcome == "contradicted" and replay(stored(stated.id, finding.witness), stated).reproduced
+
+
+def test_a_linear_rate_without_convexity_is_contradicted():
+    bound = "2*L*F0*(1 - gamma*L/20)**N + 2*gamma*L*sigma2/n"
+    false = claim("gd", "grad_norm", bound, "gamma <= 1/L", functions="smooth")
+    finding = examined(false)
+    assert is_refuted(finding, false)
+    assert json.dumps(finding.to_data()) == json.dumps(examined(false).to_data())
+
+
+def test_a_claim_about_five_local_steps_is_run_with_five():
+    false = claim("local_sgd", "distance", "V0*(1 - gamma*mu)**(1000*N)", "gamma <= 1/L", "H == 5")
+    finding = examined(false)
+    assert is_refuted(finding, false) and finding.witness["point"]["H"] == 5
+
+
+@slow
+def test_the_theorem_of_diana_is_consistent():
+    bound = "Max(1 - gamma*mu, 1 - beta/2)**N*(V0 + 4*omega*gamma**2*zeta2_star/(n*beta))"
+    when = ("gamma <= 1/((1 + 6*omega/n)*L)", "beta <= 1/(1 + omega)")
+    finding = examined(claim("diana", "distance", bound, *when, noise=False, compressor="unbiased"), beta=0.001)
+    assert finding.outcome == "consistent"
+    assert [term.is_tested for term in finding.coverage.terms] == [True, True]
+
+
+def test_a_claim_without_a_compressor_is_about_whole_vectors():
+    whole = claim("ef_sgd", "distance", "V0*(1 - gamma*mu)**N + gamma*sigma2/(mu*n)", "gamma <= 1/L")
+    assert sp.Eq(sp.Symbol("delta"), 1) in law_of_claim(whole).conditions
+    with pytest.raises(vr.UsageError, match="has no compressor"):
+        law_of_claim(damaged(whole, "mu*n", "mu*n*delta"))
+
+
+def test_a_quadratic_condition_gives_the_longest_step():
+    quadratic = claim("local_sgd", "grad_norm", "F0/(gamma*N)", "gamma*L + gamma**2*L**2*H*(H - 1) <= 1")
+    limits = [float(law_of_claim(quadratic).limit_at({"L": 2, "H": H})) for H in (1, 3)]
+    assert limits == pytest.approx([1 / 2, 1 / 6])
+    with pytest.raises(vr.Unsupported, match="gamma <= "):
+        law_of_claim(damaged(quadratic, "+ gamma**2", "- gamma**2"))
+
+
+def test_a_step_that_is_not_linear_is_untested():
+    law = law_of_theorem(stored_theorem("gd.nonconvex"))
+    finding = examine("adam", replace(law, method="adam"), {})
+    assert finding.outcome == "untested" and finding.reason and finding.witness is None
+
+
+FEDAVG = claim(
+    "fedavg",
+    "grad_norm",
+    "O(F0/(eta_s*eta_c*tau*T) + eta_s*eta_c*L*sigma2/M + eta_c**2*L**2*(tau-1)*(sigma2 + tau*zeta2_sup)"
+    " + eta_s*eta_c*L*(N-M)*zeta2_sup/(M*(N-1)))",
+    "eta_c <= 1/(8*L*tau)",
+    "eta_s*eta_c <= 1/(24*tau*L)",
+    take="best",
+    letters={"T": "N/H", "tau": "H", "N": "n", "M": "sampled", "eta_c": "gamma", "eta_s": "alpha"},
+    functions="smooth",
+)
+
+
+@slow
+def test_a_missing_factor_in_the_sampling_term_is_found_for_the_best_iterate():
+    result = vr.check([FEDAVG], jobs=1)[FEDAVG.id]
+    assert result.verdict.value == "refuted" and result.replay().reproduced
+    assert "H" in result.tested["direction"]
+    assert "two workers" in result.counterexample
+    assert len(law_of_claim(FEDAVG).conditions) == 0  # whole rounds go without saying
+
+
+def with_fixed_curvatures(measure, take):
+    """The three measures are then equal up to constants."""
+    bound = "O(R2/(alpha*gamma*N) + alpha*gamma*sigma2/n + gamma**2*H*sigma2 + gamma**2*H**2*zeta2_star)"
+    when = ("gamma <= 1/(8*H)", "alpha*gamma*H <= 1/8", "L == 1", "mu >= 1/4")
+    return claim("fedavg", measure, bound, *when, take=take, lets={"p": "1"})
+
+
+@slow
+@pytest.mark.parametrize("fault", [("sigma2/n", "sigma2/n**2"), ("H**2*zeta", "H*zeta"), ("alpha*gamma*H", "gamma*H")])
+@pytest.mark.parametrize(
+    "measure",
+    ["grad_norm", pytest.param("distance", marks=exhaustive), pytest.param("function_gap", marks=exhaustive)],
+)
+@pytest.mark.parametrize("take", ["last", "best", "mean", "average_iterate"])
+def test_the_same_faults_are_found_under_every_take_and_measure(take, measure, fault):
+    assert is_refuted(finding_on(damaged(with_fixed_curvatures(measure, take), *fault)))
+
+
+@slow
+@pytest.mark.parametrize(
+    "take", ["best", *(pytest.param(take, marks=exhaustive) for take in ("last", "mean", "average_iterate"))]
+)
+def test_without_a_fault_that_bound_is_consistent(take):
+    assert finding_on(with_fixed_curvatures("grad_norm", take)).outcome == "consistent"
+
+
+def test_a_forgotten_delay_is_found_for_the_best_iterate():
+    bound = "O(F0/(gamma*N) + L*gamma*sigma2/n)"
+    false = claim("delayed_sgd", "grad_norm", bound, "gamma <= 1/(10*L)", take="best", functions="smooth")
+    assert is_refuted(finding_on(false))
+
+
+@slow
+@pytest.mark.parametrize("fault", [("H**2*G2", "H*G2"), ("sigma2/n", "sigma2/n**2")])
+def test_faults_beside_bounded_gradients_are_found(fault):
+    bound = "O(F0/(gamma*N) + gamma**2*H**2*G2*L**2 + L*gamma*sigma2/n)"
+    true = claim("local_sgd", "grad_norm", bound, "gamma <= 1/L", take="best", functions="smooth")
+    assert is_refuted(finding_on(damaged(true, *fault)))
+
+
+@slow
+def test_a_drift_from_noise_that_only_a_kink_shows_is_inconclusive():
+    finding = finding_on(damaged(with_fixed_curvatures("grad_norm", "best"), "H*sigma2", "sigma2"))
+    assert finding.outcome == "inconclusive" and list(finding.coverage.direction) == ["H"]
+
+
+@slow
+def test_a_large_constant_that_does_not_grow_refutes_nothing():
+    scaled = claim("gd", "distance", "O(V0/1e6)", "gamma <= 1/L", noise=False, n=1)
+    assert finding_on(scaled).outcome == "inconclusive"
+
+
+@slow
+def test_a_term_that_no_run_needs_is_named():
+    finding = examine("local_sgd", law_of_theorem(stored_theorem("local_sgd.nonconvex")), {})
+    (untested,) = (term.term for term in finding.coverage.terms if not term.is_tested)
+    assert "gamma**2*sigma2" in untested
+    assert untested in finding.sentence.partition("not tested")[2]
+
+
+@slow
+@pytest.mark.parametrize("name", [*FAULTS, *UNSEEN])
+def test_planted_faults_are_contradicted(name):
+    law = (FAULTS | UNSEEN)[name].law()
+    finding = examine(law.method, law, {})
+    if name == "law with sigma2 without 1/delta":  # it is true on quadratics, so the damaged term must be named
+        assert "gamma**2*sigma2/mu" in finding.sentence.partition("not tested")[2]
+    else:
+        assert is_refuted(finding)
+
+
+@slow
+@exhaustive
+@pytest.mark.parametrize("name", stored_names())
+def test_no_stored_theorem_raises_an_alarm(name):
+    try:
+        law = law_of_theorem(stored_theorem(name))
+    except vr.Unsupported as reason:
+        pytest.skip(str(reason))
+    assert examine(law.method, law, {}).outcome == "consistent"
