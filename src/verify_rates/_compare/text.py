@@ -175,7 +175,7 @@ def _worst_cases(group: Sequence[Study], networks: Sequence[Sequence[Point]]) ->
     wins = {(a, b): sum(upper_edge(network[a]) < network[b].forced for network in networks) for a, b in pairs}
     parted = sorted((pair for pair in pairs if wins[pair]), key=lambda pair: -wins[pair])
     if not parted:
-        yield "In the worst case the bands overlap, so it favours no method."
+        yield "The worst case favours no method, since no proved bound lies below the band of another."
         return
     named = [f"{group[a].title} beats {group[b].title} on {wins[a, b]}" for a, b in parted[:MOST_PAIRS]]
     more = " Other bands part too." if len(parted) > MOST_PAIRS else ""
