@@ -62,6 +62,7 @@ nav:
       - tutorials/test_an_optimiser.md
   - Guides:
       - compare.md
+      - prediction.md
       - methods.md
       - rates.md
       - letters.md

@@ -1,0 +1,116 @@
+"""Predicted against tuned seconds of ``compare``: python benchmarks/prediction.py DATA[@WORKERS] ... [--write]
+
+DATA is the name of a data set, or a LIBSVM or CSV file.  Each gets the convex and the nonconvex default task.
+With --network, the small neural network is measured too.  Finished runs are kept, so a stopped call goes on.
+"""
+
+import argparse
+import math
+from pathlib import Path
+
+import pandas as pd
+from page import write_section
+
+import verify_rates as vr
+from verify_rates.arguments import userfile
+from verify_rates.problems._tasks import WORKERS, default_tasks
+
+METHODS = ("delayed_sgd", "local_momentum", "gradient_tracking", "choco_sgd", "sparse_local_sgd")
+ON_NETWORK = ("gd", "ef_sgd", "local_sgd", "dd_ef_sgd")
+NETWORK = "network(n=4, batch=8)"
+LATENCIES = ("1 ms", "30 ms", "1 s")
+BANDWIDTHS = ("10 Gbit/s", "100 Mbit/s")
+CLOSE = 2
+COLUMNS = ("cases", "within a factor 2", "median", "range", "others with a warning", "close ones with a warning")
+
+TEXT = """## Predicted steps against tuned runs
+
+`python benchmarks/prediction.py {arguments}` wrote this section.
+The [quadratic model](prediction.md) was built on the digits and on a1a, and was frozen before these data were used.
+None of the five methods had been run on data until then. They are {methods};
+the last one is read from the file `benchmarks/prediction_method.py`.
+
+A case is one task, one method and one of six networks, from 1 ms to 1 s at 10 Gbit/s and at 100 Mbit/s.
+The prediction and the runs each choose their own step size, H, tau and delta. The ratio is predicted over tuned time.
+Both use the same modelled time for a step, so this tests the number of steps. Networks often share their runs.
+Where only one side arrives, the case counts as a miss. {left_out}
+
+{table}
+
+The warning comes from runs, above all from one at the model's choice. So it is no second prediction.
+"""
+OF_NETWORK = """
+The next table is for the neural network `{network}` on the digits, with {methods}.
+It has 610 weights, and its squared gradient must fall to 5 %. It was tried once while the model was built.
+
+{table}
+"""
+
+
+def cases(problem: object, methods: tuple[str, ...]) -> pd.DataFrame:
+    frames = []
+    for method in methods:
+        for bandwidth in BANDWIDTHS:
+            found = vr.compare([method], problem=problem, latency=LATENCIES, bandwidth=bandwidth, worst_case=False)
+            frame = found.to_frame().assign(method=method)
+            frames.append(frame.assign(ratio=frame.predicted / frame.tuned))
+            print(frames[-1][["problem", "method", "tuned", "ratio", "prediction_failed"]].to_string(header=False))
+    return pd.concat(frames)
+
+
+def on_data(spec: str) -> pd.DataFrame:
+    data, _, workers = spec.partition("@")
+    n = int(workers or WORKERS)
+    label = f"{Path(data).name.split('.')[0]}, {n} workers"
+    tasks = zip(("convex", "nonconvex"), default_tasks(data, n), strict=True)
+    return pd.concat(cases(task, METHODS).assign(kind=kind, data=label) for kind, task in tasks)
+
+
+def row(label: str, frame: pd.DataFrame) -> list[str]:
+    is_close = frame.ratio.between(1 / CLOSE, CLOSE)
+    ratios = frame.ratio[(frame.ratio > 0) & (frame.ratio < math.inf)]
+    warned = [f"{part.prediction_failed.sum()} of {len(part)}" for part in (frame[~is_close], frame[is_close])]
+    spread = f"{ratios.min():.2f} to {ratios.max():.2f}"
+    return [label, str(len(frame)), f"{100 * is_close.mean():.0f} %", f"{ratios.median():.2f}", spread, *warned]
+
+
+def table(rows: list[list[str]]) -> str:
+    lines = [["", *COLUMNS], ["---"] * (1 + len(COLUMNS)), *rows]
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def listed(methods: tuple[str, ...]) -> str:
+    return ", ".join(f"`{name}`" for name in methods[:-1]) + f" and `{methods[-1]}`"
+
+
+def section(specs: list[str], with_network: bool) -> str:
+    everything = pd.concat(map(on_data, specs))
+    frame = everything[(everything.tuned < math.inf) | (everything.predicted < math.inf)]
+    rows = [row(f"**all {kind}**", part) for kind, part in frame.groupby("kind")]
+    rows += [row(f"{kind}, {data}", part) for (kind, data), part in frame.groupby(["kind", "data"])]
+    rows += [row(f"`{method}`", part) for method, part in frame.groupby("method")]
+    count = len(everything) - len(frame)
+    text = TEXT.format(
+        arguments=" ".join([*(Path(spec).name for spec in specs), *["--network"] * with_network, "--write"]),
+        methods=listed(METHODS),
+        left_out=f"In {count} more cases neither arrives." if count else "No case is left out.",
+        table=table(rows),
+    )
+    if not with_network:
+        return text
+    frame = cases(NETWORK, ON_NETWORK)
+    rows = [row("**all**", frame), *(row(f"`{method}`", part) for method, part in frame.groupby("method"))]
+    return text + OF_NETWORK.format(network=NETWORK, methods=listed(ON_NETWORK), table=table(rows))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("data", nargs="+", help="a data set, as DATA or DATA@WORKERS")
+    parser.add_argument("--network", action="store_true", help="also measure the small neural network")
+    parser.add_argument("--write", action="store_true", help="write the section of docs/benchmarks.md")
+    arguments = parser.parse_args()
+    userfile.load(Path(__file__).with_name("prediction_method.py"))
+    written = section(arguments.data, arguments.network)
+    print(written)
+    if arguments.write:
+        write_section(written)
