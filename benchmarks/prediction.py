@@ -16,7 +16,7 @@ from verify_rates.arguments import userfile
 from verify_rates.problems._tasks import WORKERS, default_tasks
 
 METHODS = ("delayed_sgd", "local_momentum", "gradient_tracking", "choco_sgd", "sparse_local_sgd")
-ON_NETWORK = ("gd", "ef_sgd", "local_sgd", "dd_ef_sgd")
+ON_NETWORK = ("gd", "ef_sgd", "local_sgd")
 NETWORK = "network(n=4, batch=8)"
 LATENCIES = ("1 ms", "30 ms", "1 s")
 BANDWIDTHS = ("10 Gbit/s", "100 Mbit/s")
@@ -27,17 +27,20 @@ TEXT = """## Predicted steps against tuned runs
 
 `python benchmarks/prediction.py {arguments}` wrote this section.
 The [quadratic model](prediction.md) was built on the digits and on a1a, and was frozen before these data were used.
-None of the five methods had been run on data until then. They are {methods};
-the last one is read from the file `benchmarks/prediction_method.py`.
+None of the five methods had been run on data until then.
+They are {methods}.
+The last one is read from the file `benchmarks/prediction_method.py`.
 
 A case is one task, one method and one of six networks, from 1 ms to 1 s at 10 Gbit/s and at 100 Mbit/s.
 The prediction and the runs each choose their own step size, H, tau and delta. The ratio is predicted over tuned time.
+Tuning starts at the model's choice; the model also rules out choices far behind a confirmed one.
 Both use the same modelled time for a step, so this tests the number of steps. Networks often share their runs.
 Where only one side arrives, the case counts as a miss. {left_out}
 
 {table}
 
-The warning comes from runs, above all from one at the model's choice. So it is no second prediction.
+The warning comes from runs: one at the model's choice differs by more than 1.5 times, or tuned runs are twice as fast.
+So it catches nearly every miss by its design, and it also marks some close predictions.
 """
 OF_NETWORK = """
 The next table is for the neural network `{network}` on the digits, with {methods}.
