@@ -42,7 +42,10 @@ class _Alike(World):
     def mean(self, v: Number) -> Number:
         return v
 
-    spread = gossip = consensus = mean
+    spread = gossip = mean
+
+    def consensus(self, x: Number) -> Number:
+        return x
 
     def compress(self, v: Number) -> Number:
         return self.scale * v + self.bias

@@ -54,7 +54,7 @@ class _Floats:
         return np.array([entries, entries])
 
     @staticmethod
-    def table(rows: list[np.ndarray], states: list[np.ndarray]) -> np.ndarray:
+    def table(rows: list[Number], states: list[Number]) -> np.ndarray:
         return np.concatenate(rows, axis=1) @ np.concatenate(states, axis=2)
 
 
@@ -72,7 +72,7 @@ class _LongFloats:
     map = matrix
 
     @staticmethod
-    def table(rows: list[_Balls], states: list[_Balls]) -> np.ndarray:
+    def table(rows: list[Number], states: list[Number]) -> np.ndarray:
         stacked = flint.arb_mat([row for block in rows for row in block.matrix.tolist()])
         blocks = [np.reshape([float(one) for one in (stacked * z.matrix).entries()], (-1, 3)) for z in states]
         return np.array([np.hstack(blocks)] * 2)
