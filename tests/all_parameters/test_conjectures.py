@@ -1,5 +1,6 @@
 """A conjecture is shown only where parabolas could have contradicted it, and an empty bound is called so."""
 
+from dataclasses import replace
 from fractions import Fraction
 from types import SimpleNamespace
 from typing import NamedTuple
@@ -16,7 +17,7 @@ from verify_rates.theory.lyapunov._state_theorem import parabolas
 from verify_rates.theory.lyapunov._state_theorem.attack import TERM, Attack
 from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial
 from verify_rates.theory.lyapunov._state_theorem.read_back import read_theorem
-from verify_rates.theory.lyapunov._state_theorem.shortcomings import why_empty
+from verify_rates.theory.lyapunov._state_theorem.shortcomings import BY_G2, why_empty
 
 AMPLE = 600
 SGD = "C F0/(gamma k) + C gamma L sigma2/n"
@@ -135,3 +136,24 @@ def test_a_bound_is_empty_only_if_it_is_so_for_all_parameters(measure, size, pow
     bound = SimpleNamespace(lasting=[Monomial(powers, Fraction(size))])
     theorem = SimpleNamespace(measure=measure, bound=bound, parameters=stored("every_tau").parameters)
     assert bool(why_empty(theorem)) == is_empty
+
+
+class Threshold(NamedTuple):
+    gamma: float
+    c: float = 1.0
+
+
+@vr.method(state=Model, hyper=Threshold)
+def clips_at_each_worker(s, w, h, t):
+    return Model(x=s.x - h.gamma * vr.mean(w, vr.rescale(w, vr.grad(w, s.x), 0, h.c)))
+
+
+@pytest.mark.slow
+def test_the_answer_calls_an_empty_bound_so(monkeypatch):
+    """The floor has about G2/3.  It would be empty if every method had a tenth of G2."""
+    formula = vr.rate(clips_at_each_worker, {"gamma": 0.01}, functions="smooth", sigma2=1, G2=1, n=4).formula(AMPLE)
+    assert "G2" in formula.inequality
+    assert "empty" not in str(formula) and not formula.to_dict()["empty"]
+    monkeypatch.setitem(BY_G2, "grad_clipped", Monomial({"G2": 1}, Fraction(1, 10)))
+    again = replace(formula)
+    assert "this bound is empty" in str(again) and again.to_dict()["empty"]

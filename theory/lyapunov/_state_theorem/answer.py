@@ -211,6 +211,8 @@ def _kept_numbers(found: Found, stated: Theorem) -> list[str]:
         own = [line for line in wider.stated.assumptions[1:] if line not in stated.assumptions]
         notes.append(f"conjectured for all {', '.join(wider.region)}: {wider.inequality}")
         notes.append(f"that conjecture is about {'; '.join([wider.stated.assumptions[0], *own])}")
+    elif wider:
+        notes.append(f"with more parameters: {wider.why}")
     return notes
 
 

@@ -73,5 +73,5 @@ def what_to_try(found: Found) -> Iterator[str]:
     options += ["numbers in the step in place of all but one of them"] * (len(names) > 1)
     options += [str(Hint.ONE_WORKER)] * (sketch.question.setting.n != 1)
     options += [str(Hint.NONCONVEX)] * (sketch.take is Take.LAST)
-    options += ["other values, each of which is a question of its own"]
+    options += ["other values, each of which may get its own theorem"]
     yield f"for {listed(names)}, try {'; or '.join(options)}"
