@@ -207,7 +207,7 @@ def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float
     """What ``rate`` proves for the testbed's constants: at its best step size, or made for the run ``at``."""
 
     @shown("compare")
-    def proved() -> list[float]:
+    def proved() -> tuple[float, float, bool]:
         hyper = hyper_of(settings)
         gamma = at.gamma if at else TRIAL_STEP / (bed.values.get("L", 1.0) * lag_of(settings))
         of_run = _class_of(runner, bed, settings, gamma)
@@ -220,8 +220,9 @@ def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float
         if found.ok and at is None:
             found = asked(runner.method, hyper, target=eps)
         if not found.ok or "D" in found.statement:
-            return [math.nan, math.inf]
-        return [float(found.hyper["gamma"]), found.rounds_to(eps, of_run.start) * found.steps_per_round]
+            return math.nan, math.inf, False
+        steps = found.rounds_to(eps, of_run.start) * found.steps_per_round
+        return float(found.hyper["gamma"]), steps, not found.checked
 
     try:
         return Promise(*runner.kept.get(runner.key("rate", bed, settings, eps, at), proved))

@@ -69,7 +69,8 @@ class _Explanation:
         if not math.isfinite(point.bound):
             return math.nan
         steps = round(min(point.bound, self.hard(point)) / point.pace)
-        return point.pace * WorstCase(self._subject).rate(self._settings(point), Promise(point.gamma, steps)).steps
+        sharper = WorstCase(self._subject).rate(self._settings(point), Promise(point.gamma, steps))
+        return math.nan if sharper.is_unchecked else point.pace * sharper.steps
 
     def gap(self, point: Point) -> Gap | None:
         if self._twin is None or not all(map(math.isfinite, (point.bound, point.hard, point.tuned))):

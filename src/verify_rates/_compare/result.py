@@ -204,6 +204,7 @@ class Study:
     fixed : hyper-parameters that the bound sets to other values than their defaults.
     line, predicted_line : the bound's seconds and regime, and the predicted seconds; also between the points.
     shortfall : why runs have no time on some network.
+    has_unchecked_rate : a rate among its bounds is not independently checked.
     unmet : conditions of the bound that the problem violates.
     least_promised : the best accuracy of a bound that does not promise the wanted one, as a share of the first error.
     outcome, finding, evidence : the verdict on the bound, its sentence, and its data with the witness.
@@ -236,6 +237,7 @@ class Study:
     why_no_prediction: str = ""
     why_not_forced: str = ""
     shortfall: str = ""
+    has_unchecked_rate: bool = False
     least_promised: float = math.nan
     outcome: Outcome = Outcome.UNTESTED
     finding: str = ""

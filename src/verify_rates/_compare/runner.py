@@ -82,6 +82,7 @@ class Promise(NamedTuple):
 
     gamma: float
     steps: float
+    is_unchecked: bool = False  # it is a rate that no certificate can state
 
 
 @dataclass(frozen=True)

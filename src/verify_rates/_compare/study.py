@@ -141,6 +141,7 @@ class Studying:
             points=points,
             line=self._line_of_bound(axis, points),
             predicted_line=[] if self.predicted.why_none else subject.line(axis, self._predicted_steps),
+            has_unchecked_rate=self.worst_case.has_unchecked_rate,
             shortfall=next(filter(None, shortfalls), ""),
         )
 

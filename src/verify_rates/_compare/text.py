@@ -223,6 +223,8 @@ def _what_is_missing(study: Study) -> Iterator[str]:
         yield f"The claim {study.origin} has unknown constants, which the table sets to 1"
     elif study.basis is Basis.RATE:
         yield f"The bound of {name} is `rate` for the chosen parameter values: {study.origin}"
+    if study.has_unchecked_rate:
+        yield f"The rate of {name} is not independently checked"
     if study.unmet:
         yield f"The bound of {name} needs {', '.join(study.unmet)}, which this problem does not meet"
     elif math.isfinite(study.least_promised):

@@ -42,6 +42,7 @@ class WorstCase:
         self.promised: dict[Choice, float] = {}
         self.forced: dict[Choice, float] = {}
         self.why_not_forced = ""
+        self.has_unchecked_rate = False
         self._unforced: dict[Choice, str] = {}  # the reasons
         self._refusals: dict[str, str] = {}  # of `rate`, by the settings
 
@@ -76,7 +77,9 @@ class WorstCase:
             self._refusals[key] = "a step of bounded length has no linear rate"
         if key not in self._refusals:
             try:
-                return promise_of_rate(self._judge.runner, bed, settings, self._judge.runner.eps(bed), at)
+                promise = promise_of_rate(self._judge.runner, bed, settings, self._judge.runner.eps(bed), at)
+                self.has_unchecked_rate |= promise.is_unchecked
+                return promise
             except Unsupported as why:
                 self._refusals[key] = f"`rate` refuses it ({str(why).rstrip('.')})"
         return NO_PROMISE
