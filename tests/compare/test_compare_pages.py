@@ -35,7 +35,19 @@ def test_the_frame_has_a_row_for_each_point(lupa):
 
 @pytest.mark.slow
 def test_the_figures_have_the_width_of_the_page(lupa):
-    assert lupa.plot().get_figwidth() == lupa.plot_gap().get_figwidth() == 6.75
+    assert lupa.plot().get_figwidth() == 6.75
+
+
+@pytest.mark.slow
+def test_data_without_predictions_open_with_their_verdict_and_their_gap():
+    data = json.loads((DOCS.parents[1] / "tests" / "data" / "comparison_without_predictions.json").read_text())
+    result = Comparison.from_dict(data)
+    assert result.verdict == data["verdict"] == "consistent"
+    for study, stored in zip(result.to_dict()["studies"], data["studies"], strict=True):
+        assert (study["gap"], study["exponents"]) == (stored["gap"], stored["exponents"])
+        assert all(point.items() >= old.items() for point, old in zip(study["points"], stored["points"], strict=True))
+    assert "measured" in str(result) and "short step" in result.details()
+    assert result.plot().get_figwidth() == result.plot_gap().get_figwidth() == 6.75
 
 
 @pytest.mark.slow

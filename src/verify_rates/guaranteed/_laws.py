@@ -46,7 +46,7 @@ def law_for(
         if is_plain and (law := law_of_theorem(theorem).with_hyper(_switches(method) | fixed)):
             return law
     if seconds == 0:
-        raise Unsupported(f"no theorem in letters is stored for {method.name} here")
+        raise Unsupported(f"no theorem for all parameters is stored for {method.name} here")
     return _searched(method, kind, fixed, seconds)
 
 
