@@ -62,8 +62,8 @@ class Coverage:
             close and f"runs came close to these terms, with the largest {what} in brackets: {close}",
             far and f"not tested, because no run needed them and came within a factor of {1 / CLOSE:g}: {far}",
             narrow and f"tested in a narrow range, so that a missing factor would not show: {narrow}",
-            self.ranges and f"searched: {_ranges(self.ranges)}",
-            self.not_tried and f"not tried: {', '.join(self.not_tried)}",
+            f"searched: {_ranges(self.ranges)}" if self.ranges else "",
+            f"not tried: {', '.join(self.not_tried)}" if self.not_tried else "",
         )
         return "; ".join(filter(None, parts))
 

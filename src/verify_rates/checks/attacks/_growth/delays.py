@@ -79,7 +79,9 @@ def _span(face: Face, point: Numbers) -> int:
 def _diverges(face: Face, point: Numbers) -> bool:
     walk = Walk(face.run(*face.inside(point)))
     limit = DIVERGES * walk.measured(walk.first)
-    states = itertools.islice(walk.states(), 0, min(SPANS * _span(face, point), MOST_STEPS), max(point["tau"] // 8, 1))
+    states = itertools.islice(
+        walk.states(), 0, min(SPANS * _span(face, point), MOST_STEPS), max(int(point["tau"]) // 8, 1)
+    )
     return any(walk.measured(state) > limit for state in states)
 
 

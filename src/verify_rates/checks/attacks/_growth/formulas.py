@@ -127,7 +127,9 @@ def needed(claim: Claim, errors: np.ndarray, values: Arrays) -> np.ndarray:
     formula_of_bound = on_arrays(spelt_out(claim.bound))
 
     def bound(constant: ArrayLike) -> np.ndarray:
-        return np.zeros(len(errors)) + formula_of_bound({**values, **dict.fromkeys(claim.unknown_constants, constant)})
+        return np.full(
+            len(errors), formula_of_bound({**values, **dict.fromkeys(claim.unknown_constants, constant)}), float
+        )
 
     unit = bound(1.0)
     errors = np.where(np.isfinite(unit), errors, 0.0)

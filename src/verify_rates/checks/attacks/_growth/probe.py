@@ -185,7 +185,7 @@ class Probe:
         self.readings |= {key: Reading() for key, reading in self.readings.items() if reading.ratio > ratio}
 
     def _shares(self, values: Arrays, count: int) -> np.ndarray:
-        sizes = np.array([np.zeros(count) + on_arrays(term)(values) for term in self.terms]).clip(0)
+        sizes = np.array([np.full(count, on_arrays(term)(values), float) for term in self.terms]).clip(0)
         return np.nan_to_num(sizes / sizes.sum(axis=0))
 
     def _doublings(self, place: Place, case: Case, precise: bool) -> int:

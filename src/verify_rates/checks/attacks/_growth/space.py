@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import math
 from decimal import Decimal
+from functools import partial
 from typing import NamedTuple
 
 from verify_rates.checks.attacks._growth.formulas import letters_behind
@@ -181,11 +182,7 @@ class Space:
         for name in names:
             for change in (sign * size for size in REPAIRS for sign in (1, -1)):
                 if meets(name, change):
-                    change = (
-                        last(lambda nearer, name=name: meets(name, nearer), change, 0.0, False, 2)
-                        if abs(change) > 1
-                        else change
-                    )
+                    change = last(partial(meets, name), change, 0.0, False, 2) if abs(change) > 1 else change
                     return self.moved(place, {name: place[name] + change}, in_box=False)
         return None
 
