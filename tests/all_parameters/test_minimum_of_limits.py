@@ -47,7 +47,7 @@ def test_marina_from_the_whole_gradient_gains_from_many_workers():
 
 
 def test_a_theorem_without_noise_is_no_law_for_noisy_runs():
-    with pytest.raises(vr.Unsupported, match="no theorem in letters is stored"):
+    with pytest.raises(vr.Unsupported, match="no theorem for all parameters is stored"):
         law_for("marina", "nonconvex", {"warm": 1}, seconds=0)
 
 

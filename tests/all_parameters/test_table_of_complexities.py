@@ -36,7 +36,7 @@ def test_another_step_under_the_same_name_has_no_stored_theorem():
     assert law_for("local_sgd", "nonconvex", seconds=0).settings == ("H",)
     impostor = replace(get_method("scaffold"), name="local_sgd")
     assert not list(stored_theorems(impostor, "nonconvex"))
-    with pytest.raises(vr.Unsupported, match="no theorem in letters is stored"):
+    with pytest.raises(vr.Unsupported, match="no theorem for all parameters is stored"):
         law_for(impostor, "nonconvex", seconds=0)
 
 
@@ -50,5 +50,5 @@ def test_a_stored_theorem_sets_no_switch_that_was_not_asked_for():
     late = {"adam": 0, "tau": 1}
     assert law_for("diloco", "nonconvex", late | {"compressed": 2}, seconds=0).settings == ("delta", "H")
     for hyper in (late, {}):
-        with pytest.raises(vr.Unsupported, match="no theorem in letters is stored"):
+        with pytest.raises(vr.Unsupported, match="no theorem for all parameters is stored"):
             law_for("diloco", "nonconvex", hyper, seconds=0)
