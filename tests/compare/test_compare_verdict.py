@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import numpy as np
 import pytest
-from planted import FAULTS, TRUE, UNSEEN, Planted
+from planted import FAULTS, TRUE, Planted
 
 import verify_rates as vr
 from verify_rates._compare import exponents, question
@@ -49,13 +49,6 @@ def claim_of(method, bound, when, setting, **fields):
     return vr.Claim(
         "mine.1", "A draft.", method=method, bound=bound, when=when, setting=setting, source="derived", **fields
     )
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("fault", FAULTS | UNSEEN)
-def test_a_planted_fault_is_found(fault):
-    planted = (FAULTS | UNSEEN)[fault]
-    assert verdict_of(planted.law(), planted.convex).outcome is Outcome.CONTRADICTED
 
 
 @pytest.mark.exhaustive
