@@ -1,4 +1,4 @@
-"""The manual in docs/: its commands exist, its programs run, and the gallery is what the tool computes."""
+"""The manual in docs/: its commands exist, its programs run, and it shows what the tool prints and computes."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ import re
 import runpy
 import shlex
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import click
@@ -20,6 +22,14 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 PAGES = {page.stem: page.read_text(encoding="utf-8") for page in sorted(DOCS.glob("*.md"))}
 COMMAND = re.compile(r"^    verify-rates (.*)$|\| `verify-rates ([^`]*)` \|$", re.MULTILINE)
+GUIDES = ("methods", "real_code")  # the planner's guide has a test of its own
+# A command or a program, and directly below it what it prints.
+EXAMPLE = re.compile(r"^(?:    verify-rates ([^\n]*)\n|```python\n([^`]*)```\n)\n```text\n([^`]*)```", re.MULTILINE)
+NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?(?:e[+-]\d+)?")
+TOOL = (sys.executable, "-X", "utf8", "-c", "from verify_rates.cli import main; main()")
+LEFT_OUT = "..."
+SOLVED = 0.01  # a solver's digits, and where a search stops, vary with the machine's rounding
+ROUNDING = 1e-12  # a difference that is 0 in exact arithmetic
 
 
 def programs(text):
@@ -30,6 +40,32 @@ def run(program):
     names = {}
     exec(program, names)
     return names
+
+
+def is_same_line(shown, printed):
+    """Whether the words are equal and the numbers close.  The width of a table's columns does not count."""
+    words, numbers = [], []
+    for line in (shown, printed):
+        words.append(re.sub("─+", "─", NUMBER.sub("#", line)).split())
+        numbers.append([float(number) for number in NUMBER.findall(line)])
+    return words[0] == words[1] and numbers[0] == pytest.approx(numbers[1], rel=SOLVED, abs=ROUNDING)
+
+
+def shows(shown, printed):
+    """Whether the shown lines are the printed ones.  A line of three dots stands for any number of lines."""
+    if not shown:
+        return not printed
+    if shown[0] == LEFT_OUT:
+        return any(shows(shown[1:], printed[start:]) for start in range(len(printed) + 1))
+    return bool(printed) and is_same_line(shown[0], printed[0]) and shows(shown[1:], printed[1:])
+
+
+@pytest.fixture(scope="module")
+def reader_folder(tmp_path_factory):
+    """A folder with the examples, into which commands may write."""
+    folder = tmp_path_factory.mktemp("reader")
+    shutil.copytree(ROOT / "examples", folder / "examples")
+    return folder
 
 
 @pytest.fixture(scope="module")
@@ -43,6 +79,48 @@ def test_the_commands_and_options_of_a_page_exist(page):
         name, *arguments = shlex.split(indented or in_table, comments=True)
         command = main.commands[name]
         command.make_parser(click.Context(command)).parse_args(arguments)
+
+
+@pytest.mark.parametrize("page", GUIDES)
+def test_every_shown_output_has_its_command_or_program(page):
+    assert len(EXAMPLE.findall(PAGES[page])) == PAGES[page].count("```text") > 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "program", "shown"),
+    [
+        pytest.param(*example, id=f"{page}-{number}")
+        for page in GUIDES
+        for number, example in enumerate(EXAMPLE.findall(PAGES[page]), start=1)
+    ],
+)
+def test_an_example_prints_what_its_guide_shows(command, program, shown, reader_folder, monkeypatch, capsys):
+    monkeypatch.chdir(reader_folder)
+    monkeypatch.setenv("VERIFY_RATES_CACHE", str(reader_folder / "cache"))
+    if command:  # in a process of its own, since other tests have loaded files with the same methods
+        printed = subprocess.run([*TOOL, *shlex.split(command)], stdout=subprocess.PIPE, encoding="utf-8").stdout
+    else:
+        run(program)
+        printed = capsys.readouterr().out
+    assert shows(shown.splitlines(), printed.splitlines()), printed
+
+
+@pytest.mark.parametrize(
+    ("shown", "is_shown"),
+    [
+        ("factor 0.9001\nproved\nfloor 2", True),
+        ("factor 0.9\n...", True),
+        ("...\nfloor 2", True),
+        ("factor 0.8\n...", False),
+        ("rate 0.9\n...", False),
+        ("factor 0.9\nfloor 2", False),
+        ("factor 0.9\nproved", False),
+        ("...\nfloor 2\n...\nproved\n...", False),
+    ],
+)
+def test_a_wrong_number_word_or_line_in_a_shown_output_is_found(shown, is_shown):
+    assert shows(shown.splitlines(), ["factor 0.9", "proved", "floor 2"]) == is_shown
 
 
 def test_the_step_function_is_that_of_the_example():

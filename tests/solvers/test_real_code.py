@@ -22,7 +22,7 @@ from verify_rates.arguments.userfile import forget, load
 from verify_rates.cli import main
 
 ROOT = Path(__file__).resolve().parents[2]
-FIRST, READING, RECIPE, PROPERTIES = re.findall(
+*_, READING, RECIPE, PROPERTIES = re.findall(
     r"```python\n(.*?)```", (ROOT / "docs/real_code.md").read_text(), re.DOTALL
 )
 ROWS = re.findall(
@@ -181,7 +181,7 @@ def test_code_that_gives_nan_differs():
 @pytest.mark.slow
 def test_the_python_of_the_docs():
     space = {}
-    exec(FIRST + READING + RECIPE, space)
+    exec(READING + RECIPE, space)
     assert space["worst"].upper == pytest.approx(NESTEROV_GAP)
     assert space["gap"] == pytest.approx(NESTEROV_GAP, rel=1e-5)
 
