@@ -239,8 +239,9 @@ def formula_from(found: Found) -> RateFormula:
     except Unsupported as why:
         return RateFormula(Standing.NONE, f"not supported: {why}")
     if objection := conjecture.objection():
-        why = finding.why.partition("; ")[2]
-        return RateFormula(Standing.NONE, f"nothing was proved ({why}), and the bound that fits the solves {objection}")
+        reason = finding.why.partition("; ")[2]
+        lacking = f"nothing was proved ({reason}), and the bound that fits the solves {objection}"
+        return RateFormula(Standing.NONE, lacking)
     return RateFormula(Standing.CONJECTURED, finding.why, conjecture, found)
 
 
