@@ -170,6 +170,36 @@ def test_a_term_that_no_run_needs_is_named():
 
 
 @slow
+@pytest.mark.parametrize(
+    ("when", "limits"),
+    [
+        (["0 < gamma <= 1/L"], {"gamma <= 1/L": True}),
+        (["gamma <= 1/(50*L)"], {"gamma <= 1/(50*L)": False}),
+        (["gamma <= Min(1/L, 3/L)"], {"gamma <= 1/L": True, "gamma <= 3/L": False}),
+        (["1 - gamma*L >= 0"], {"1 - gamma*L >= 0": True}),
+        (["a > 0", "a <= 2/L"], {"a <= 2/L": True}),
+    ],
+)
+def test_a_step_limit_is_tested_if_the_bound_fails_beyond_it(when, limits):
+    lets = {"gamma": "a/2"} if "a > 0" in when else {}
+    about = {"take": "mean", "lets": lets, "functions": "smooth", "noise": False, "n": 1}
+    finding = finding_on(claim("gd", "grad_norm", "O(F0/(gamma*N))", *when, **about))
+    assert finding.outcome == "consistent"
+    assert {one.limit: one.is_tested for one in finding.coverage.limits} == limits
+    warning = finding.sentence.partition("step limits not tested")[2]
+    assert {limit: limit not in warning for limit in limits} == limits
+    assert "negative curvature" in finding.coverage.not_tried
+
+
+@slow
+def test_a_step_limit_of_a_convex_claim_in_a_papers_letters_is_tested():
+    about = {"letters": {"eta": "gamma", "N": "n", "T": "N"}, "noise": False}
+    finding = finding_on(claim("gd", "distance", "(1 - eta*mu)**T*R2", "eta <= 1/L", **about))
+    assert finding.coverage.to_data()["limits"] == [{"limit": "gamma <= 1/L", "is_tested": True}]
+    assert "negative curvature" not in finding.sentence
+
+
+@slow
 @pytest.mark.parametrize("name", [*FAULTS, *UNSEEN])
 def test_planted_faults_are_contradicted(name):
     law = (FAULTS | UNSEEN)[name].law()

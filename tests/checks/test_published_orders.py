@@ -1,5 +1,7 @@
 """``check`` on published O(...) theorems and their false variants, which were written after its search."""
 
+import re
+
 import numpy as np
 import pytest
 from published_orders import CASES
@@ -16,11 +18,17 @@ REASONS = {
     "feedback": "as delta falls",
     "momentum": "beta grows",
     "fedavg": "as M grows",
-    "quantised": "times the bound",
-    "ef21_pp": "times the bound",
+    "quantised": "the counterexample needs a constant above 10000",
+    "ef21_pp": "the counterexample needs a constant above 10000",
     "gossip": "as rho grows",
     "local": "as H grows",
     "diana": "as omega grows",
+}
+
+NEEDED_VALUES = {
+    "ef21_pp": {"delta", "F0", "zeta2_sup"},
+    "momentum": {"a", "F0", "sigma2"},
+    "quantised": {"omega", "n"},
 }
 
 
@@ -44,15 +52,20 @@ def test_a_damaged_theorem_is_refuted(name):
     assert report.results[0].verdict is Verdict.REFUTED
     assert REASONS[name] in str(report)
     assert report.results[0].replay().reproduced
+    assert "1e+09 times the bound" not in str(report)
+    shown = set(re.findall(r"(\w+) = ", report.results[0].counterexample.partition("the bound is")[2]))
+    assert shown >= NEEDED_VALUES.get(name, set())
+    assert ("mu" in shown) == (name == "diana")
 
 
 @pytest.mark.exhaustive
-def test_the_damaged_step_limit_of_gradient_tracking_is_missed():
-    # A miss: the next test shows that the claim is false. The search tries no worker with a concave function,
-    # and its warnings name terms of the bound, but not the step limit.
+def test_the_damaged_step_limit_of_gradient_tracking_is_missed_with_a_warning():
+    # A miss: the next test shows that the claim is false. The search tries no worker with a concave function.
     report = checked(CASES["tracking"].damaged)
     assert report.results[0].verdict is Verdict.CONSISTENT
-    assert "50*L" not in str(report).replace(" ", "")
+    assert "No run was sensitive to the step limit gamma <= 1/(50*L), so a mistake" in str(report)
+    assert "gamma <= 1/(50*L)" in report.results[0].message.partition("step limits not tested")[2]
+    assert "and negative curvature." in str(report)
 
 
 def test_gradient_tracking_never_settles_under_the_damaged_step_limit():

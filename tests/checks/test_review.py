@@ -89,6 +89,34 @@ def test_the_paragraph_says_how_a_hidden_constant_of_a_condition_was_read():
     assert "0.5. The conditions were read as eta_c <= 0.01 * (1 / L). The closest" in str(Report([result]))
 
 
+def test_a_proof_is_not_followed_by_the_conditions_of_the_search():
+    log = f"{LOG}; the conditions were read as gamma <= 0.01 * (1 / L) in the search"
+    scope = "for all parameters, where gamma <= 0.25 * (1 / L) will do"
+    paragraph = str(Report([Result(FEDAVG, Verdict.CERTIFIED, [SEARCH], log, scope=scope)]))
+    assert "eta_c <= 0.25" in paragraph and "0.01" not in paragraph
+
+
+def paragraph_with(**tested):
+    return str(Report([replace(CONSISTENT, checks=[replace(SEARCH, tested=TESTED | tested)])]))
+
+
+def test_the_paragraph_says_which_step_limits_were_tested():
+    limits = [{"limit": "gamma <= 1/L", "is_tested": True}, {"limit": "gamma <= 1/(8*L*H)", "is_tested": False}]
+    assert (
+        "Runs tested the step limit eta_c <= 1/L: with somewhat longer steps the bound fails. "
+        "No run was sensitive to the step limit eta_c <= 1/(8*L*tau), so a mistake there could go unnoticed."
+    ) in paragraph_with(limits=limits)
+
+
+@pytest.mark.parametrize("end", ["0.999999", "0.999999999999", "0.99968", "1.0001", "1"])
+def test_the_end_of_a_range_is_not_rounded_to_one(end):
+    assert f"rho from 0.0001 to {end}. " in paragraph_with(ranges={"rho": [0.0001, float(end)]})
+
+
+def test_slow_mixing_is_not_rounded_to_none():
+    assert "keeps the share 0.9999995 of" in Parabolas(n=2, mixing=0.9999995).in_words()
+
+
 def test_the_paragraph_says_why_a_growing_constant_refutes_nothing():
     log = "no C seems to work: the left side outgrows the bound as H grows; found on x; but no run was confirmed"
     result = Result(FEDAVG, Verdict.INCONCLUSIVE, [replace(SEARCH, status=log)], log)

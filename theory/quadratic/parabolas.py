@@ -17,6 +17,7 @@ from scipy.linalg import block_diag
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind, World
+from verify_rates.support._rounded import rounded
 
 CROWD = 256  # workers that stand for very many
 SCOUTS = 256  # trials of an estimate with few workers
@@ -133,7 +134,7 @@ class Parabolas:
         if self.sent < 1 or self.scale != 1 or self.bias:
             parts.append(f"the compressor Q(v) = {self._compressor_in_words()}")
         if self.mixing:
-            parts.append(f"gossip that keeps the share {self.mixing:.6g} of a worker's deviation from the mean")
+            parts.append(f"gossip that keeps the share {rounded(self.mixing, 6)} of a worker's deviation from the mean")
         return f"{', '.join(parts)}, and x0 = {self.x0:.6g}"
 
     def _functions_in_words(self) -> str:
@@ -148,11 +149,11 @@ class Parabolas:
         return f"f_i(x) = {first} for {self.sizes[0]:,} of them and f_i(x) = {second} for the others"
 
     def _compressor_in_words(self) -> str:
-        message = "v" if self.scale == 1 else f"{self.scale:.6g} v"
+        message = "v" if self.scale == 1 else f"{rounded(self.scale, 6)} v"
         if self.one_sided:
             message += " for v < 0 and v otherwise"
         if self.sent < 1:
-            message += f" with probability {self.sent:.6g} and 0 otherwise"
+            message += f" with probability {rounded(self.sent, 6)} and 0 otherwise"
         return message + (f" plus {self.bias:.6g}" if self.bias else "")
 
     def within(self, reach: float) -> Parabolas:

@@ -48,7 +48,8 @@ def check_order(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
     if outcome(checks[0]) is Verdict.REFUTED:
         strict = at_its_strictest(claim)
         checks = _searched_order(strict, seed, evidence, furthest=True)
-    return [*checks[:-1], checks[-1].with_remark(f"the conditions were read as {' and '.join(strict.when)}")]
+    reading = f"the conditions were read as {' and '.join(strict.when)} in the search"
+    return [*checks[:-1], checks[-1].with_remark(reading)]
 
 
 def at_its_strictest(claim: Claim) -> Claim:

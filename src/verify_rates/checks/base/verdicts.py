@@ -11,6 +11,7 @@ from typing import Any, SupportsFloat
 
 from verify_rates.checks.base.records import Json, Values
 from verify_rates.checks.base.trust import BROKEN
+from verify_rates.support._rounded import rounded
 from verify_rates.support.later import later
 from verify_rates.support.plain import plain
 from verify_rates.theory.claims import Claim, Point
@@ -213,7 +214,7 @@ def _shown_value(value: object) -> str:
         return f"({Parabolas.from_dict(value).in_words()})"
     if isinstance(value, Mapping):
         return f"({shown(value)})"
-    return f"{value:.6g}" if isinstance(value, float) else f"{value}"
+    return rounded(value, 6) if isinstance(value, float) else f"{value}"
 
 
 def outcome(c: Check, factor: float = 1.0) -> Verdict:

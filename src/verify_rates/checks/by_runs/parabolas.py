@@ -309,6 +309,11 @@ def run_of_witness(claim: Claim, witness: Point) -> Run:
     return run_of(claim, problem, get_method(claim.method).hypers(**hyper_of(claim, values)), values, start=False)
 
 
+def values_of_witness(claim: Claim, witness: Point) -> Numbers:
+    """The letters at a witness, with the constants of its problem."""
+    return _values(claim, *_problem_and_point(witness))
+
+
 def _problem_and_point(witness: Point) -> tuple[Parabolas, Numbers]:
     point = dict(witness["point"])
     return Parabolas.from_dict(point.pop("problem")), point

@@ -7,19 +7,21 @@ from collections.abc import Iterable, Iterator, Sequence
 from verify_rates.checks.base.records import Json
 from verify_rates.checks.base.verdicts import Check, State, Verdict, kinds_in_words, shown
 from verify_rates.checks.reports.result import Result
+from verify_rates.support._rounded import rounded
 from verify_rates.support.later import later
 from verify_rates.theory.claims import COVERS
 
 with later():
     from verify_rates.theory.quadratic.parabolas import Parabolas
 
+READING = "the conditions were read as"
 ESSENTIAL = (  # how those clauses of a log begin that explain or qualify its verdict
     "the constant that runs need grows",
     "the missing term is about",
     "but ",
     "this is an estimate",
     "quadratics were not searched",
-    "the conditions were read as",
+    READING,
     "the method and the problem share",
 )
 OF_THE_FUNCTIONS = ("problem", "mu")  # a reader sees them in the formulas of an instance
@@ -28,12 +30,18 @@ OF_THE_FUNCTIONS = ("problem", "mu")  # a reader sees them in the formulas of an
 def essentials(result: Result) -> Iterator[str]:
     """The sentences of the log that a reader must not miss, apart from its first one."""
     _, *clauses = result.message.split("; ")
+    if _is_proved(result):  # the proof names its own conditions
+        clauses = [clause for clause in clauses if not clause.startswith(READING)]
     return (f"{clause[0].upper()}{clause[1:]}." for clause in clauses if clause.startswith(ESSENTIAL))
+
+
+def _is_proved(result: Result) -> bool:
+    return bool(result.scope) and result.verdict is Verdict.CERTIFIED
 
 
 def what_was_tried(result: Result, is_searched: bool) -> Iterator[str]:
     """Sentences in our letters.  ``is_searched`` says that the check has chosen its own points."""
-    is_proved = is_searched and result.scope and result.verdict is Verdict.CERTIFIED
+    is_proved = is_searched and _is_proved(result)
     if result.verdict is Verdict.REFUTED:
         if is_searched:
             yield "The search ended at this counterexample, so it does not vouch for the rest of the bound."
@@ -55,8 +63,10 @@ def _of_a_search(result: Result) -> Iterator[str]:
     if others := [check for check in result.checks if check.state is State.OK and check.bound is not None]:
         yield f"Also checked: {kinds_in_words(others)}."
     yield from _terms(result, tested["terms"])
+    yield from _limits(tested.get("limits", []))
     left_out = [text for text in tested["not_tried"] if not text.startswith("functions other")]
-    yield f"Not tried: {_listed(['other functions', 'values outside these ranges', *left_out])}."
+    where = " in the search" * bool(others)  # a worst case covers all functions of its class
+    yield f"Not tried{where}: {_listed(['other functions', 'values outside these ranges', *left_out])}."
     if result.verdict is Verdict.CONSISTENT and not result.scope:
         yield "This is evidence, and no proof."
 
@@ -86,6 +96,14 @@ def _terms(result: Result, terms: Sequence[Json]) -> Iterator[str]:
     for term in close:
         if narrow := [_range(name, ends) for name, ends in term["untested_letters"].items() if ends]:
             yield f"The term {text(term)} was tested only for {_listed(narrow)}."
+
+
+def _limits(limits: Sequence[Json]) -> Iterator[str]:
+    """Which limits on the step size lie near steps with which the bound fails."""
+    if sharp := [one["limit"] for one in limits if one["is_tested"]]:
+        yield f"Runs tested {_named('step limit', sharp)}: with somewhat longer steps the bound fails."
+    if slack := [one["limit"] for one in limits if not one["is_tested"]]:
+        yield f"No run was sensitive to {_named('step limit', slack)}, so a mistake there could go unnoticed."
 
 
 def _without_constant(term: str) -> str:
@@ -122,7 +140,7 @@ def _of_points(result: Result) -> Iterator[str]:
 
 
 def _range(name: str, ends: Sequence[float]) -> str:
-    low, high = (f"{end:,.0f}" if end >= 1000 and end == int(end) else f"{end:.3g}" for end in ends)
+    low, high = (f"{end:,.0f}" if end >= 1000 and end == int(end) else rounded(end, 3) for end in ends)
     return f"{name} = {low}" if low == high else f"{name} from {low} to {high}"
 
 

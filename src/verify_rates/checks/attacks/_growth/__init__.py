@@ -11,6 +11,7 @@ growing along a path.  The files, in the order in which they build on each other
     delays     runs with delays that are too long for second moments
     needs      the unknown constant that runs need
     coverage   what the runs have and have not tested
+    limits     which limits on the step size they have tested
     trends     what a path says about the cause of a refutation
     stepwise   growth where runs have no exact expectation
     finding    the outcome and its sentence

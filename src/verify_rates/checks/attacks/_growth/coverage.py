@@ -10,11 +10,13 @@ from verify_rates.checks.attacks._growth.probe import Probe, Reading
 from verify_rates.checks.attacks.attack_axes import Scale
 from verify_rates.checks.base.arithmetic import names_in
 from verify_rates.checks.base.records import Json
+from verify_rates.support._rounded import rounded
 from verify_rates.support.plain import plain
 
 CLOSE = 0.01  # of measured/bound, or of the constant that is needed
 NEEDED = 1.5  # a run needs a term if it lies so many times above the others
 WIDE = 50  # a parameter is tested if it varies by this factor among the close runs
+LOOSER = 10  # a limit on the step size is tested if the bound fails with steps that are so many times as long
 
 Ranges = dict[str, tuple[float, ...]]  # the least and the largest value, or none
 
@@ -35,6 +37,14 @@ class Term:
 
 
 @dataclass(frozen=True)
+class Limit:
+    """An upper limit on the step size."""
+
+    limit: str
+    is_tested: bool
+
+
+@dataclass(frozen=True)
 class Coverage:
     """The record that ``schema.json`` describes as ``tested``."""
 
@@ -45,6 +55,7 @@ class Coverage:
     not_tried: list[str] = field(default_factory=list)
     direction: Ranges = field(default_factory=dict)
     runs: int = 0
+    limits: list[Limit] = field(default_factory=list)
 
     def to_data(self) -> Json:
         return plain(asdict(self))
@@ -58,10 +69,15 @@ class Coverage:
             for term in self.terms
             if term.is_tested and any(term.untested_letters.values())
         )
+        sharp = ", ".join(one.limit for one in self.limits if one.is_tested)
+        slack = ", ".join(one.limit for one in self.limits if not one.is_tested)
+        longer = f"with steps up to {LOOSER} times as long"
         parts = (
             close and f"runs came close to these terms, with the largest {what} in brackets: {close}",
             far and f"not tested, because no run needed them and came within a factor of {1 / CLOSE:g}: {far}",
             narrow and f"tested in a narrow range, so that a missing factor would not show: {narrow}",
+            sharp and f"step limits tested, because the bound fails {longer}: {sharp}",
+            slack and f"step limits not tested, because no run clearly broke the bound {longer}: {slack}",
             f"searched: {_ranges(self.ranges)}" if self.ranges else "",
             f"not tried: {', '.join(self.not_tried)}" if self.not_tried else "",
         )
@@ -73,8 +89,8 @@ def _ranges(ranges: Ranges) -> str:
 
 
 def _range(name: str, ends: tuple[float, ...]) -> str:
-    low, high = ends
-    return f"{name} = {low:.10g}" if low == high else f"{name} in {low:.10g}..{high:.10g}"
+    low, high = (rounded(end, 10) for end in ends)
+    return f"{name} = {low}" if low == high else f"{name} in {low}..{high}"
 
 
 def coverage_of(probes: list[Probe]) -> Coverage:

@@ -93,7 +93,12 @@ def multiplied_out(claim: Claim) -> list[str]:
     whole = tree(spelt_out(claim.bound))
     terms = _summands(whole, definitions)
     texts = (ast.unparse(term) for term in (terms if len(terms) <= MAX_TERMS else [whole]))
-    return list(dict.fromkeys(re.sub(r" (\*\*|\*|/) ", r"\1", text) for text in texts))
+    return list(dict.fromkeys(map(tight, texts)))
+
+
+def tight(text: str) -> str:
+    """A formula without spaces in its products."""
+    return re.sub(r" (\*\*|\*|/) ", r"\1", text)
 
 
 def _summands(node: ast.expr, definitions: Mapping[str, ast.expr]) -> list[ast.expr]:

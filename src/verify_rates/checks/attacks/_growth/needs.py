@@ -6,6 +6,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from verify_rates.checks.attacks.attack_faces import NO_BOUND
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import shown
 from verify_rates.theory.claims import Claim
@@ -35,6 +36,13 @@ def needs_in_words(claim: Claim, needs: Sequence[Need]) -> str:
     if sure:
         parts.append(f"{subject} must be at least {_floor(sure.constant):g}, as at {shown(sure.where)}")
     return "; ".join(parts)
+
+
+def largest_need_in_words(has_witness: bool) -> str:
+    """For runs that need the largest constant that the search tells apart.  A witness is small, and may need less."""
+    if has_witness:
+        return f"the counterexample needs a constant above {TOO_LARGE:g}, and runs of the search one above {NO_BOUND:g}"
+    return f"runs of the search need a constant above {NO_BOUND:g}"
 
 
 def _floor(value: float) -> float:

@@ -10,6 +10,7 @@ from verify_rates.checks.attacks._growth.climb import FINE, QUICK, THOROUGH, USU
 from verify_rates.checks.attacks._growth.coverage import Coverage, Ranges, coverage_of
 from verify_rates.checks.attacks._growth.delays import Delays, tested_delays
 from verify_rates.checks.attacks._growth.finding import Finding, untested
+from verify_rates.checks.attacks._growth.limits import limits_of
 from verify_rates.checks.attacks._growth.needs import SUSPECT, TOO_LARGE, Need, needs_in_words
 from verify_rates.checks.attacks._growth.paths import Path, followed, smallest
 from verify_rates.checks.attacks._growth.probe import Probe, confirmed, where
@@ -115,7 +116,9 @@ class _Search:
             check, trouble = self._witness(probe, path)
             if check and self.is_order:
                 check = replace(check, witness=(check.witness or {}) | {"family": family_of(probe, path)})
-                return self._contradicted(check, growth_in_words(probe, path), direction_of(probe, path))
+                return self._contradicted(
+                    check, growth_in_words(probe, path, has_witness=True), direction_of(probe, path)
+                )
             if check:
                 return self._contradicted(check, hint_at(probe, path))
             self.failures += 1
@@ -123,7 +126,7 @@ class _Search:
                 probe.forget_above(VIOLATED * self.constant)
                 return None
         if self.is_order and path.grows and path.ratio >= (NOTICEABLE_AT_A_CUT if path.limit else NOTICEABLE):
-            doubt = f"{growth_in_words(probe, path)}; but {trouble}"
+            doubt = f"{growth_in_words(probe, path, has_witness=False)}; but {trouble}"
             self.doubts.append((path.ratio, doubt, direction_of(probe, path)))
         elif is_above:  # the full check has the last word, and a random climb looks for runs that a sample confirms
             probe.forget_above(VIOLATED)
@@ -219,6 +222,8 @@ class _Search:
         coverage = coverage_of(self.probes)
         has_kink = any(probe.face.shape is Shape.KINK and probe.readings for probe in self.probes)
         not_tried = [f"functions other than quadratics{' and ones with a kink' * has_kink}"]
+        if self.claim.setting.functions != "smooth_strongly_convex":
+            not_tried.append("negative curvature")
         if "tau" in coverage.ranges and self.delays.stable:
             coverage.ranges["tau"] = (coverage.ranges["tau"][0], self.delays.stable)
             not_tried.append(f"noise, heterogeneity or compression with delays above {LONGEST_DELAY}")
@@ -238,7 +243,7 @@ class _Search:
                 reasons.append("its runs have no exact expectation")
             return untested(reasons[0] if reasons else "no parameter values were found that meet its conditions")
         largest, closest = max(self.closest, key=lambda one: one[0], default=(0.0, {}))
-        coverage = replace(self._coverage(), largest=largest)
+        coverage = replace(self._coverage(), largest=largest, limits=limits_of(self.probes, self.tops, largest))
         tested = coverage.in_words("constant" if self.is_order else "measured/bound")
         if self.doubts:
             _, doubt, direction = max(self.doubts, key=lambda one: one[0])

@@ -9,7 +9,7 @@ import math
 from dataclasses import dataclass, field, replace
 
 from verify_rates.checks.attacks._growth.coverage import Ranges
-from verify_rates.checks.attacks._growth.needs import SUSPECT, TOO_LARGE, Need
+from verify_rates.checks.attacks._growth.needs import SUSPECT, TOO_LARGE, Need, largest_need_in_words
 from verify_rates.checks.attacks._growth.space import Space
 from verify_rates.checks.attacks.attack_climb import CLEAR, Climb, Ray
 from verify_rates.checks.attacks.attack_faces import NO_BOUND, Face, Shape
@@ -71,20 +71,21 @@ def growth_on_a_ray(climb: Climb, point: Numbers, seed: int, furthest: bool = Fa
         family = {"powers": ray.powers, "exponent": ray.exponent, "missing": monomial(face, climb.along(ray, 3))}
     elif face.ratio(point) >= NO_BOUND:
         far_points = [climb.simplest(point, NO_BOUND, SHRINK_WORK)]
-        growth = f"the left side is more than {NO_BOUND:g} times the bound"
+        growth = ""
         family = {"missing": monomial(face, point)}
     else:
         return None
-    reason = f"{growth}; this was found on {face.description}"
+    found = f"this was found on {face.description}"
     if family["missing"]:
-        reason += f"; the missing term is about {family['missing']}"
+        found += f"; the missing term is about {family['missing']}"
     for far in far_points:
         check, _ = confirmed(face, far, seed, TOO_LARGE)
         if check is None:
             break
         if outcome(check) is Verdict.REFUTED:
+            reason = f"{growth or largest_need_in_words(has_witness=True)}; {found}"
             return Growth(reason, replace(check, witness=(check.witness or {}) | {"family": family}))
-    return Growth(reason)
+    return Growth(f"{growth or largest_need_in_words(has_witness=False)}; {found}")
 
 
 def growth_in_long_rounds(face: Face) -> Growth | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 
 from verify_rates.checks.attacks._growth.coverage import Ranges
+from verify_rates.checks.attacks._growth.needs import largest_need_in_words
 from verify_rates.checks.attacks._growth.paths import Path
 from verify_rates.checks.attacks._growth.probe import Probe, Reading
 from verify_rates.checks.attacks.attack_axes import Scale
@@ -32,14 +33,14 @@ def _listed(texts: list[str]) -> str:
     return " and ".join(filter(None, (", ".join(texts[:-1]), texts[-1])))
 
 
-def growth_in_words(probe: Probe, path: Path) -> str:
+def growth_in_words(probe: Probe, path: Path, has_witness: bool) -> str:
     """How the constant that runs need grows."""
     found = f"this was found on {probe.description}"
     if missing := _missing(probe, path):
         found += f"; the missing term is about {missing}"
     direction = direction_of(probe, path)
     if not direction:
-        return f"the left side is more than {NO_BOUND:g} times the bound; {found}"
+        return f"{largest_need_in_words(has_witness)}; {found}"
     names = {name: "the curvature" if name == "mu" and name not in probe.parameters else name for name in direction}
     leading = [name for name in direction if name in probe.parameters] or list(direction)
     trend = _listed(

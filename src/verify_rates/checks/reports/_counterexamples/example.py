@@ -34,6 +34,7 @@ class Example:
     delta : what a measure reads as the compressor's contraction.
     text : writes the problem for a script that calls these words.  Raises Unsupported.
     renamed : the words of the step that the script calls by another name.
+    constants : the values of the claim's letters, as far as they follow from the problem.
     """
 
     problem: str
@@ -45,3 +46,4 @@ class Example:
     delta: float
     text: Callable[[set[str]], ProblemText]
     renamed: Mapping[str, str] = field(default_factory=dict)
+    constants: Mapping[str, float] = field(default_factory=dict)

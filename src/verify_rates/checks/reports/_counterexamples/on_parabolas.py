@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from functools import partial
 
-from verify_rates.checks.by_runs.parabolas import run_of_witness
+from verify_rates.checks.by_runs.parabolas import run_of_witness, values_of_witness
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.words import DRAW_WORKERS, DRAWN, defined
 from verify_rates.errors import Unsupported
@@ -61,7 +61,8 @@ def on_parabolas(claim: Claim, witness: Point) -> Example:
     text = partial(_text, run)
     words = run.problem.in_words() + f"; each round draws {run.sampled} of them" * bool(run.sampled)
     renamed = {"mean": "mean_of_sample"} if run.sampled_means else {}
-    return Example(words, run.method, hyper, run.steps, run.take, run.measure, run.delta, text, renamed)
+    constants = values_of_witness(claim, witness)
+    return Example(words, run.method, hyper, run.steps, run.take, run.measure, run.delta, text, renamed, constants)
 
 
 def _listed(run: Run, name: str) -> float | list[float]:

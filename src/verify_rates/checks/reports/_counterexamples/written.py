@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Sequence
 from contextlib import suppress
 
+from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.checks.base.records import Json
 from verify_rates.checks.reports._counterexamples.example import Example
 from verify_rates.checks.reports._counterexamples.on_instances import on_instance
@@ -17,6 +18,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.traced.graph import Graph, Untraceable
 from verify_rates.solvers.traced.measure import all_graphs
 from verify_rates.solvers.words import Kind
+from verify_rates.support._rounded import rounded
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.letters._own import NAME, renamings
 from verify_rates.theory.letters.symbols import parse
@@ -86,9 +88,10 @@ def in_words(claim: Claim, witness: Json) -> str:
     example = example_of(claim, witness)
     renamed = renamings(claim.letters)
     hyper = ", ".join(f"{renamed.get(name, name)} = {_shown(value)}" for name, value in example.hyper.items())
-    of_the_bound = {"L", "mu", *claim.unknown_constants} - example.hyper.keys()
-    constants = {renamed.get(name, name): value for name, value in witness["point"].items() if name in of_the_bound}
-    letters = [f"{name} = {value:.6g}" for name, value in (constants | _own_values(claim, witness, example)).items()]
+    constants = {renamed.get(name, name): value for name, value in _needed_values(claim, witness, example).items()}
+    letters = [
+        f"{name} = {_shown(value)}" for name, value in (constants | _own_values(claim, witness, example)).items()
+    ]
     value, bound = _told_apart(float(witness["value"]), float(witness["bound"]))
     trials = witness.get("trials", 1)
     sample = f" (the mean of {trials} runs)" if trials > 1 else ""
@@ -99,10 +102,21 @@ def in_words(claim: Claim, witness: Json) -> str:
     )
 
 
+def _needed_values(claim: Claim, witness: Json, example: Example) -> dict[str, float]:
+    """The values that the bound, the conditions and the class of functions need, besides the steps and the method's."""
+    in_own_letters = {name for meaning in claim.letters.values() for name in NAME.findall(meaning)}
+    of_the_class = {"L"} if claim.setting.functions == "smooth" else {"L", "mu"}
+    needed = letters_in_texts(claim) - {"N", "t", *claim.lets, *in_own_letters}
+    needed |= {*of_the_class, *claim.unknown_constants}
+    values = witness["point"] | {name: value for name, value in example.constants.items() if name not in claim.lets}
+    numbers = {name: value for name, value in values.items() if isinstance(value, int | float)}
+    return {name: value for name, value in numbers.items() if name in needed and name not in example.hyper}
+
+
 def _own_values(claim: Claim, witness: Json, example: Example) -> dict[str, float]:
     """The values of the paper's own letters, as far as the witness has them, without the hyper-parameters."""
     point = witness["point"]
-    values = {**point.get("problem", {}), **point, **example.hyper, "N": example.steps}
+    values = {**point.get("problem", {}), **example.constants, **point, **example.hyper, "N": example.steps}
     asked = (witness.get("instance") or {}).get("statement", {})
     if str(asked.get("initial")) in SIZE_OF_START:
         values.setdefault(SIZE_OF_START[asked["initial"]], asked["initial_value"])
@@ -118,7 +132,7 @@ def _own_values(claim: Claim, witness: Json, example: Example) -> dict[str, floa
 
 def _shown(value: float | list[float]) -> str:
     if not isinstance(value, list):
-        return f"{value:.6g}"
+        return rounded(value, 6)
     first = [f"{number:.4g}" for number in value[:SHOWN_OF_SCHEDULE]]
     return f"({', '.join(first + ['...'] * (len(value) > SHOWN_OF_SCHEDULE))})"
 
