@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-STAYS = 1.5  # an accuracy is reached at step t if the error's mean from t to STAYS t is below it too
-DIVERGED = 1e12  # multiple of the first error
+from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS
+
 DRAWS = 100  # of the seeds, for an interval
 _TINY = 1e-300
 

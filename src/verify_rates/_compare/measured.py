@@ -55,10 +55,9 @@ class Measured:
                 return math.inf
             return self._search(choice, most)
 
-        starts = [
-            choice for choice in (expected, None if trusted is not None else lattice.mildest) if choice is not None
-        ]
-        best = lattice.descend(steps_of, self._steps, starts)
+        best = lattice.descend(
+            steps_of, self._steps, [trusted] if trusted is not None else self._starts(lattice, expected)
+        )
         found = self._searched.get(best)
         if found and not (best in self._measured and self._measured[best].gamma == found.gamma):
             self._keep(best, confirmed(subject.runner, subject.bed, subject.complete(best), self._eps, found))
@@ -71,6 +70,12 @@ class Measured:
             return best, self._measured[best]
         tried = {choice: tuned for choice, tuned in (self._searched | self._measured).items() if choice in lattice}
         return min(tried.items(), key=lambda item: item[1].run.level)
+
+    def _starts(self, lattice: Lattice, expected: Choice | None) -> list[Choice]:
+        """Where the prediction has failed.  Known choices come first, since their seconds limit the runs of others."""
+        has_arrived = expected in self._measured
+        starts = (lattice.best_of(self._steps), lattice.mildest, expected if has_arrived else None)
+        return [choice for choice in starts if choice is not None]
 
     def _keep(self, choice: Choice, tuned: Tuned) -> None:
         if choice not in self._measured or tuned.run.steps < self._measured[choice].run.steps:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy import special
 
-from verify_rates._compare.curves import DIVERGED, STAYS, Curve, running_mean
+from verify_rates._compare.curves import Curve, running_mean
 from verify_rates._compare.kept import Kept
 from verify_rates._compare.messages import Messages
 from verify_rates._compare.testbeds import Testbed
@@ -24,6 +24,7 @@ from verify_rates.solvers.engine.plan import Measure
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor
+from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS
 
 MOST_STEPS = 400_000  # to the accuracy, in one run
 RECORDS = 60  # of one run
