@@ -113,12 +113,12 @@ def test_an_analysis_refuses_the_assumptions_of_another_by_name():
         statement_of("gd", {"gamma": 1}, steps=1, pl=0.1)
 
 
-@pytest.mark.parametrize("hyper", [{"gamma": 0.5}, {}])
-def test_a_rate_parses_its_arguments_once(monkeypatch, hyper):
+def test_a_rate_parses_its_arguments_once(monkeypatch):
+    """A tuned step size asks anew, since the length of a round may depend on it."""
     calls = []
     parse = round_question.question_of
     monkeypatch.setattr(round_question, "question_of", lambda *a, **k: calls.append(a) or parse(*a, **k))
-    assert vr.rate("gd", hyper, mu=0.5, sigma2=1, n=2).ok
+    assert vr.rate("gd", {"gamma": 0.5}, mu=0.5, sigma2=1, n=2).ok
     assert len(calls) == 1
 
 
