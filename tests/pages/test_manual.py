@@ -22,7 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 PAGES = {page.stem: page.read_text(encoding="utf-8") for page in sorted(DOCS.glob("*.md"))}
 COMMAND = re.compile(r"^    verify-rates (.*)$|\| `verify-rates ([^`]*)` \|$", re.MULTILINE)
-GUIDES = ("methods", "real_code")  # the planner's guide has a test of its own
+GUIDES = ("methods", "real_code", "rates", "letters", "claims")  # the planner's guide has a test of its own
 # A command or a program, and directly below it what it prints.
 EXAMPLE = re.compile(r"^(?:    verify-rates ([^\n]*)\n|```python\n([^`]*)```\n)\n```text\n([^`]*)```", re.MULTILINE)
 NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?(?:e[+-]\d+)?")
@@ -37,27 +37,25 @@ def programs(text):
 
 
 def run(program):
-    names = {}
+    names = {"__name__": "__main__"}  # as in a script or a notebook
     exec(program, names)
     return names
 
 
-def is_same_line(shown, printed):
-    """Whether the words are equal and the numbers close.  The width of a table's columns does not count."""
-    words, numbers = [], []
-    for line in (shown, printed):
-        words.append(re.sub("─+", "─", NUMBER.sub("#", line)).split())
-        numbers.append([float(number) for number in NUMBER.findall(line)])
-    return words[0] == words[1] and numbers[0] == pytest.approx(numbers[1], rel=SOLVED, abs=ROUNDING)
+def words_of(text):
+    """Each word without its numbers, and these numbers.  Line breaks and the widths of columns do not count."""
+    words = re.sub("─+", "─", text).split()
+    return [(NUMBER.sub("#", word), [float(number) for number in NUMBER.findall(word)]) for word in words]
 
 
 def shows(shown, printed):
-    """Whether the shown lines are the printed ones.  A line of three dots stands for any number of lines."""
-    if not shown:
-        return not printed
-    if shown[0] == LEFT_OUT:
-        return any(shows(shown[1:], printed[start:]) for start in range(len(printed) + 1))
-    return bool(printed) and is_same_line(shown[0], printed[0]) and shows(shown[1:], printed[1:])
+    """Whether the words are equal and their numbers close.  Three dots stand for any text that was left out."""
+    for index, (word, numbers) in enumerate(shown):
+        if word == LEFT_OUT:
+            return any(shows(shown[index + 1 :], printed[start:]) for start in range(index, len(printed) + 1))
+        if printed[index : index + 1] != [(word, pytest.approx(numbers, rel=SOLVED, abs=ROUNDING))]:
+            return False
+    return len(shown) == len(printed)
 
 
 @pytest.fixture(scope="module")
@@ -103,7 +101,7 @@ def test_an_example_prints_what_its_guide_shows(command, program, shown, reader_
     else:
         run(program)
         printed = capsys.readouterr().out
-    assert shows(shown.splitlines(), printed.splitlines()), printed
+    assert shows(words_of(shown), words_of(printed)), printed
 
 
 @pytest.mark.parametrize(
@@ -120,7 +118,7 @@ def test_an_example_prints_what_its_guide_shows(command, program, shown, reader_
     ],
 )
 def test_a_wrong_number_word_or_line_in_a_shown_output_is_found(shown, is_shown):
-    assert shows(shown.splitlines(), ["factor 0.9", "proved", "floor 2"]) == is_shown
+    assert shows(words_of(shown), words_of("factor 0.9\nproved\nfloor 2")) == is_shown
 
 
 def test_the_step_function_is_that_of_the_example():
@@ -136,8 +134,7 @@ def test_a_program_of_a_guide_runs(program, capsys):
 
 @pytest.mark.slow
 def test_the_claims_have_the_verdicts_that_the_guide_tells():
-    printed, local_steps, gossip = map(run, programs(PAGES["claims"])[:3])
-    assert "sampled" in printed["as_printed"].bound
+    local_steps, gossip = map(run, programs(PAGES["claims"])[1:3])
     assert [result.verdict for result in local_steps["report"].results] == [Verdict.CERTIFIED, Verdict.REFUTED]
     assert vr.check([gossip["mixes"]]).results[0].verdict in (Verdict.CERTIFIED, Verdict.HOLDS)
 
