@@ -284,7 +284,11 @@ WRONG = {
     "another threshold": ("clipped", [("steps", replaced("/c", "/(2*c)"))], "."),
     "a bias without c": ("clipped", [(*FLOOR, "sigma2^2", times("c^2/L^2"))], "unit length"),
     "a smaller bias": ("clipped", [(*FLOOR, "sigma2^2", times("1/2"))], r"multiples of sigma2\^2"),
-    "a bias that is not linear": ("clipped", [("pieces", replaced('["bias", 7, ', '["noisy call", 7, 0, '))], "not linear"),
+    "a bias that is not linear": (
+        "clipped",
+        [("pieces", replaced('["bias", 7, ', '["noisy call", 7, 0, '))],
+        "not linear",
+    ),
     "an operator without a unit": ("signum", [("steps", replaced('["sign"]', '["add_noise", "1"]'))], "is one of"),
     "a matrix of any shape": ("scion", [("problem", "d", "d"), (*FLOOR, "1", None)], "number for d"),
     "the max norm": ("signum", [("problem", "norm", ["max", "0"])], "Euclidean"),

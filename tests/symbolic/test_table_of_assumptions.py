@@ -140,10 +140,7 @@ def test_a_class_is_that_of_every_worker(problem, classes):
 @pytest.mark.parametrize("printed", [text, latex])
 def test_a_law_may_not_follow_the_other_workers(problem, printed):
     for statement in (of_a_rate("cgd", n=4, **problem), of_a_worst_case("cgd", n=4, **problem)):
-        assert (
-            "earlier draws, and on the points of these draws and of this one"
-            in printed(statement)
-        )
+        assert "earlier draws, and on the points of these draws and of this one" in printed(statement)
 
 
 @pytest.mark.parametrize(("compressor", "draws"), [("randk:1", (Draw.RANDOM_COMPRESSORS,)), ("topk:1", ())])
