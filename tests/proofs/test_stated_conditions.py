@@ -15,6 +15,7 @@ from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.proofs_check.rates import certificate_of, confirm_rate
 from verify_rates.solvers.method import Method
+from verify_rates.theory.lyapunov import rate_answer
 from verify_rates.theory.symbolic.interpreters.past import Past
 
 SMOOTH = "smooth_strongly_convex"
@@ -309,6 +310,10 @@ def test_the_checker_lets_a_free_vector_depend_on_the_draws_before_it(monkeypatc
     """A prover that takes the error for independent of the noise finds a lower floor, which the checker refuses."""
     honest = answer("long noisy step")
     monkeypatch.setattr(Past, "knowing_all", lambda _: contextlib.nullcontext())
+    refused = answer.__wrapped__("long noisy step")
+    assert refused.status == "no bound"
+    assert "the independent checker refuses" in refused.why
+    monkeypatch.setattr(rate_answer, "through_the_checker", lambda proposed: proposed)
     blind = answer.__wrapped__("long noisy step")
     assert blind.floor < 0.9 * honest.floor
     with pytest.raises(Refused, match="semidefinite"):

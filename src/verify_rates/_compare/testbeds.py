@@ -111,7 +111,8 @@ class Testbed:
             flat=FLAT_SHARES[self.convex],
         )
         of_unit = {"D": 1.0, "F0": unit.value(unit.start), "G0": np.sum(unit.grads(unit.start).mean(axis=0) ** 2)}
-        distance = min(values[letter] / size for letter, size in of_unit.items() if letter in within)
+        limiting = values.keys() & within  # a nonconvex problem has no D
+        distance = min(values[letter] / size for letter, size in of_unit.items() if letter in limiting)
         problem = _with_cheap_noise(replace(unit, radius=math.sqrt(distance)))
         return Testbed(problem, self.convex, self.target, is_hard=True)
 
