@@ -59,6 +59,9 @@ COVERS = {  # why a check needs no domain
 FUNCTIONS = class_names()
 UNKNOWN_CONSTANTS = ("C", "C1", "C2", "C3", "C4")  # of a bound, unless the claim gives them values
 RECIPE_KEYS = ("problem", "compressor", "topology", "seeds", "x0")  # of a run: what is run
+FOR_ALL_PARAMETERS, FOR_GIVEN_VALUES = "for all parameters", "for given parameter values"  # the kinds of our bounds
+UNIT_NONCONVEX = {"functions": "smooth", "sigma2": 1, "zeta2_sup": 1, "n": 4}  # assumptions with constants of 1
+UNIT_CONVEX = {"mu": 0.1, "zeta2_star": 1, "n": 4}
 
 Point = Mapping[str, Any]
 Named = TypeVar("Named")
@@ -367,6 +370,41 @@ def _with_problem(run: str | Point) -> Point:
 
 
 @dataclass(frozen=True)
+class Bounded:
+    """The bound that we prove for a paper's optimiser, or the reason why we have none.
+
+    A stored theorem, or a claim alone, is proved for all parameters.  A call of ``rate`` is proved for its values.
+
+    Attributes
+    ----------
+    theorem : the name of a stored theorem, such as "ef_sgd.nonconvex".
+    claim : the id of the claim that states the bound.  Without ``assumptions``, it has stored certificates.
+    method, hyper, assumptions : the arguments of ``rate``.  The method is by default that of the optimiser.
+    variant : one sentence that says what the bound is about, unless that is the optimiser as the paper runs it.
+    reason : one sentence that says why there is no bound.
+    """
+
+    theorem: str = ""
+    claim: str = ""
+    method: str | Method = ""
+    hyper: Mapping[str, float] = field(default_factory=dict, hash=False)
+    assumptions: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    variant: str = ""
+    reason: str = ""
+
+    def __post_init__(self) -> None:
+        if sum(map(bool, (self.theorem, self.claim or self.assumptions, self.reason))) != 1:
+            raise UsageError("give one of these: a theorem, a claim or the assumptions of a rate, or a reason.")
+
+    @property
+    def kind(self) -> str:
+        """For which parameters the bound is proved; "" without a bound."""
+        if self.reason:
+            return ""
+        return FOR_GIVEN_VALUES if self.assumptions else FOR_ALL_PARAMETERS
+
+
+@dataclass(frozen=True)
 class Optimiser:
     """A paper's optimiser as the paper runs it.  The step size is left open, since it depends on the problem.
 
@@ -376,6 +414,7 @@ class Optimiser:
     problem : the kind of problem that it needs, if it has a task of its own.
     chosen : the hyper-parameters and other attributes whose values are ours, since we do not know the paper's.
     differs : one sentence on how the method differs from the paper's, as far as we know.
+    bounded : what we prove about it.
     """
 
     method: str
@@ -386,6 +425,7 @@ class Optimiser:
     problem: str = ""
     chosen: tuple[str, ...] = ()
     differs: str = ""
+    bounded: Bounded | None = None
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ from typing import Any
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.theorems.common import for_every_worker
 
 with later():
@@ -29,7 +29,12 @@ PAPER = Paper(
     "arXiv 2203.02383",
     rows=("002-9",),
     kind="convergence",
-    optimiser=Optimiser("ec_sgd", compressor="hard_threshold(lam=0.01)", chosen=("compressor",)),
+    optimiser=Optimiser(
+        "ec_sgd",
+        compressor="hard_threshold(lam=0.01)",
+        chosen=("compressor",),
+        bounded=Bounded(hyper={"gamma": 0.01}, assumptions=UNIT_NONCONVEX | {"Delta2": 1e-4}),
+    ),
 )
 NOISY = {"problem": {"name": "quadratic", "n": 4, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 4.0, "sigma2": 0.2}}
 EXACT = {"problem": {"name": "quadratic", "n": 3, "d": 6, "L": 1.0, "mu": 0.3, "common": False, "zeta2_star": 1.0}}

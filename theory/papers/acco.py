@@ -10,7 +10,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import pair_distance
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
 
@@ -36,6 +36,7 @@ PAPER = Paper(
         "acco_adam",
         {"beta": 0.9, "theta": 0.95},
         differs="Ours has no weight decay, and both halves of a batch always have the same size.",
+        bounded=Bounded(hyper={"gamma": 0.005, "beta": 0.9, "theta": 0.95}, assumptions=UNIT_NONCONVEX | {"d": 4}),
     ),
 )
 COMPARED = {"methods": ("acco", "gd"), "claim": "acco.3", "latency": "1ms:1s:4"}

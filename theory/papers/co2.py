@@ -7,7 +7,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import round_grad_norm
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.papers.slowmo import (
     COROLLARY_1,
     MOMENTA,
@@ -37,6 +37,9 @@ PAPER = Paper(
         "co2",
         {"H": 48, "alpha": 1, "beta": 0.5, "tau": 1, "limit": 1},
         differs="Ours takes SGD steps inside, and its gap penalty is the released code's constant.",
+        bounded=Bounded(
+            theorem="co2.nonconvex", variant="The bound is for CO2 without clipping, and with the gap penalty 1."
+        ),
     ),
 )
 COMPARED = {"methods": ("co2(beta=0.5, tau=1)", "slowmo(beta=0.5)", "gd"), "latency": "1ms:1s:4"}

@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import UNIT_CONVEX, Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -43,6 +43,11 @@ PAPER = Paper(
         chosen=("eta", "compressor", "topology"),
         differs="Ours is NIDS with a compressed innovation, a reconstruction without the paper's pseudo-code, so "
         "the estimate may enter elsewhere.",
+        bounded=Bounded(
+            hyper={"gamma": 1, "eta": 0.05},
+            assumptions=UNIT_CONVEX | {"delta": 0.9, "mixing": 0.5},
+            variant="The bound is for a compressor that loses at most a tenth of the squared norm.",
+        ),
     ),
 )
 RATES = ({"rate": (1, 2), "eps": (1, 2)}, {"rate": (1, 3), "eps": (1, 2)}, {"rate": (9, 10), "eps": (1, 1000)})

@@ -6,7 +6,7 @@ import math
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
 
@@ -42,6 +42,7 @@ PAPER = Paper(
         chosen=("tau", "compressor"),
         differs="DeCo chooses the staleness and the compression anew as the network changes, and a run of ours "
         "keeps them.",
+        bounded=Bounded(theorem="dd_ef_sgd.nonconvex"),
     ),
 )
 COMPARED = {"methods": ("dd_ef_sgd", "ef_sgd", "gd"), "claim": ("deco.5", "deco.7"), "latency": "1ms:1s:4"}

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
 
@@ -35,6 +35,7 @@ PAPER = Paper(
         chosen=("tau",),
         differs="The paper's workers run lock-free threads and push at any time, while ours send one gradient each "
         "with a bounded delay; we lack its pseudo-code.",
+        bounded=Bounded(theorem="delayed_sgd.nonconvex"),
     ),
 )
 COMPARED = {"methods": ("dd_ef_sgd", "gd"), "claim": "dpsgd.2", "delta": 1, "latency": "1ms:1s:4"}

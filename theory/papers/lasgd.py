@@ -8,7 +8,7 @@ import itertools
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -31,6 +31,7 @@ PAPER = Paper(
         chosen=("H",),
         differs="Ours is a reading of the abstract, in which all workers take the same number of steps while an "
         "average is under way.",
+        bounded=Bounded(hyper={"gamma": 0.01, "H": 4}, assumptions=UNIT_NONCONVEX),
     ),
 )
 

@@ -12,7 +12,18 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product, tuples
+from verify_rates.theory.claims import (
+    DESCRIBED,
+    UNIT_NONCONVEX,
+    Bounded,
+    Claim,
+    Optimiser,
+    Paper,
+    Setting,
+    claim,
+    product,
+    tuples,
+)
 
 with later():
     import numpy as np
@@ -37,6 +48,12 @@ PAPER = Paper(
         compressor="randk:10%",
         chosen=("H", "Q", "slow", "N_slow", "Q_slow", "compressor"),
         differs="The paper allows every worker its own numbers of steps, and ours has workers of two speeds.",
+        bounded=Bounded(
+            method="loscar",
+            hyper={"gamma": 0.001, "H": 2, "Q": 1},
+            assumptions=UNIT_NONCONVEX | {"mask": 0.1},
+            variant="The bound is for equally fast workers, and rounds of two steps.",
+        ),
     ),
 )
 UNEQUAL = {"N": (1, 2, 2, 3, 3, 1, 2, 4), "Q": (0, 1, 2, 0, 1, 3, 1, 0)}

@@ -9,7 +9,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -26,7 +26,12 @@ PAPER = Paper(
     "arXiv 1910.13598",
     rows=("002-1",),
     kind="convergence, schedule",
-    optimiser=Optimiser("local_sgd", {"H": 91}, workers=4),
+    optimiser=Optimiser(
+        "local_sgd",
+        {"H": 91},
+        workers=4,
+        bounded=Bounded(theorem="local_sgd.nonconvex"),
+    ),
 )
 COMPARED = {"methods": ("local_sgd", "gd"), "latency": "1ms:1s:4"}
 PUBLISHED = "a**3/(N+a)**3*F0 + 4*kappa*sigma2*N*(N+2*a)/(mu*n*(N+a)**3) + 256*kappa**2*sigma2*N*(H-1)/(mu*n*(N+a)**3)"

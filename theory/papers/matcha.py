@@ -12,7 +12,7 @@ from typing import Any
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -40,6 +40,10 @@ PAPER = Paper(
         topology="random_matchings(graph=matcha8, p=0.5)",
         workers=8,
         differs="MATCHA optimises the probability of each matching, and this topology gives all the same one.",
+        bounded=Bounded(
+            claim="matcha.6",
+            variant="The bound is for mixing matrices that each contract, and random matchings do so only on average.",
+        ),
     ),
 )
 GRAPHS = ("matcha8", "ring", "star", "path", "complete")

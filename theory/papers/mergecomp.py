@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, whole
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product, tuples
+from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.theorems.common import NOISY_FEEDBACK
 
 with later():
@@ -36,6 +36,7 @@ PAPER = Paper(
         "ef_sgd",
         compressor="scaled_sign",
         differs="This is one of the paper's nine compressors, and ours treats the model as one group of tensors.",
+        bounded=Bounded(theorem="ef_sgd.nonconvex"),
     ),
 )
 

@@ -6,7 +6,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 
 with later():
     import numpy as np
@@ -30,7 +30,13 @@ PAPER = Paper(
     "arXiv 2601.01493",
     rows=("000-6",),
     kind="convergence",
-    optimiser=Optimiser("oldsgd", {"H": 4}, topology="ring", chosen=("H", "topology")),
+    optimiser=Optimiser(
+        "oldsgd",
+        {"H": 4},
+        topology="ring",
+        chosen=("H", "topology"),
+        bounded=Bounded(claim="oldsgd.2"),
+    ),
 )
 COMPARED = {"methods": ("oldsgd(H=4)", "gossip_sgd"), "latency": "1ms:1s:4", "formula_seconds": 0}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 6, "L": 1.0, "mu": 0.05, "zeta2_star": 0.5, "sigma2": 0.5}}

@@ -10,7 +10,7 @@ from typing import Any
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.claims import Bounded, Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -29,7 +29,15 @@ PAPER = Paper(
     "arXiv 2008.05823",
     rows=("002-13",),
     kind="convergence (compression)",
-    optimiser=Optimiser("saef", {"P": 20, "beta": 0.9, "wd": 0.0001}, compressor="topk:5%"),
+    optimiser=Optimiser(
+        "saef",
+        {"P": 20, "beta": 0.9, "wd": 0.0001},
+        compressor="topk:5%",
+        bounded=Bounded(
+            theorem="saef.nonconvex",
+            variant="The bound is for SAEF without momentum, weight decay and the averaging of residuals.",
+        ),
+    ),
 )
 
 STEPS = 100

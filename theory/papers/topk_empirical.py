@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, whole
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
@@ -29,7 +29,12 @@ PAPER = Paper(
     "arXiv 2209.08497",
     rows=("002-16",),
     kind="cost model (measurement)",
-    optimiser=Optimiser("ef_sgd", compressor="topk:1%", chosen=("compressor",)),
+    optimiser=Optimiser(
+        "ef_sgd",
+        compressor="topk:1%",
+        chosen=("compressor",),
+        bounded=Bounded(theorem="ef_sgd.nonconvex"),
+    ),
 )
 COMPARED = {"methods": ("ef_sgd", "gd"), "delta": "0.033:1:5", "bandwidth": "1Gbit/s"}
 SIZES = ({"d": 3, "k": 1}, {"d": 4, "k": 1}, {"d": 4, "k": 3}, {"d": 5, "k": 2})
