@@ -99,6 +99,8 @@ nav:
       - notation.md
   - Reference:
       - reference.md
+      - searches.md
+      - certificate_format.md
       - api.md
       - commands.md
       - catalogue.md
