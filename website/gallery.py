@@ -232,7 +232,7 @@ def _for_all_parameters(example: Example, rule: str) -> list[str]:
         "## A theorem for all parameters",
         _without_rule(theorem.latex(proof=False), values),
         f"`verify-rates check-certificate` checks [its proof]({CERTIFICATES}/{name}.json). "
-        "A rate at given numbers allows longer steps, and is mostly sharper.",
+        "A rate for given parameter values allows longer steps, and is mostly sharper.",
     ]
 
 

@@ -62,7 +62,7 @@ def _at(certificate: dict, values: Values) -> dict:
     data |= {name: evaluated(data[name], values) for name in _present(data, ("lag", "coins", "first coins"))}
     if "summed" in data:
         H, share = _list(data["summed"], "summed", 2)
-        _need(H == "H", "with parameters, a summed round has the letter H")
+        _need(H == "H", "with parameters, the length of a summed round is H")
         data["summed"] = ["1", value_of(share, values)]
         values = {**values, "H": Fraction(1)}
     return data | {name: scripts_at(data[name], values) for name in _present(data, ("steps", "first"))}

@@ -18,7 +18,7 @@ CHAINS = (
     ("0.001513", "0.00521", "0.01793", "0.0617", "0.211", "0.68"),
     ("0.000952", "0.003278", "0.01129", "0.03888", "0.1335", "0.448"),
 )
-SINGULAR = "a matrix is a sum of singular values times orthonormal dyads, and the word changes only these values"
+SINGULAR = "a matrix is a sum of singular values times orthonormal dyads, and the operation changes only these values"
 
 t = sp.Symbol("t", real=True)
 

@@ -167,7 +167,7 @@ def _require_parts(
     method: Method, words: Sequence[str], problem: Oracle, compressor: Compressor | None, topology: Topology | None
 ) -> None:
     for word in set(words) & set(OF_WORST_CASES):
-        raise Unsupported(f"the run of {word!r}: this word works only in worst cases; leave it out of the step")
+        raise Unsupported(f"the run of {word!r}: this operation works only in worst cases; leave it out of the step")
     if not {"compress", "masked", "tree_mean"}.isdisjoint(words):
         if compressor is None:
             raise UsageError(f"{method.name} compresses; give a compressor, for example compressor='topk(k=10)'.")

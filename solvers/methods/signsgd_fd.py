@@ -20,7 +20,7 @@ from verify_rates.solvers.words import (
 
 NO_RATE = {
     "signsgd_fd": "it needs inequalities for the weights of its votes, which are logarithms of counted errors",
-    "signsgd_mv": "the compressor sign has no class; written with the word sign, a majority vote has a rate",
+    "signsgd_mv": "the compressor sign has no class; written with the operation sign, a majority vote has a rate",
 }
 
 

@@ -199,5 +199,5 @@ def graphs_of(measure: Measure, state: Any, h: Hyper, delta: float, moving: Sequ
         if any(_doubts(graph)) or any(
             op == "mean" and graph.nodes[args[0]].type is Kind.SHARED for op, args, *_ in graph.nodes
         ):
-            raise Untraceable("it gives a word a value of the wrong kind")
+            raise Untraceable("it passes a value of the wrong kind to an operation")
     return graphs

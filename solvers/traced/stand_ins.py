@@ -25,7 +25,9 @@ MULTIPLIES = "* and / take a vector and a number; for a product of two vectors w
 MISUSES_MEASURED = "a step may only add and scale gap, sqnorm and inner, and compare them with require(w, a, '<=', b)."
 LOOPS = "a step cannot loop over a vector or a queue; read the items of a queue as q[k], for k in range(h.tau)."
 INDEXES = "a step cannot index a vector; part(w, v, k, count) gives a block of its coordinates."
-NUMPY = "a step cannot give a vector to np.{}; use words such as sqrt(w, v) and mean(w, v), or write a vr.Operator."
+NUMPY = (
+    "a step cannot give a vector to np.{}; use operations such as sqrt(w, v) and mean(w, v), or write a vr.Operator."
+)
 LINEAR_UFUNCS = {"add": "add", "subtract": "sub", "multiply": "mul", "divide": "truediv"}
 HANDING_ON = ("stack", "copy")  # functions of NumPy that pass vectors on as they are
 
@@ -101,7 +103,7 @@ class Vector:
     __hash__ = object.__hash__
 
     def _bent(self, *_: object) -> NoReturn:
-        linear = "a step may only add and scale vectors; use words such as times(w, a, b) and sqrt(w, v)."
+        linear = "a step may only add and scale vectors; use operations such as times(w, a, b) and sqrt(w, v)."
         self.tracer.mistake(MISUSES_MEASURED if self.kind is MEASURED else linear)
 
     __float__ = __pow__ = __abs__ = __rtruediv__ = _bent
@@ -111,7 +113,8 @@ class Vector:
         if name.startswith("__") or asker.startswith("numpy."):
             raise AttributeError(name)
         self.tracer.mistake(
-            f"a vector of a step has no .{name}; use words such as mean(w, v), or write a vr.Operator.", NoAttribute
+            f"a vector of a step has no .{name}; use operations such as mean(w, v), or write a vr.Operator.",
+            NoAttribute,
         )
 
     def __array__(self, dtype: object = None, copy: object = None) -> Any:
@@ -126,7 +129,7 @@ class Vector:
             self.tracer.note_numpy()
             return 0 * self  # type: ignore[operator]  # the operators are set in a loop
         if function.__name__ not in HANDING_ON:
-            self.tracer.note_flaw(f"it gives a vector to np.{function.__name__}, which is no word")
+            self.tracer.note_flaw(f"it gives a vector to np.{function.__name__}, which is not one of the operations")
         boxes = [value.__array__() if type(value) is Vector else value for value in args]
         try:
             return unboxed(function.__wrapped__(*boxes, **options))

@@ -100,7 +100,7 @@ class Case:
     point: dict[str, object] = field(repr=False)
 
     def __repr__(self) -> str:
-        return f"<{self.claim} at {shown(self.values) or 'its far corners'}, by {self.by}>"
+        return f"<{self.claim} at {shown(self.values) or 'extreme parameter values'}, by {self.by}>"
 
 
 def cases(claim: str | Claim) -> st.SearchStrategy[Case]:

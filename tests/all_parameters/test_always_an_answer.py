@@ -44,7 +44,7 @@ def test_the_plain_theorem_stands_if_the_time_ends_while_letters_are_chosen(monk
     monkeypatch.setattr(parameters.Viability, "first", raising(OutOfTime()))
     formula = vr.rate("sgd_momentum", {"gamma": 0.01, "beta": 0.5}, **NOISY).formula()
     assert formula.standing == "proved" and "gamma L sigma2/n" in formula.inequality
-    assert "no letter for beta: the search had no time" in str(formula)
+    assert "proved only for the given beta: the search had no time" in str(formula)
     assert "for beta, try one worker (n=1); or " in str(formula)
 
 
@@ -52,14 +52,14 @@ def test_a_crude_theorem_stands_in_if_no_floor_is_fitted(monkeypatch):
     monkeypatch.setattr(search, "floor_terms", raising(NoProof("a planted failure")))
     formula = vr.rate("ef_sgd", {"gamma": 0.01}, delta=0.5, **NOISY, zeta2_sup=1).formula()
     assert formula.standing == "proved" and "eps >=" not in str(formula)
-    assert "no letter for delta: a planted failure" in str(formula)
+    assert "proved only for the given delta: a planted failure" in str(formula)
 
 
 def test_n_stays_a_number_if_fewer_workers_diverge():
     assert not vr.rate(compresses_its_momentum, {"gamma": 0.01}, omega=2, **NOISY | {"n": 1}).ok
     formula = vr.rate(compresses_its_momentum, {"gamma": 0.01}, omega=2, **NOISY).formula()
     assert formula.standing == "proved"
-    assert "no letter for n: " in str(formula)
+    assert "proved only for the given n: " in str(formula)
     assert "16 workers" in str(formula) and "any number of workers" not in str(formula)
 
 

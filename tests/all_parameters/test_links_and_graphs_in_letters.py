@@ -66,7 +66,7 @@ def test_a_downlink_that_the_search_does_not_bear_keeps_its_number(monkeypatch):
     formula = on_links({"delta": 1}, {"delta": 0.5})
     assert formula.standing == "proved", formula.why
     assert "delta_down" not in " ".join([*formula.region, formula.inequality])
-    assert "no letter for delta_down: the search had no time for so many parameters at once" in str(formula)
+    assert "proved only for the given delta_down: the search had no time for so many parameters at once" in str(formula)
     assert "||C_down(v) - v||^2 <= (1 - 0.5) ||v||^2" in str(formula)
     assert "E||C_down(v) - v||^2 <= (1 - (1/2)) ||v||^2" in confirm(formula.certificate, feedback_on_both_links)
 

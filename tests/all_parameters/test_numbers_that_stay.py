@@ -98,7 +98,7 @@ def test_a_floor_division_keeps_its_number():
     formula = vr.rate(rounds_its_momentum, {"gamma": 0.1, "beta": 0.5}, **ONE_WORKER).formula()
     assert formula.standing == "proved"
     assert "beta" not in formula.stated.parameters
-    assert "no letter for beta: " in str(formula) and "no rational function" in str(formula)
+    assert "proved only for the given beta: " in str(formula) and "no rational function" in str(formula)
     assert "for beta, try a step that uses only +, -, * and /" in str(formula)
 
 
@@ -115,7 +115,7 @@ def test_a_constant_without_a_proof_keeps_its_number_and_its_conjecture(monkeypa
     formula = vr.rate("ef_sgd", {"gamma": 0.01}, delta=0.5, **ONE_WORKER).formula()
     assert formula.standing == "proved"
     assert "delta" not in formula.stated.parameters
-    assert "no letter for delta: a planted failure" in str(formula)
+    assert "proved only for the given delta: a planted failure" in str(formula)
     assert "conjectured for all 0 < delta <= 1, 0 < gamma <= c delta/L: " in str(formula)
     assert "that conjecture is about ef_sgd; c is some small number" in str(formula)
 
@@ -132,7 +132,7 @@ def test_an_invented_method_without_a_theorem_for_every_tau():
     formula = found("late_increments.nonconvex")
     assert formula.standing == "proved"
     assert "delta" in formula.stated.parameters
-    assert "tau" in formula.stated.parameters or "no letter for tau" in str(formula)
+    assert "tau" in formula.stated.parameters or "proved only for the given tau" in str(formula)
 
 
 class Untyped(NamedTuple):

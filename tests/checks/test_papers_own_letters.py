@@ -91,7 +91,7 @@ def test_a_letter_has_one_meaning_in_the_whole_report(tmp_path):
 @pytest.mark.parametrize(
     ("fields", "says"),
     [
-        ({"letters": "T=N"}, "letters says"),
+        ({"letters": "T=N"}, "letters translates"),
         ({"letters": {"T": "N) + (1"}}, "no such pair"),
         ({"letters": {"T": 3}}, "no such pair"),
         ({"lets": {"B1": "B2", "B2": "L"}}, "define B2 before"),
@@ -146,7 +146,7 @@ def test_a_letter_with_a_meaning_of_its_own_is_not_refused(bound, fields):
 
 def test_no_formula_is_translated_twice():
     claim = theorem("F0/T", letters={"T": "N", "N": "n"}, lets={}, when=("T >= 2",))
-    with pytest.raises(UsageError, match="in our letters already, so N cannot mean n"):
+    with pytest.raises(UsageError, match="in our notation already, so N cannot mean n"):
         replace(claim, bound="2*F0/T", letters={"T": "N", "N": "n"})
     assert replace(claim, bound="2*F0/T", letters={"T": "N"}).when == ("N >= 2",)
 

@@ -193,7 +193,7 @@ BAD = {
     "a collective that mixes": ({"collective": "gossip"}, "does not mix"),
     "a collective of nobody": (
         {"method": "gd", "letters": {"L": 1, "V0": 1}, "over": {}, "collective": "ring"},
-        "the letter n",
+        "a value of n",
     ),
 }
 

@@ -420,9 +420,9 @@ def test_help_says_where_to_begin_and_where_the_letters_are():
     short, text = run("--help").stdout, run("--help-all").stdout
     assert short.split("Main commands:")[1].split()[0] == "compare" and "More on networks:" not in short
     assert all(name in short for name in main.commands)
-    assert all(part in text for part in ("Main commands:", "More on networks:", "new my_method.py", "list letters"))
+    assert all(part in text for part in ("Main commands:", "More on networks:", "new my_method.py", "list symbols"))
     assert all(f"    {name} " in text for name in main.commands) and "..." not in text.split("Commands:")[1]
-    assert "smoothness" in run("show L").stdout and "zeta2_star" in run("list letters").stdout
+    assert "smoothness" in run("show L").stdout and "zeta2_star" in run("list symbols").stdout
     assert "Fall" in vr.__all__
 
 

@@ -121,7 +121,7 @@ def test_the_command_names_the_way_on():
 
 
 def test_no_kind_inherits_a_new_word():
-    with pytest.raises(vr.Unsupported, match="does not support the word 'new'"):
+    with pytest.raises(vr.Unsupported, match="does not support the operation 'new'"):
         require_words(RateKind.LONG, ["new"])
 
 

@@ -156,7 +156,7 @@ def test_a_report_shows_sources_first_and_folds_our_own_failures(tmp_path):
     ours = ["acco.6", "acco.7", "acco.9", "zen.4", "zen.12", "poplar.3"]
     report = vr.check([*ours, "acco.8", "rar_scheduling.5"], jobs=1)
     assert re.findall(r"\b[a-z_]+\.\d+", str(report).partition("\nRefuted")[0]) == ["rar_scheduling.5", "acco.8"]
-    assert "leaves out 6 statements of our own" in str(report)
+    assert "leaves out 6 readings and guesses of ours" in str(report)
     shown, _, folded = vr.write_html(report, tmp_path / "r.html").read_text().partition("<details id=ours>")
     assert re.findall(r"</b> <code>(.*?)</code>", shown) == ["rar_scheduling.5", "acco.8"]
     assert sorted(re.findall(r"</b> <code>(.*?)</code>", folded)) == sorted(ours)

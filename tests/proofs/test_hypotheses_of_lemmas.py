@@ -135,7 +135,7 @@ def in_letters(r, low="0", high="9/10"):
         (in_letters("r", low="1", high="1"), "plays another part"),
         (in_letters("r") | {"steps": pulled("r", "gamma*H")}, "depends on H in another way"),
         (in_letters("r") | {"steps": pulled("r", "gamma/(H - 1)")}, "divides by 0"),
-        (in_letters("r") | {"summed": ["2", "1"]}, "the letter H"),
+        (in_letters("r") | {"summed": ["2", "1"]}, "summed round is H"),
     ],
 )
 def test_a_summed_round_for_every_H(fields, reason):

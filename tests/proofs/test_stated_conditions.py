@@ -225,7 +225,7 @@ def far_away(w, x, gamma):
         (too_early_beside_a_later_one, ONE | {"sigma2": 1}, "ties a free vector to a later draw"),
         (polyak, ONE | {"sigma2": 1}, "it reads a draw"),
         (far_away, ONE, "a constant may only widen an inequality"),
-        (search, {"functions": "convex", "n": 1, "G2": 1}, "values and no corners"),
+        (search, {"functions": "convex", "n": 1, "G2": 1}, "one differentiable function"),
     ],
 )
 def test_what_has_no_clear_meaning_is_refused(move, problem, why):

@@ -105,7 +105,7 @@ def test_the_terms_of_a_sum_and_several_conditions_are_listed():
     initial = [("distance", 2), ("function_gap", "==", 1)]
     stated = Statement(statement_of("proximal_gradient", {"gamma": 1}, steps=1, initial=initial, **problem))
     assert [assumption.text for assumption in stated.assumptions[2:]] == [
-        "h: convex, with corners allowed",
+        "h: convex, possibly nonsmooth",
         "x* minimises f + h",
         "distance <= 2 at the start",
         "function_gap = 1 at the start",

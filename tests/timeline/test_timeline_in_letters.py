@@ -83,4 +83,4 @@ def test_the_command_takes_letters():
     assert json.loads(answer.stdout)["per_round"] == "H*T_comp + T_tx + lat"
     refused = CliRunner().invoke(main, ["timeline", "local_sgd", "H=H", *link, "--expected"])
     assert refused.exit_code == 2
-    assert "give numbers" in refused.output
+    assert "give their values" in refused.output

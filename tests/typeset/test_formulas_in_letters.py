@@ -152,7 +152,7 @@ def test_a_method_whose_rounds_repeat_only_at_these_numbers_has_no_formula(is_us
         return descent(s, w, h.gamma if is_usual(t) else h.share)
 
     answer = vr.contraction(Method("mine", changing, State, Hyper), {"gamma": 0.5, "share": 0.5}, mu=0.1)
-    with pytest.raises(vr.Unsupported, match="only at your numbers"):
+    with pytest.raises(vr.Unsupported, match="only for these parameter values"):
         answer.formula()
 
 

@@ -200,10 +200,10 @@ def test_worst_cases_of_every_method_replay(name):
     if not told.applies:
         return
     supported, _, reason = told.says.partition("; ")
-    if supported == "all words of the step are supported, for a given number of workers":
+    if supported == "all operations of the step are supported, for a given number of workers":
         assert reason == "it is an upper bound in expectation"
         return
-    assert supported == "all words of the step are supported"
+    assert supported == "all operations of the step are supported"
     if reason:
         assert reason.startswith("no instance is known")
         return

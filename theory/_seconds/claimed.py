@@ -40,7 +40,9 @@ def law_of_claim(claim: Claim, method: Method | None = None) -> Law:
     limit, conditions = _limit(claim, [one for one in relations if one is not sp.true])
     bound = _with(lets, parse(claim.bound))
     if sp.Tuple(limit, *conditions, *hyper.values()).has(*sp.symbols(COUNTS)) or bound.has(sp.Symbol(ROUNDS)):
-        raise Unsupported(f"the claim {claim.id} chooses its parameters by the number of steps, so it has no one law")
+        raise Unsupported(
+            f"the claim {claim.id} chooses its parameters by the number of steps, so no single bound covers all steps"
+        )
     letters = _in_our_letters(claim, method, hyper)
     law = Law(
         method,
@@ -89,7 +91,9 @@ def _definitions(claim: Claim) -> dict[str, sp.Expr]:
             continue
         free = [letter for letter in sp.symbols(FREE) if value.has(letter)]
         if len(free) != 1 or (value / free[0]).has(free[0]):
-            raise Unsupported(f"the claim {claim.id} fixes its step size, and a law needs all step sizes up to a limit")
+            raise Unsupported(
+                f"the claim {claim.id} fixes its step size, but a time needs a bound for all step sizes up to a limit"
+            )
         by_step = {free[0].name: GAMMA * free[0] / value}
         lets = {other: _with(by_step, earlier) for other, earlier in lets.items()} | by_step
     return lets
@@ -100,7 +104,9 @@ def _limit(claim: Claim, relations: list[sp.Rel]) -> tuple[sp.Expr, list[sp.Rel]
     of_step = [one for one in relations if one.has(GAMMA)]
     limits = [_solved(one) if isinstance(one, sp.Le | sp.Ge) else None for one in of_step]
     if not limits or None in limits:
-        raise Unsupported(f"a law needs conditions of the form gamma <= ..., and the claim {claim.id} has others")
+        raise Unsupported(
+            f"a bound on the time needs conditions of the form gamma <= ..., and the claim {claim.id} has others"
+        )
     return sp.Min(*limits), [one for one in relations if one not in of_step]
 
 

@@ -131,7 +131,7 @@ class Wording:
 
         at_most = r"\le" if latex else "<="
         if abbreviations := self.abbreviations(latex):
-            yield f"the letters are {equal(abbreviations)}"
+            yield f"we write {equal(abbreviations)}"
         if self.order.law.unbiased:
             share = _written(factor("delta"), latex)
             yield f"a message keeps the share {math(f'{share} = ' + _written(factor('1 + omega', -1), latex))}"

@@ -69,7 +69,7 @@ def carried(collective: str | None, known: Mapping[str, float]) -> dict[str, str
     if collective is None:
         return {}
     if "n" not in known:
-        raise UsageError(f"the time of {collective} depends on the number of workers; give a problem or the letter n.")
+        raise UsageError(f"the time of {collective} depends on the number of workers; give a problem or a value of n.")
     return {"collective": collective, "n": int(known["n"])}
 
 

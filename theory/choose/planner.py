@@ -223,7 +223,7 @@ def _given(letters: Mapping[str, float], grid: Mapping[str, Sequence[float]]) ->
                 + ("; say by over which values to try." if name in grid else ".")
             )
         if name not in LETTERS:
-            raise nearest(name, LETTERS, "letter")
+            raise nearest(name, LETTERS, "constant")
         kind, meaning = LETTERS[name]
         least = 0.0 if "nonnegative" in kind else 5e-324 if "positive" in kind else -math.inf
         good = (
@@ -354,7 +354,9 @@ def steps_needed(
         given = {**letters, **hyper}
         missing = [k for k in names if k not in given and k not in ("N", "c" if open_share else "")]
         if missing:
-            raise UsageError(f"{claim.id} needs {', '.join(missing)}; give a problem or letters that have them.")
+            raise UsageError(
+                f"{claim.id} needs {', '.join(missing)}; give a problem that has these constants, or their values."
+            )
         points = np.broadcast_shapes(*(np.shape(v) for v in hyper.values()))
         fixed = {k: np.asarray(given[k], dtype=float)[..., None] for k in names if k in given}
 

@@ -119,7 +119,7 @@ class Formula:
         lines.append(f"L = {float(self.question.problem.L):g}")
         lines += self._fixed()
         lines += [f"if {condition}" for condition in self.region]
-        return "\n  ".join([*lines, f"it is {self.value:.8g} at your numbers", self.why])
+        return "\n  ".join([*lines, f"it is {self.value:.8g} for these parameter values", self.why])
 
     def _fixed(self) -> Iterator[str]:
         """What the formula assumes besides its region."""

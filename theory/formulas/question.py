@@ -85,7 +85,9 @@ def _check_graphs(problem: Problem) -> None:
         if not problem.is_worst_case and any(graph.is_vector(i) and TIME in on for i, on in enumerate(graph.reads)):
             raise Unsupported("a formula for a method whose weights depend on t")
     if not (problem.is_worst_case or _repeats(problem)):
-        raise Unsupported("a formula for a method whose later rounds equal its first one only at your numbers")
+        raise Unsupported(
+            "a formula for a method whose later rounds equal its first one only for these parameter values"
+        )
 
 
 def _hyper_letters(problem: Problem) -> dict[str, str]:

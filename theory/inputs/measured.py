@@ -360,11 +360,11 @@ def _no_bandwidth(found: Fit) -> list[str]:
                 for size, t in zip(x[:first], y[:first], strict=True)
             )
             if slow and math.isfinite(rest.bandwidth_interval[1]):
-                law = f"the law is {rest.latency:.3g} s and {rest.bandwidth:.3g} bit/s"
+                fitted = f"the fit gives {rest.latency:.3g} s and {rest.bandwidth:.3g} bit/s"
                 return [
                     (
-                        f"times fall with bytes; without the first {first} rows, slow as on a new connection, {law}: "
-                        "leave them out."
+                        f"times fall with bytes; without the first {first} rows, slow as on a new connection, "
+                        f"{fitted}: leave them out."
                     )
                 ]
     least = found.bandwidth_interval[0]
@@ -394,7 +394,7 @@ def _doubts(x: np.ndarray, residuals: np.ndarray, free: np.ndarray, bend: float)
     if spread > SPREAD:
         worst = int(np.argmax(np.abs(residuals)))
         told.append(
-            f"the times scatter by {spread:.0%} about the law; "
+            f"the times scatter by {spread:.0%} around the fitted line; "
             f"the worst row has {x[worst]:g} bytes and {residuals[worst]:+.0%}."
         )
     return tuple(told)

@@ -53,7 +53,7 @@ def own_constants(texts: Texts, letters: Mapping[str, str]) -> set[str]:
 
 def require_meanings(letters: object) -> None:
     """UsageError unless each letter has a formula."""
-    advice = "letters says what the paper's letters are in ours, as in letters={'T': 'N', 'sigma': 'sqrt(sigma2)'}"
+    advice = "letters translates the paper's symbols into ours, as in letters={'T': 'N', 'sigma': 'sqrt(sigma2)'}"
     if not isinstance(letters, Mapping):
         raise UsageError(f"{advice}.")
     for name, meaning in letters.items():
@@ -104,8 +104,8 @@ def _written_out(text: str, meanings: Mapping[str, str]) -> str:
         own = meanings.get(found[0], found[0])
         if isinstance(text, _Translated) and own != found[0]:
             raise UsageError(
-                f"{text[:40]!r} is in our letters already, so {found[0]} cannot mean {own}; "
-                "with new letters, type bound, lets and when anew."
+                f"{text[:40]!r} is in our notation already, so {found[0]} cannot mean {own}; "
+                "if you change the argument letters, give bound, lets and when again."
             )
         return own if own.isidentifier() else f"({own})"
 
@@ -134,7 +134,7 @@ def with_our_keys(values: Mapping[str, Value], letters: Mapping[str, str]) -> di
     for name, value in values.items():
         ours = letters.get(name, name).strip() if name in letters else name
         if name in letters and not ours.isidentifier():
-            raise UsageError(f"{name} stands for {ours}, so it cannot be set; set the letters of {ours}.")
+            raise UsageError(f"{name} stands for {ours}, so it cannot be set; set the parameters in {ours}.")
         if ours in renamed:
             raise UsageError(f"{ours} is set twice, also as {name}; keep one of them.")
         renamed[ours] = value

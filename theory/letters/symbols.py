@@ -111,7 +111,7 @@ def _tree(text: str) -> ast.expr:
 
 def _refused(what: str, text: str) -> UsageError:
     return UsageError(
-        f"{what} is not allowed in {_short(text)}; use numbers, letters, + - * / **, parentheses and functions."
+        f"{what} is not allowed in {_short(text)}; use numbers, symbols, + - * / **, parentheses and functions."
     )
 
 

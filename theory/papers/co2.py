@@ -222,7 +222,7 @@ CLAIMS = [
     ),
     Claim(
         "co2.3",
-        "As we recall it, CO2's theorem is SlowMo's Theorem 1 with other letters. So the bound of slowmo.1.repaired"
+        "As we recall it, CO2's theorem is SlowMo's Theorem 1 in other notation. So the bound of slowmo.1.repaired"
         " holds for updates that are one round late.",
         when=(SAFE, ROUNDS),
         runs=(

@@ -88,7 +88,7 @@ def each_case(letters: Mapping[str, float], **usual: Iterable[Any]) -> Iterator[
     [(1, Fraction(1, 10)), (2, Fraction(1, 10))]
     """
     for name in letters.keys() - usual.keys():
-        raise nearest(name, usual, "letter")
+        raise nearest(name, usual, "parameter")
     exact = {name: [Fraction(str(value)) if isinstance(value, float) else value] for name, value in letters.items()}
     return itertools.product(*(usual | exact).values())
 

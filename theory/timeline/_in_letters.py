@@ -89,7 +89,7 @@ def entries_of(size: Any) -> int:
 def in_letters(method: str | Method, hyper: Mapping[str, Any], given: Mapping[str, Any]) -> TimeLineInLetters:
     """The arguments are those of ``timeline``.  A value that is its own name is a letter."""
     if varies(given.get("compute")) or given.get("link") == "fair":
-        raise UsageError("a time line in letters needs fixed compute times, and a fifo or a blocking link.")
+        raise UsageError("a formula for the time needs fixed compute times, and a fifo or a blocking link.")
     letters = [name for name in BASE if str(hyper.get(name)) == name]
     sent, least_share = _least_message(given)
     question = asked(get_method(method), {**hyper, **{name: BASE[name] for name in letters}}, **sent, exact=True)
@@ -97,7 +97,9 @@ def in_letters(method: str | Method, hyper: Mapping[str, Any], given: Mapping[st
     exchange = question.costs.exchange
     if exchange and not exchange.forms:
         if too_long(exchange.transfers):
-            raise Unsupported(f"a time line in letters of {exchange.name}: it has too many transfers; give numbers")
+            raise Unsupported(
+                f"a formula for the time of {exchange.name}: it has too many transfers; give values for all parameters"
+            )
         question = question.by_transfers()
     round = lettered_round(question, letters)
     steps = round.counts({name: symbol(name) for name in letters}, sp.Rational)[0]
@@ -126,7 +128,7 @@ def _least_message(given: Mapping[str, Any]) -> tuple[dict[str, Any], Fraction |
     if isinstance(compressor, str) and compressor.endswith(f":{SHARE}"):
         name = compressor.removesuffix(f":{SHARE}")
         if name not in ("topk", "randk"):
-            raise UsageError(f"only topk and randk take the share {SHARE} as a letter, not {name!r}.")
+            raise UsageError(f"only topk and randk take the share {SHARE} as an open parameter, not {name!r}.")
         return {**given, "compressor": f"{name}:1"}, share
     return dict(given), None
 
@@ -134,7 +136,7 @@ def _least_message(given: Mapping[str, Any]) -> tuple[dict[str, Any], Fraction |
 def _ratios(round: LetteredRound, question: Question, least_share: Fraction | None) -> Iterator[sp.Expr]:
     """Of every cycle, its seconds over the rounds that it spans."""
     too_many = Unsupported(
-        f"a time line in letters of {question.method.name} here: it has too many cycles; give numbers"
+        f"a formula for the time of {question.method.name} here: it has too many cycles; give values for all parameters"
     )
     if round.cycles is None:
         raise too_many

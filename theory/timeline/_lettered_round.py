@@ -112,7 +112,7 @@ def lettered_round(question: Question, letters: Sequence[str]) -> LetteredRound:
         raise UsageError("the method computes and sends nothing, so nothing sets its pace.")
     no_form = Unsupported(
         f"the time line of {question.method.name} in {' and '.join(letters)}: "
-        "its tasks change with them in more than their number; give numbers"
+        "its tasks change with them in more than their number; give values for all parameters"
     )
     slopes = {}
     constant = np.array(first.counts)

@@ -220,7 +220,7 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     """
     if _has_letters(hyper, given):
         if steps is not None:
-            raise UsageError("a time line in letters has no events; give numbers, or leave steps out.")
+            raise UsageError("a time line with open parameters has no events; give their values, or leave steps out.")
         return in_letters(method, hyper._asdict() if hasattr(hyper, "_asdict") else dict(hyper or {}), given)
     if varies(given.get("compute")):
         return stragglers(method, hyper, **given, **({} if steps is None else {"steps": steps}))

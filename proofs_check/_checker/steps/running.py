@@ -238,7 +238,7 @@ class Running:
         for k, known in enumerate(self.points):
             if known.x == x and known.function == function:
                 return k
-        _need(self._has_gradients(function), "a function with corners is known only at x* and at its proximal points")
+        _need(self._has_gradients(function), "a nonsmooth function is known only at x* and at its proximal points")
         self.points.append(Point(x, self._gradient(x, function), function))
         return len(self.points) - 1
 
@@ -496,7 +496,7 @@ class Running:
         The noise is drawn first, and then the index J.  The gradient at x_J is the mean of all exact gradients plus
         that second draw.  ``inputs`` stands for all that the local steps start from.
         """
-        _need(self._has_gradients(OWN), "a function with corners has no gradient")
+        _need(self._has_gradients(OWN), "a nonsmooth function has no gradient")
         self.asked.add(self.point(x))
         noise = self.draw(inputs) if variance else ZERO
         self.local_mean = self._gradient(added((1, inputs), (1, noise)), OWN)
@@ -521,7 +521,7 @@ class Running:
     def _asked_point(self, call: Call, x: Vector) -> int:
         """The point of a call that asks for a gradient or a value.  With corners, only x* has a known gradient."""
         is_known = call.word == "value" or x == self.origin or self._has_gradients(call.function)
-        _need(is_known, "a function with corners has no gradient")
+        _need(is_known, "a nonsmooth function has no gradient")
         point = self.point(x, call.function)
         if self.in_step and call.function == OWN:
             self.asked.add(point)

@@ -75,7 +75,7 @@ class Bench:
         unmatched = _UNMATCHED if isinstance(self.code, with_clients) else _UNMATCHED | SAMPLING
         for word in sorted(words & unmatched):
             raise Unsupported(
-                f"the comparison with {self.method.name}: code cannot be given the same answers for the word {word}"
+                f"the comparison with {self.method.name}: code cannot be given the same results of {word}"
             )
         for word, (argument, example) in _NEEDS.items():
             if word in words and getattr(self, argument) is None:

@@ -117,7 +117,7 @@ def _choice(settings: dict[str, float], gamma: float) -> str:
 
 
 def _product(gap: Gap) -> str:
-    factors = {"proof": gap.proof, "short step": gap.short_step, "easy data": gap.easy_data}
+    factors = {"proof": gap.proof, "short step": gap.short_step, "easier problem": gap.easy_data}
     product = " x ".join(f"{_two_digits(size)} {cause}" for cause, size in factors.items())
     sharp = f"; with `rate` for these values the proof costs {gap.at_numbers:.2f}"
     return f"{_two_digits(gap.total)} = {product}{sharp if math.isfinite(gap.at_numbers) else ''}"

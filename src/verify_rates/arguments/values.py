@@ -228,7 +228,7 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
         except Nonlinear as error:
             if letters is over_a_class:
                 error.args = (
-                    f"{error}; simulate, timeline, traffic, figures and claims about runs still work with this word.",
+                    f"{error}; simulate, timeline, traffic, figures and claims about runs still accept this operation.",
                 )
             raise
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from verify_rates.browse._printed import printed
 from verify_rates.browse.readings import Reading, _words, readings, sample_hyper
 from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
@@ -281,7 +282,8 @@ def catalogue(kind: str, *modules: ModuleType) -> list[Row]:
     >>> [row["name"] for row in catalogue("measures")][:2]
     ['distance', 'function_gap']
     """
-    return _ROWS[known_name(kind, _ROWS, "kind")](modules)
+    rows_of = _ROWS | {printed(key): rows for key, rows in _ROWS.items()}
+    return rows_of[known_name(kind, rows_of, "kind")](modules)
 
 
 def source_of(thing: Any) -> str:

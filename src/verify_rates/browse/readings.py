@@ -86,10 +86,13 @@ def _worst_case(method: Method) -> str:
     sample, problem = _small(method)
     if not {"each", "sample"}.isdisjoint(_words(method)):
         solve.worst_case(method, sample, steps=1, **problem | {"n": 4})
-        return "all words of the step are supported, for a given number of workers; it is an upper bound in expectation"
+        return (
+            "all operations of the step are supported, for a given number of workers; "
+            "it is an upper bound in expectation"
+        )
     require_words(world.PepWorld, method)
     missing = solve.worst_case(method, sample, steps=1, d=SAMPLE_DIMENSION, **problem).no_instance
-    return "all words of the step are supported" + (f"; {missing}" if missing else "")
+    return "all operations of the step are supported" + (f"; {missing}" if missing else "")
 
 
 def _small(method: Method) -> tuple[dict[str, Any], dict[str, Any]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from verify_rates.arguments.userfile import load_all
+from verify_rates.browse._printed import printed, printed_facts
 from verify_rates.cli.common.options import AS_JSON, FROM
 from verify_rates.cli.common.output import print_facts, print_json, print_rows
 from verify_rates.cli.front import main
@@ -26,10 +27,10 @@ with later():
 @FROM
 @AS_JSON
 def list_(kinds, kind, files, as_json):
-    """List the methods, claims, letters and other things that the tool knows.
+    """List the methods, claims, symbols and other things that the tool knows.
 
-    KIND is theorems, methods, words, claims, papers, compressors, problems, topologies, measures, letters, classes,
-    terms or data.
+    KIND is theorems, methods, operations, claims, papers, compressors, problems, topologies, measures, symbols,
+    classes, terms or data.
     Without KIND, only the names are listed.
     """
     modules = load_all(files)
@@ -43,7 +44,7 @@ def list_(kinds, kind, files, as_json):
     if as_json:
         return print_json({name: catalogue(name, *modules) for name in listing.KINDS})
     return print_rows(
-        [{"kind": k, "count": len(found), "names": _short(k, found)} for k, found in names(*modules).items()]
+        [{"kind": printed(k), "count": len(found), "names": _short(k, found)} for k, found in names(*modules).items()]
     )
 
 
@@ -57,7 +58,7 @@ def _short(kind: str, found: list[str]) -> str:
 @FROM
 @AS_JSON
 def show(name, files, as_json):
-    """Explain one method, claim, letter or other entry of 'list'.
+    """Explain one method, claim, symbol or other entry of 'list'.
 
     For a method it shows the fields, the analyses that apply, the claims and the source code.
     """
@@ -65,14 +66,14 @@ def show(name, files, as_json):
     if as_json:
         return print_json([e.to_json() for e in entries])
     for e in entries:
-        click.echo(f"{e.kind} {e.name}\n\n{e.text}\n")
+        click.echo(f"{printed(e.kind)} {e.name}\n\n{e.text}\n")
         told = {
             f"analysis: {k}": "\n  ".join(
                 [f"{'yes' if r.applies else 'no'}; {in_shell(r.says)}", *map(in_shell, r.notes)]
             )
             for k, r in e.readings.items()
         }
-        print_facts(e.facts | told | ({"claims": ", ".join(e.claims)} if e.claims else {}))
+        print_facts(printed_facts(e.facts) | told | ({"claims": ", ".join(e.claims)} if e.claims else {}))
         if e.source and not (
             e.kind == "problem" and e.source.startswith("@dataclass")
         ):  # our families are long; --json has them

@@ -219,7 +219,7 @@ def main(ctx: click.Context) -> int | None:
     Begin with one of these:
       verify-rates check slowmo.1     checks a published theorem
       verify-rates new my_method.py   writes a first method for you to edit
-      verify-rates list letters       explains L, mu, delta and the other letters
+      verify-rates list symbols       explains L, mu, delta and the other symbols
     """
     if ctx.invoked_subcommand is not None:
         return None

@@ -45,7 +45,7 @@ class Hyper(NamedTuple):
 def {name}(s, w, h, t):
     """Local gradient steps; every H steps the server moves towards the average model."""
     # s is the state, h holds the hyper-parameters, and t counts the steps from 0.
-    # Pass w to every word, such as grad and mean.  `verify-rates list words` lists the words.
+    # Pass w to every operation, such as grad and mean.  `verify-rates list operations` lists them.
     x, y = s.x - h.gamma * vr.grad(w, s.x), s.y
     if (t + 1) % h.H == 0:
         y = y + h.alpha * (vr.mean(w, x) - y)
@@ -59,7 +59,7 @@ CLAIMS = [
         "If the workers share a minimiser, the method approaches it as fast as gradient descent.",
         method={name},
         measure="distance",  # ||x_N - x*||^2; see `verify-rates list measures`
-        bound="(1 - gamma*mu)**(2*N) * V0",  # V0 is ||x_0 - x*||^2; see `verify-rates list letters`
+        bound="(1 - gamma*mu)**(2*N) * V0",  # V0 is ||x_0 - x*||^2; see `verify-rates list symbols`
         lets={{"gamma": "1/L", "alpha": "1"}},
         # per_worker: L and mu hold for each worker's function.
         setting=vr.Setting(per_worker=True, shared_minimiser=True),
@@ -69,7 +69,7 @@ CLAIMS = [
     )
 ]
 '''
-THEOREM = '''"""A theorem as it is printed.  Edit it: `verify-rates list letters` and `list methods` give the names."""
+THEOREM = '''"""A theorem as it is printed.  Edit it: `verify-rates list symbols` and `list methods` give the names."""
 
 import verify_rates as vr
 
@@ -87,7 +87,7 @@ CLAIMS = [
             "O(F0/(gamma*N) + L*gamma*sigma2/(p*n) + L*gamma*H*(1-p)*zeta2_sup/(p*n)"
             " + L**2*gamma**2*H*sigma2 + L**2*gamma**2*H**2*zeta2_sup)"
         ),
-        # To keep the letters of the paper, add for example letters={{"T": "N", "tau": "H"}}.
+        # To keep the notation of the paper, add for example letters={{"T": "N", "tau": "H"}}.
         lets={{"alpha": "1"}},  # definitions, such as a step size; whatever is left open may have any value
         when=("gamma <= 1/(8*L*H)", "gamma <= p*n/(8*L*H)"),
         # For convex functions, write functions="smooth_strongly_convex".

@@ -180,14 +180,14 @@ def timeline(
     For example: timeline dd_ef_sgd tau=2 --compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB --bytes-share
     0.01. Plain data-parallel training (DDP) is METHOD gd with --buckets.
 
-    H=H, tau=tau and --compressor topk:delta keep these as letters, and give the seconds of a round as a formula.
+    H=H, tau=tau and --compressor topk:delta leave these parameters open, and give the seconds of a round as a formula.
     """
     load_all(files)
     times = list(compute) if len(compute) > 1 else compute[0]
     given |= network(measured, links, latency=latency, bandwidth=bandwidth)
     if _has_letters(split(pairs), given):
         if plot or page or chrome or spread or expected or outage:
-            raise UsageError("a time line in letters is a formula alone; give numbers for anything else.")
+            raise UsageError("with open parameters, a time line is only a formula; give their values for more.")
         line = verify_rates.timeline(method, split(pairs), compute=times, **given)
         return print_json(line.to_dict()) if as_json else click.echo(in_shell(str(line)))
     if outage:
@@ -347,7 +347,9 @@ def trace(file, pairs, latency, gaps, generate, method, steps, chrome, page, plo
 
 @main.command()
 @click.argument("file", metavar="FILE")
-@click.option("--plot", type=PICTURE, metavar="FILE", help="Times against bytes, with the law (png, pdf or svg).")
+@click.option(
+    "--plot", type=PICTURE, metavar="FILE", help="Times against bytes, with the fitted line (png, pdf or svg)."
+)
 @AS_JSON
 def fit(file, plot, as_json):
     """Find the latency and the bandwidth of a link from a measured file.

@@ -71,7 +71,7 @@ def _of_claim(method: Method, kind: str, fixed: Mapping[str, float], claim: str 
 
 def _searched(method: Method, kind: str, fixed: Mapping[str, float], seconds: float | None) -> Law:
     if "gamma" not in method.hyper._fields:
-        raise Unsupported(f"a theorem in letters needs a step size gamma, and {method.name} has none")
+        raise Unsupported(f"a theorem for all parameters needs a step size gamma, and {method.name} has none")
     hyper = {name: value for name, value in ASKED.items() if name in method.hyper._fields} | dict(fixed)
     problem: dict[str, Any] = {"n": 4, "sigma2": 1, **CLASSES[kind]}
     for word in words_used(method, constants(method, hyper)):
@@ -81,7 +81,7 @@ def _searched(method: Method, kind: str, fixed: Mapping[str, float], seconds: fl
         raise Unsupported(f"{method.name} has no rate to begin with: {at_numbers.why}")
     formula = at_numbers.formula(seconds)
     if not (isinstance(formula, RateFormula) and formula.stated and formula.certificate):
-        raise Unsupported(f"no theorem in letters was proved for {method.name}: {formula.why}")
+        raise Unsupported(f"no theorem for all parameters was proved for {method.name}: {formula.why}")
     law = law_of_theorem(formula.stated).with_hyper(fixed)
     if law is None:
         raise Unsupported(f"the theorem of {method.name} leaves out these hyper-parameters")

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 
+from verify_rates.browse._printed import printed, printed_facts
 from verify_rates.browse.listing import Entries, Entry, facts_of_method
 from verify_rates.checks.reports.report import SYMBOLS, checked_by, shown, tightness
 from verify_rates.checks.reports.result import Result
@@ -30,7 +31,9 @@ def method_markdown(method: Method) -> str:
         algorithm = [_code(code_of(method))]
     else:
         algorithm = [f"$${rule.aligned}$$", f"Here {'; '.join(rule.meanings)}." if rule.meanings else ""]
-    return _paragraphs(f"**{_text(method.name)}**", _prose(method.doc), *algorithm, _list(facts_of_method(method)))
+    return _paragraphs(
+        f"**{_text(method.name)}**", _prose(method.doc), *algorithm, _list(printed_facts(facts_of_method(method)))
+    )
 
 
 def claim_markdown(claim: Claim) -> str:
@@ -75,9 +78,9 @@ def entries_markdown(entries: Entries) -> str:
 def entry_markdown(entry: Entry) -> str:
     """The text, the facts, the analyses that apply, and the source."""
     analyses = {name: f"{'yes' if r.applies else 'no'}; {r.says}" for name, r in entry.readings.items()}
-    facts = entry.facts | analyses | {"claims": ", ".join(entry.claims)}
+    facts = printed_facts(entry.facts) | analyses | {"claims": ", ".join(entry.claims)}
     source = _code(entry.source) if entry.source else ""
-    return _paragraphs(f"**{entry.kind} {_text(entry.name)}**", _prose(entry.text), _list(facts), source)
+    return _paragraphs(f"**{printed(entry.kind)} {_text(entry.name)}**", _prose(entry.text), _list(facts), source)
 
 
 def lyapunov_html(V: Lyapunov) -> str:

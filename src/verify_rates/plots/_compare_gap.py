@@ -38,7 +38,7 @@ LETTERS = {
     "1/eps": r"$1/\epsilon$",
 }
 NO_GAP = {Basis.ORDER: ": unknown constants", Basis.RUNS: ": runs alone"}
-CAUSES = {"proof": "#333333", "short step": "#8a8a8a", "easy data": "#d5d5d5"}
+CAUSES = {"proof": "#333333", "short step": "#8a8a8a", "easier problem": "#d5d5d5"}
 
 
 def gap_figure(result: Comparison, width: float) -> Figure:
@@ -113,7 +113,7 @@ def _gaps(axes: Axes, axis: str, group: Sequence[Study]) -> None:
             if size > 1:
                 axes.barh(row, left * (size - 1), 0.42, left, color=shade)
             if size > max(widest, 10) ** 0.055:
-                ink = house.BLACK if cause == "easy data" else "white"
+                ink = house.BLACK if cause == "easier problem" else "white"
                 label = f"$\\times${short(float(f'{size:.2g}'))}"
                 axes.text(left * math.sqrt(size), row, label, ha="center", va="center_baseline", size=7, color=ink)
             left *= size

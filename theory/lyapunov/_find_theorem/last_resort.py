@@ -68,5 +68,6 @@ def require_short_steps(sketch: Sketch) -> None:
         if max(quadratics.slowest.factor, apart.factor if apart else 0) > DIVERGING:
             raise NoProof(
                 f"the step is safe only in a band: a quadratic diverges at gamma = {float(VERY_SHORT):g}/L, and a "
-                "theorem in letters holds for all steps below its limit; the rate at your numbers stands"
+                "theorem for all parameters covers all steps below its limit; "
+                "the rate for these parameter values still holds"
             )

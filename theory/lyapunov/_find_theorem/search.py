@@ -80,7 +80,7 @@ def decided(finding: Finding, clock: Clock, share: float = SHARE_OF_PROOF) -> Fi
         why = str(reason)
     except Unsupported as reason:
         why = _refusal(reason)
-    return finding._replace(why=f"it was fitted to solves at numbers; {why}")
+    return finding._replace(why=f"it was fitted to numerical solutions; {why}")
 
 
 def with_floor(sketch: Sketch, law: StepLaw, clock: Clock, like: Finding | None = None) -> Finding:

@@ -40,7 +40,7 @@ def checked(certificate: Data, method: str | Method | None, measure: Measure | N
     """What is proved, and the method at one point of the region.  Refused unless it is proved of that method."""
     said = accepted(certificate)
     if not said.in_letters:
-        raise Refused("it is the certificate of a rate at numbers, and not of a theorem for all parameters")
+        raise Refused("it certifies a rate for given parameter values, and not a theorem for all parameters")
     statement = statement_of(certificate, method, measure)
     require_subject(certificate, lambda: statement)
     return said, statement.question

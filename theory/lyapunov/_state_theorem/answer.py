@@ -203,8 +203,8 @@ def _kept_numbers(found: Found, stated: Theorem) -> list[str]:
     """What has kept numbers from becoming letters, and a conjecture in which they are."""
     by_reason: dict[str, list[str]] = {}
     for name, why in found.kept.items():
-        by_reason.setdefault(why.rstrip("."), []).append("the sample's share" if name == SHARE else name)
-    notes = [f"no letter for {listed(names)}: {why}" for why, names in by_reason.items()]
+        by_reason.setdefault(why.rstrip("."), []).append("share of sampled workers" if name == SHARE else name)
+    notes = [f"proved only for the given {listed(names)}: {why}" for why, names in by_reason.items()]
     notes += what_to_try(found)
     wider = formula_from(Found(found.conjecture, {})) if found.conjecture else None
     if wider and wider.stated:

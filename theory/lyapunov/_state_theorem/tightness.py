@@ -135,7 +135,7 @@ def remarks(statement: RateStatement, bound: LetterBound) -> Iterator[str]:
         leading = [term for term in terms if term.power(STEP_SIZE) == lowest]  # it hides the others
         if len(leading) == 1 and (names := _reached(statement, leading[0], floor)):
             subject = f"the power{'s' * (len(names) > 1)} of {listed(names)} in {(leading[0] ** 1).text()}"
-            yield f"{subject} cannot be improved: quadratics have such a floor, as seen at numbers"
+            yield f"{subject} cannot be improved: quadratics have such a floor at the values that were tried"
 
 
 def _at(finding: Finding, place: Place, units: Mapping[str, int]) -> str:
@@ -153,7 +153,7 @@ def better_orders(finding: Finding, units: Mapping[str, int]) -> Iterator[str]:
     """
     if gap := gap_of_step(finding):
         place = _at(finding, gap.place, units)
-        yield f"the limit is not of the best order: a rate at numbers has such a bound {place}"
+        yield f"the limit is not of the best order: such a bound also holds {place}"
     if gap := gap_of_floor(finding):
-        lower = f"a rate at numbers has at most 1/{WIDE_GAP} of its {gap.letter}"
+        lower = f"a numerical bound is at least {WIDE_GAP} times smaller in the term of {gap.letter}"
         yield f"the floor is not of the best order: {lower} {_at(finding, gap.place, units)}"

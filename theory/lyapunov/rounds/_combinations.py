@@ -36,8 +36,8 @@ OF_ALL_KINDS = frozenset({*GRADIENTS, *COMPRESSIONS, *MIXINGS, *SAMPLES, Word.LO
 class RateKind(enum.Enum):
     """A kind of rate: its heading in the manual, its name in a sentence, and what to do if it refuses."""
 
-    NUMBERS = "numbers", "a rate with noise or a certificate", "Ask worst-case for a given number of steps."
-    LETTERS = "letters", "a theorem for all parameters", "The rate at your numbers holds without it."
+    NUMBERS = "given values", "a rate with noise or a certificate", "Ask worst-case for a given number of steps."
+    LETTERS = "all parameters", "a theorem for all parameters", "The rate for these values still holds."
     SCHEDULE = "schedules", "the rate of a step that changes with t", "Give a constant step size, or ask worst-case."
     LONG = "long rounds", "the rate of a long round", "A round of at most 32 steps is solved as a whole."
     EVERY_H = "every H", "a bound for every number H of local steps", "Ask for one H of at most 32."
@@ -113,7 +113,7 @@ FEATURES = (
         lambda question, _: question.setting.others,
     ),
     Feature(
-        "functions with corners, operators and the other classes",
+        "nonsmooth functions, operators and the other classes",
         dict.fromkeys((LETTERS, LONG, EVERY_H), ONE_SMOOTH_FUNCTION),
         lambda question, _: question.setting.functions.name not in SMOOTH,
     ),
@@ -226,7 +226,7 @@ def require_words(kind: RateKind, words: Collection[Word]) -> None:
             raise kind.refusal(feature.name, feature.refused[kind])
         unknown.difference_update(feature.words)
     for word in sorted(unknown):
-        raise kind.refusal(f"the word {str(word)!r}")
+        raise kind.refusal(f"the operation {str(word)!r}")
 
 
 def require_round(kind: RateKind, round: ScriptsOfRound) -> None:

@@ -135,7 +135,7 @@ class StatingWriter(Writer):
         """Where it ends, the gradient is orthogonal to the move and to the directions."""
         is_smooth = terms_of(self.setting)[OWN].functions.values and curvatures_of(self.setting)[OWN].L
         if self.setting.others or not is_smooth:
-            self.refuse("line_search", "a rate needs one function, which has values and no corners")
+            self.refuse("line_search", "a rate needs one differentiable function, which has values")
         move = self._any(shared=True)
         g = Vec(self.full_grad(x + move).mean)
         spanning = {v.key: v for direction in directions for v in items_of(direction) if not v.is_zero}

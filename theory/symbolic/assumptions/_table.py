@@ -368,7 +368,7 @@ TABLE = (
     Declared(
         "sampled",
         Analysis.WITH_NOISE,
-        "Every step draws so many workers. The words sample and each see them; in a step without these, mean does.",
+        "Every step draws so many workers. The operations sample and each see them, or else mean does.",
         Written.COUNT,
         say.sample,
         _sampled,

@@ -177,7 +177,7 @@ _CLASSES = {
         FunctionClass(
             "convex",
             "the subgradient inequality (Taylor, Hendrickx, Glineur 2017, Theorem 1)",
-            meaning="convex, with corners allowed",
+            meaning="convex, possibly nonsmooth",
             pairs=rules.subgradient,
             takes_L=False,
         ),

@@ -14,7 +14,7 @@ from verify_rates.theory.symbolic.interpreters._operator_calls import OperatorCa
 from verify_rates.theory.symbolic.interpreters.oracles import Oracles
 from verify_rates.theory.symbolic.vectors.algebra import Form, Vec, unshared
 
-BY_INEQUALITIES = "nonlinear words enter through inequalities that are only necessary"
+BY_INEQUALITIES = "nonlinear operations enter through inequalities that are only necessary"
 
 
 @dataclass

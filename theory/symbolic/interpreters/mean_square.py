@@ -124,7 +124,7 @@ class MeanSquareWorld(PepWorld):
         return self.whole
 
     def result_of(self, operator: Operator, unit: float, wanted: Unknown) -> Vec:
-        self.shaped = self.shaped or "the results of nonlinear words"
+        self.shaped = self.shaped or "the results of nonlinear operations"
         everything = Vec(dict.fromkeys(range(len(self.mean_units)), ONE))
         with self.past.reading(*wanted.after, *[everything] * wanted.sees_all):
             unknown = self.basis(unit, shared=False, dev=not wanted.common)

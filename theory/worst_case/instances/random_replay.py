@@ -134,7 +134,7 @@ class RandomReplay(ReplayWorld):
         if any(largest_entry(block) > self._rounding(z) for block in earlier):
             raise _dependence("a draw does not have the mean 0")
         if not shared and self.workers > 1 and remaining[0].horizon > self.draws_heard:
-            raise _dependence("the law of a draw depends on what its worker has not heard")
+            raise _dependence("the distribution of a draw depends on what its worker has not heard")
         self.draws_made += 1
         if shared:
             self.draws_heard = self.draws_made

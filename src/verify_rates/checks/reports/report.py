@@ -225,7 +225,7 @@ class Report:
         lines += notes.on_refutations(self.results)
         if folded := self._folded():
             lines.append(
-                f"The table leaves out {len(folded)} statements of our own that fail as expected; "
+                f"The table leaves out {len(folded)} readings and guesses of ours that are known to be false; "
                 f"{Hint.ALL_CLAIMS} them."
             )
         lines += notes.on_answers(self.results)

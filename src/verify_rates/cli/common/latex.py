@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 Command = TypeVar("Command", bound=Callable[..., object])
 WITHOUT_FORMULA = (
-    "The bound at your numbers holds all the same; without --formula, --latex FILE writes it as a theorem. "
+    "The bound for these parameter values still holds; without --formula, --latex FILE writes it as a theorem. "
     "For a formula, try a larger --formula-seconds if the time ran out, and else a simpler case: "
     "a shorter round or delay, no momentum, or no compression."
 )
@@ -69,7 +69,9 @@ class PaperOptions:
         path, proof, formula, seconds = map(options.pop, ("latex", "proof", "formula", "formula_seconds"))
         paper = PaperOptions(path, proof, formula, seconds, as_json)
         if paper.proof and not (paper.formula or has_proof):
-            raise UsageError("--proof needs --formula here; the command rate has a proof at numbers.")
+            raise UsageError(
+                "--proof needs --formula here; the command rate also has a proof for given parameter values."
+            )
         if paper.seconds is not None and not (paper.formula and paper.seconds > 0):
             raise UsageError("--formula-seconds needs --formula, and a positive number.")
         if as_json and paper.proof and paper.path is None:

@@ -82,7 +82,7 @@ def _text(run: Run, words: set[str]) -> ProblemText:
         drawn = DRAWN | OF_A_SAMPLE | {"sample": FIXED_SAMPLE.format(size=run.sampled)}
         words = words | {"sample"}
     if unknown := words - {*own, *drawn, "full_grad", "gap"}:
-        raise Unsupported(f"a script on parabolas with the word {min(unknown)}")
+        raise Unsupported(f"a script on parabolas with the operation {min(unknown)}")
     runs, copies = _sample(run, words)
     halves = list(problem.sizes)
     constants = [
