@@ -6,7 +6,9 @@ import gc
 import os
 
 import case_seconds
+import listed_skips
 import pytest
+import resuming
 
 for _name in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"):
     os.environ.setdefault(_name, "1")
@@ -15,21 +17,39 @@ os.environ["VERIFY_RATES_PROGRESS"] = "0"  # what a command prints must not depe
 
 pytest_plugins = ["pytester"]
 
+# They need PyTorch, JAX, Flower or dask, which `make test` does not install.  All their cases are slow.
+WITH_LARGE_LIBRARIES = ("test_cluster.py", "test_conformance.py", "test_real_code.py", "test_perfetto.py")
+
 
 def pytest_addoption(parser):
     parser.addoption("--store-seconds", action="store_true", help="store the CPU seconds of the dearer cases")
+    parser.addoption("--outcomes", metavar="FILE", help="record outcomes, and leave out the cases that have passed")
+    parser.addoption("--part", type=int, choices=range(1, resuming.PARTS + 1), help="run one part of the cases")
+    parser.addoption("--listed-skips", action="store_true", help="fail a skip whose reason is not listed")
 
 
 def pytest_configure(config):
     if config.getoption("--store-seconds"):
         config.pluginmanager.register(case_seconds.Recorder())
+    if file := config.getoption("--outcomes"):
+        config.pluginmanager.register(resuming.Outcomes(file, writes=not hasattr(config, "workerinput")))
+    if part := config.getoption("--part"):
+        config.pluginmanager.register(resuming.Part(part))
+    if config.getoption("--listed-skips"):
+        config.pluginmanager.register(listed_skips)
+
+
+def pytest_ignore_collect(collection_path, config):
+    if collection_path.name in WITH_LARGE_LIBRARIES and config.getoption("markexpr") == "not slow":
+        return True
+    return None
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
     dear = case_seconds.stored()
     for item in items:
-        if item.nodeid in dear or item.get_closest_marker("exhaustive"):
+        if item.nodeid in dear or item.get_closest_marker("exhaustive") or item.path.name in WITH_LARGE_LIBRARIES:
             item.add_marker("slow")
 
 

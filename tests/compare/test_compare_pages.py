@@ -51,7 +51,7 @@ def test_data_without_predictions_open_with_their_verdict_and_their_gap():
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="pdflatex is not installed")
 def test_the_theorems_compile_and_fit_the_page(tmp_path):
     kept_comparison("deco", COMPARED["deco"]).latex().save(tmp_path / "theorems.tex")
     command = ["pdflatex", "-interaction=nonstopmode", "theorems.tex"]

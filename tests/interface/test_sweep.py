@@ -54,6 +54,7 @@ def run(line, code=0):
     return done
 
 
+@pytest.mark.slow
 def test_worst_cases_of_gradient_descent_as_a_frame_and_as_files(tmp_path):
     pandas = pytest.importorskip("pandas")
     frame = vr.sweep("gd", {"gamma": "0.25:1:4", "steps": [1, 2]}, jobs=1)

@@ -92,6 +92,7 @@ def test_a_sum_is_read_at_its_number_of_workers():
         factor(reading, n=8)
 
 
+@pytest.mark.slow
 def test_a_strategy_that_samples_is_refused():
     strategy = pytest.importorskip("flwr.server.strategy").FedAvg(fraction_fit=0.5)
     with pytest.raises(vr.Unsupported, match="2 of 3 clients take part"):

@@ -17,7 +17,7 @@ def program():
     try:
         return source.lean()
     except UsageError as why:
-        (pytest.fail if os.environ.get("REQUIRE_LEAN") else pytest.skip)(str(why))
+        (pytest.fail if os.environ.get("REQUIRE_LEAN") else pytest.skip)(f"needs Lean: {why}")
 
 
 class Lean:

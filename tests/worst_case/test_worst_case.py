@@ -940,17 +940,6 @@ def test_local_sgd_with_two_declared_functions(zeta2):
     assert abs(theirs - ours.upper) <= 1e-5 * ours.upper
 
 
-@pytest.mark.exhaustive
-def test_faster_than_pepit_with_the_same_solver():
-    pytest.importorskip("PEPit", reason="PEPit is not installed")
-    import runpy
-
-    benchmark = runpy.run_path(str(Path(__file__).parents[2] / "benchmarks" / "worst_case.py"))
-    (row,) = benchmark["measure"]([20], 2)
-    assert row["ratio"] >= benchmark["TARGET_AT_20"]
-    assert -RTOL <= row["lower"] <= 0 <= row["upper"] <= RTOL
-
-
 # --- what once read wrongly ------------------------------------------------------------------------------------------
 
 

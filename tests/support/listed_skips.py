@@ -1,0 +1,42 @@
+"""A skipped case has tested nothing.  So a skip fails, unless its reason is listed here."""
+
+import pytest
+
+REASONS = (
+    # What a machine may lack.  CI installs the first three, and sets REQUIRE_LEAN, REQUIRE_TEX and REQUIRE_BROWSER.
+    "needs Lean",
+    "pdflatex is not installed",
+    "chromium is not installed",
+    "needs CuPy and a GPU",
+    "needs AVX-512",
+    "no node to run the page's script",
+    "Perfetto's trace processor needs Node.js",
+    "SimGrid is not installed",
+    "could not import 'torchft'",
+    "the cap on memory is Linux's",
+    "the stand-in for Lean is a shell script",
+    "this is no git checkout",
+    # Cases of a sweep over the catalogue to which the test does not apply.
+    "no certificate: ",
+    "it compares two numbers",
+)
+
+
+def fail_unless_listed(report):
+    if not report.skipped or hasattr(report, "wasxfail"):
+        return report
+    reason = report.longrepr[-1].removeprefix("Skipped: ")
+    if not reason.startswith(REASONS):
+        report.outcome = "failed"
+        report.longrepr = f"skipped for a reason that tests/support/listed_skips.py does not list: {reason}"
+    return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    return fail_unless_listed((yield))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report():
+    return fail_unless_listed((yield))
