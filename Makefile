@@ -1,7 +1,7 @@
 # make install: on a fresh machine with Python 3.11 or newer, into .venv
 # make demo:    the same, and measure, predict and bound four methods on real data
 # make verify:  the same as install, and check the claims on embedded real data
-# make test:    the same as install with the development tools, and the tests; all are quick the second time
+# make test:    the same as install with the tools for testing, and the quick tests; all are quick the second time
 
 VENV := .venv
 BIN := $(VENV)/bin
@@ -10,11 +10,13 @@ PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3 python; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 PROCESSES ?= 2
 # Each process takes a stretch of neighbouring tests, which share their costly fixtures.
-PYTEST := $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal
+PYTEST := $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
 # Puts src/ on the path, where editors see it.  A checkout without symlinks needs the package mapping of pyproject.toml instead.
 EDITABLE := $(if $(wildcard src/verify_rates/solvers/__init__.py),--config-settings editable_mode=compat) --editable
 
-.PHONY: install demo lean verify test test-slow test-all test-seconds lint types imports stub notebooks notebooks-check figures figures-check docs docs-check gallery gallery-check comparisons complexities site clean
+STEPS := theorems proofs comparisons complexities limits tables docs gallery figures notebooks stub
+
+.PHONY: install demo lean verify test test-slow test-all test-seconds lint types imports renew renew-check $(STEPS) release-check site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
@@ -30,14 +32,15 @@ verify: $(VENV)/.installed
 		1) echo "Some verdicts are not as expected; the report above names them."; exit 1;; \
 		*) echo "The check did not finish; the message above says why."; exit $$code;; esac
 
-test: $(VENV)/.installed-dev
+test: $(VENV)/.installed-test
 	$(PYTEST) -m "not slow"
 
 test-slow: $(VENV)/.installed-dev
 	$(PYTEST) -m "slow and not exhaustive"
 
+# It goes on after an interrupt, and PART=1 to PART=6 run a sixth each.  Delete build/outcomes.jsonl to begin anew.
 test-all: $(VENV)/.installed-dev
-	$(PYTEST)
+	$(PYTEST) --outcomes=build/outcomes.jsonl $(if $(PART),--part=$(PART))
 
 # The stored times decide which tests are slow.
 test-seconds: $(VENV)/.installed-dev
@@ -54,48 +57,18 @@ types: $(VENV)/.installed-dev
 imports: $(VENV)/.installed-dev
 	$(BIN)/lint-imports --no-cache
 
-# What editors and type checkers see of the public names; run it after changing one.
-stub: $(VENV)/.installed-dev
-	$(BIN)/python tests/package/write_stub.py
+# All generated files, in order; ONLY="docs gallery" picks steps.  Each step is also a target.  The check writes nothing.
+renew: $(VENV)/.installed-dev
+	$(BIN)/python website/renew.py $(ONLY)
 
-# The notebooks are kept with their outputs.  This executes them in place; the check writes nothing.
-notebooks: $(VENV)/.installed-dev
-	$(BIN)/python notebooks/execute.py notebooks/*.ipynb
+renew-check: $(VENV)/.installed-dev
+	$(BIN)/python website/renew.py --check $(ONLY)
 
-notebooks-check: $(VENV)/.installed-dev
-	$(BIN)/python -m pytest tests/interface/test_notebooks.py
+$(STEPS): $(VENV)/.installed-dev
+	$(BIN)/python website/renew.py $@
 
-# The figures of the README and the manual; the check compares data.
-figures: $(VENV)/.installed
-	$(BIN)/verify-rates compare gd ef_sgd local_sgd dd_ef_sgd --plot docs/figures/compare.png
-	$(BIN)/verify-rates simulate ef_sgd gamma=0.15/L_max --problem 'logistic(lam=0.1, batch=32)' --compressor topk:20 \
-		--steps 100 --seeds 20 --measure distance --guarantee --worst-cases 2,4,6 --plot docs/figures/guarantee.png
-	$(BIN)/verify-rates figures --out docs/figures --only error-feedback
-
-figures-check: $(VENV)/.installed
-	$(BIN)/verify-rates figures --out docs/figures --only error-feedback --check
-
-# A page a paper and their index, from the record and the kept results of its checks; the check compares texts and data.
-docs: $(VENV)/.installed
-	$(BIN)/verify-rates docs --out docs/papers --index docs/papers.md
-
-docs-check: $(VENV)/.installed
-	$(BIN)/verify-rates docs --out docs/papers --index docs/papers.md --check
-
-# The pages of the well-known methods; the check compares their texts and numbers.
-gallery: $(VENV)/.installed
-	$(BIN)/python website/gallery.py
-
-gallery-check: $(VENV)/.installed
-	$(BIN)/python website/gallery.py --check
-
-# The runs beside bounds that papers declare; `make docs` then puts them on the pages.
-comparisons: $(VENV)/.installed
-	$(BIN)/python website/comparisons.py
-
-# The table of complexities; a test checks its stored certificates.
-complexities: $(VENV)/.installed
-	$(BIN)/python website/complexities.py
+release-check: $(VENV)/.installed-dev
+	$(BIN)/python tests/package/check_release.py
 
 # The manual as a site.  It takes the stored pages and notebooks as they are, and any warning is an error.
 site: $(VENV)/.installed-docs
@@ -117,13 +90,17 @@ $(VENV)/.installed: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) $(EDITABLE) . pytest
 	touch $@
 
+$(VENV)/.installed-test: pyproject.toml constraints.txt | $(VENV)/bin/python
+	$(PIP) $(EDITABLE) ".[test]"
+	touch $@ $(VENV)/.installed
+
 $(VENV)/.installed-docs: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) $(EDITABLE) ".[docs]"
 	touch $@
 
 $(VENV)/.installed-dev: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) $(EDITABLE) ".[dev,docs]"
-	touch $@ $(VENV)/.installed $(VENV)/.installed-docs
+	touch $@ $(VENV)/.installed $(VENV)/.installed-test $(VENV)/.installed-docs
 
 clean:
 	rm -rf $(VENV) build src/*.egg-info .mypy_cache .ruff_cache .pytest_cache

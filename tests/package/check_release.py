@@ -1,0 +1,72 @@
+"""Build the wheel and the source archive, install each outside the checkout, and run the README's examples there."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import tomllib
+import venv
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+README = (ROOT / "README.md").read_text(encoding="utf-8")
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+COMMAND = re.compile(r"^(?:    |\$ )(verify-rates .*)$", re.MULTILINE)
+PROGRAM = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
+RELEASED = re.compile(r"^## (\S+) \(\d{4}-\d\d-\d\d\)$", re.MULTILINE)  # a heading of the changelog with its date
+
+
+def objection(version: str, changelog: str) -> str:
+    """Why this version cannot be released; empty if it can."""
+    if version in RELEASED.findall(changelog):
+        return f"{version} is released already; give this release a version of its own."
+    if f"## {version} (not yet released)" not in changelog.splitlines():
+        return f"The changelog needs the heading '## {version} (not yet released)'."
+    return ""
+
+
+def built(folder: Path) -> list[Path]:
+    """The source archive of the last commit, and the wheel that is built from that archive."""
+    subprocess.run(["git", "clone", "--quiet", ROOT, folder / "clone"], check=True)
+    subprocess.run([sys.executable, "-m", "build", "--outdir", folder / "dist", folder / "clone"], check=True)
+    return sorted((folder / "dist").iterdir())
+
+
+def try_out(archive: Path, folder: Path) -> None:
+    """Raises CalledProcessError if an example fails."""
+    venv.create(folder / "venv", with_pip=True)
+    programs = folder / "venv" / "bin"
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    environment["XDG_CACHE_HOME"] = str(folder / "cache")
+
+    def run(program: str, *arguments: str) -> None:
+        print(f"{archive.name}: {shlex.join([program, *arguments])}", flush=True)
+        subprocess.run([programs / program, *arguments], cwd=folder, env=environment, check=True)
+
+    run("pip", "install", "--quiet", "--constraint", str(ROOT / "constraints.txt"), str(archive))
+    run("python", "-c", f"import verify_rates; assert verify_rates.__version__ == {json.dumps(PROJECT['version'])}")
+    (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README)), encoding="utf-8")
+    run("python", "readme.py")
+    for command in COMMAND.findall(README):
+        run(*shlex.split(command, comments=True))
+
+
+def main() -> int:
+    with tempfile.TemporaryDirectory() as folder:
+        for archive in built(Path(folder)):
+            with tempfile.TemporaryDirectory() as empty:
+                try_out(archive, Path(empty))
+    print("The wheel and the source archive run the README's examples.")
+    if reason := objection(PROJECT["version"], (ROOT / "docs" / "changelog.md").read_text(encoding="utf-8")):
+        print(reason, file=sys.stderr)
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,71 @@
+"""`make renew` resumes, and `make renew-check` sees a stale file without writing one."""
+
+import runpy
+import shutil
+import subprocess
+from pathlib import Path
+
+import nbformat
+import pytest
+
+ROOT = Path(__file__).parents[2]
+SCRIPT = runpy.run_path(str(ROOT / "website" / "renew.py"))
+renew, stale = SCRIPT["renew"], SCRIPT["stale"]
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    subprocess.run(["git", "init", "--quiet"], cwd=tmp_path, check=True)
+    shutil.copy(ROOT / ".gitignore", tmp_path)
+    return tmp_path
+
+
+def edit(file, old, new):
+    assert old in file.read_text()
+    file.write_text(file.read_text().replace(old, new))
+
+
+@pytest.mark.skipif(not (ROOT / ".git").exists(), reason="this is no git checkout")
+def test_the_cheap_files_are_up_to_date():
+    assert SCRIPT["main"](["--check", "complexities", "limits"]) == 0
+
+
+def test_a_run_goes_on_where_it_stopped_and_the_next_begins_anew(checkout):
+    (checkout / "log.py").write_text("import sys\nopen(sys.argv[1])\nopen('log', 'a').write(sys.argv[1])")
+    commands = ["log.py a", "log.py b"]
+    (checkout / "a").touch()
+    with pytest.raises(subprocess.CalledProcessError):
+        renew(checkout, commands)
+    (checkout / "b").touch()
+    renew(checkout, commands)
+    assert (checkout / "log").read_text() == "ab"
+    renew(checkout, commands)
+    assert (checkout / "log").read_text() == "abab"
+
+
+def test_an_edited_constant_of_a_notebook_is_seen_and_a_timing_is_not(checkout):
+    notebook = checkout / "notebooks" / "small.ipynb"
+    notebook.parent.mkdir()
+    shutil.copy(ROOT / "notebooks" / "execute.py", notebook.parent)
+    cell = nbformat.v4.new_code_cell("print(f'{13 / 5} gamma')\nprint(f'2 passed in {7 / 2}s')")
+    nbformat.write(nbformat.v4.new_notebook(cells=[cell]), notebook)
+    commands = ["notebooks/execute.py notebooks/small.ipynb"]
+    renew(checkout, commands)
+    edit(notebook, "3.5s", "9.1s")
+    assert stale(checkout, commands) == []
+    edit(notebook, "2.6 gamma", "3.1 gamma")
+    assert stale(checkout, commands) == ["notebooks/small.ipynb: line 1 is now '2.6 gamma'"]
+    assert "3.1 gamma" in notebook.read_text()
+
+
+def test_a_stored_theorem_is_compared_by_its_statement(checkout):
+    source = ROOT / "theory" / "lyapunov" / "_stored" / "gd.strong.json"
+    (checkout / "write.py").write_text(f"import shutil\nshutil.copy({str(source)!r}, 'theorem.json')")
+    assert stale(checkout, ["write.py"]) == ["theorem.json: it is missing"]
+    renew(checkout, ["write.py"])
+    edit(checkout / "theorem.json", '"pieces":[', '"pieces":[{},')
+    assert stale(checkout, ["write.py"]) == []
+    edit(checkout / "theorem.json", '"factor":"1 - ', '"factor":"1 - 2*')
+    (found,) = stale(checkout, ["write.py"])
+    assert "factor" in found

@@ -1,0 +1,151 @@
+"""Write the generated files again: python website/renew.py [--check] [STEP ...]
+
+The steps run in the order in which they build on each other, and an interrupted run goes on where it stopped.
+``--check`` runs them in a copy of the checkout, and compares texts and data.  It does not compare pixels or timings.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from verify_rates.pages.compare import difference, text_difference
+
+ROOT = Path(__file__).resolve().parents[1]
+JOURNAL = Path("build", "renewed.txt")  # the finished commands of a run that has not ended
+TOOL = "-m verify_rates.cli"
+PICTURES = (".png", ".pdf")
+OF_THE_PROOF = ("pieces", "sha256")  # another processor may find another proof of the same theorem
+TIMING = re.compile(r"(?<=passed in )[\d.]+s(?: \([\d:]+\))?")
+FIGURES = (
+    f"{TOOL} compare gd ef_sgd local_sgd dd_ef_sgd --plot docs/figures/compare.png",
+    f"{TOOL} simulate ef_sgd gamma=0.15/L_max --problem 'logistic(lam=0.1, batch=32)' --compressor topk:20 --steps 100"
+    " --seeds 20 --measure distance --guarantee --worst-cases 2,4,6 --plot docs/figures/guarantee.png",
+    f"{TOOL} figures --out docs/figures --only error-feedback",
+)
+Steps = Mapping[str, Sequence[str]]
+
+
+def steps() -> Steps:
+    """The commands of each step, as arguments of Python."""
+
+    def names(pattern: str) -> list[str]:
+        return sorted(path.name.removesuffix(".json") for path in ROOT.glob(pattern))
+
+    return {
+        "theorems": [f"website/complexities.py {name}" for name in names("theory/lyapunov/_stored/*.json")],
+        "proofs": [f"benchmarks/all_parameters.py {claim}" for claim in names("src/*/checks/_by_theorem/kept/*")],
+        "comparisons": ["website/comparisons.py"],
+        "complexities": ["website/complexities.py"],
+        "limits": ["website/limits.py"],
+        "tables": [f"benchmarks/{name}.py" for name in ("theorems", "exact_tables", "outer_map", "plan_map")],
+        "docs": [f"{TOOL} docs --out docs/papers --index docs/papers.md"],
+        "gallery": ["website/gallery.py"],
+        "figures": FIGURES,
+        "notebooks": [f"notebooks/execute.py notebooks/{name}" for name in names("notebooks/*.ipynb")],
+        "stub": ["tests/package/write_stub.py"],
+    }
+
+
+def renew(root: Path, commands: Sequence[str]) -> None:
+    """Raises CalledProcessError if a command fails.  The next call then begins with that command."""
+    journal = root / JOURNAL
+    journal.parent.mkdir(exist_ok=True)
+    finished = journal.read_text().splitlines() if journal.exists() else []
+    environment = os.environ | {"PYTHONPATH": str(root / "src")}
+    for command in commands:
+        if command in finished:
+            print(f"Finished before, as {JOURNAL} says: python {command}", flush=True)
+            continue
+        print(f"python {command}", flush=True)
+        subprocess.run([sys.executable, *shlex.split(command)], cwd=root, env=environment, check=True)
+        finished.append(command)
+        journal.write_text("\n".join(finished))
+    journal.write_text("\n".join(command for command in finished if command not in commands))
+
+
+def stale(root: Path, commands: Sequence[str]) -> list[str]:
+    """One sentence for each file that the commands would change, add or remove."""
+    with tempfile.TemporaryDirectory() as folder:
+        copy = Path(folder)
+        stored = _files(root)
+        for name in stored:
+            (copy / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(root / name, copy / name, follow_symlinks=False)
+        subprocess.run(["git", "init", "--quiet"], cwd=copy, check=True)  # so that its .gitignore applies
+        renew(copy, commands)
+        changes = {name: _change(copy / name, root / name) for name in sorted({*stored, *_files(copy)})}
+    return [f"{name}: {change}" for name, change in changes.items() if change]
+
+
+def _files(root: Path) -> list[str]:
+    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    names = subprocess.run(listing, cwd=root, check=True, capture_output=True, text=True).stdout.split("\0")
+    return [name for name in names if name and os.path.lexists(root / name)]
+
+
+def _change(new: Path, old: Path) -> str:
+    """Empty if the two files say the same."""
+    if old.is_symlink():
+        return ""
+    if not old.exists():
+        return "it is missing"
+    if not new.exists():
+        return "it is no longer written"
+    if old.suffix in PICTURES or new.read_bytes() == old.read_bytes():
+        return ""
+    now, then = new.read_text(encoding="utf-8"), old.read_text(encoding="utf-8")
+    if old.suffix == ".json":
+        return difference(_data(now), _data(then))
+    if old.suffix == ".ipynb":
+        return text_difference("\n".join(_outputs(now)), "\n".join(_outputs(then)))
+    return text_difference(now, then)
+
+
+def _data(text: str) -> object:
+    data = json.loads(text)
+    if isinstance(data, dict) and "pieces" in data:
+        return {key: value for key, value in data.items() if key not in OF_THE_PROOF}
+    return data
+
+
+def _outputs(notebook: str) -> Iterator[str]:
+    """The texts that the cells show, in each of their forms."""
+    for cell in json.loads(notebook)["cells"]:
+        for output in cell.get("outputs", ()):
+            forms = output.get("data", {"text/plain": output.get("text", "")})
+            yield from (TIMING.sub("", "".join(text)) for form, text in forms.items() if form.startswith("text/"))
+
+
+def main(arguments: Sequence[str]) -> int:
+    known = steps()
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("steps", nargs="*", metavar="STEP", help=f"only these: {', '.join(known)}")
+    parser.add_argument("--check", action="store_true", help="write nothing, and exit with 1 if a file is stale")
+    options = parser.parse_args(arguments)
+    if unknown := [step for step in options.steps if step not in known]:
+        parser.error(f"{unknown[0]} is no step; the steps are {', '.join(known)}.")
+    commands = [command for step in known if step in (options.steps or known) for command in known[step]]
+    try:
+        if not options.check:
+            renew(ROOT, commands)
+            return 0
+        found = stale(ROOT, commands)
+    except subprocess.CalledProcessError as failure:
+        print(f"This command failed: {shlex.join(failure.cmd)}", file=sys.stderr)
+        return 1
+    print("\n".join(found) or "The generated files are up to date.")
+    return 1 if found else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
