@@ -104,6 +104,7 @@ nav:
       - api.md
       - commands.md
       - catalogue.md
+      - changelog.md
       - contributing.md
   - Findings:
       - complexities.md
