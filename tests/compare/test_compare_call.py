@@ -154,7 +154,6 @@ def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
         ("ef_sgd --compressor tpk --problem hard", "did you mean 'topk'"),
         ("ef_sgd --compressor topk:31 --problem hard", "30"),
         ("ef_sgd --compressor sign --delta 0.5 --problem hard", "no effect on the compressor sign"),
-        ("ef_sgd --compressor hard_threshold:0.1 --problem hard", "depend on the data"),
         ("gd --no-worst-case --rates", "part of the worst case"),
         ("gd --latency 0s,1s", "must be above 0"),
         ("gd --latency 1,5ms", "decimals with a point"),

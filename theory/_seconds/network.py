@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
@@ -74,6 +74,7 @@ class Network:
 
         ``settings`` has hyper-parameters, of which H and tau may be arrays.  With ``delta``, a message is top-k with
         that share of the entries, and with ``omega`` it is rand-k.  At the share 1 it is a whole vector.
+        If the graph is drawn anew in each step, it is the mean over the graphs, each at the pace of its slowest worker.
         """
         method = get_method(method)
         hyper = {name: settings[name] for name in method.hyper._fields if name in settings and name != "gamma"}
@@ -122,19 +123,26 @@ class _Paced:
     def at(self, hyper: Mapping[str, ArrayLike], counts: Mapping[str, np.ndarray]) -> ArrayLike:
         """The seconds of a step for arrays of H and tau.  A value that the letters do not cover is read by itself."""
         question = asked(self.method, {**hyper, **{name: BASE[name] for name in counts}}, **self.given)
-        round = self.round(question, tuple(counts))
+        rounds = [(chance, self.round(one, tuple(counts))) for chance, one in _for_each_graph(question)]
+        known = [(chance, round) for chance, round in rounds if round]
+        has_letters = len(known) == len(rounds)
+
+        def mean_seconds(values: Mapping[str, np.ndarray]) -> ArrayLike:
+            return sum(chance * round.seconds_per_step(question.costs, values) for chance, round in known)
+
         if not counts:
-            return round.seconds_per_step(question.costs, {}) if round else self._without_letters(question, hyper)
+            return mean_seconds({}) if has_letters else self._without_letters(question, hyper)
         seconds = np.zeros(np.shape(next(iter(counts.values()))))
         is_left = np.ones(seconds.shape, bool)
         for name, values in counts.items():
-            for value in np.unique(values[is_left & (values < (round.least[name] if round else math.inf))]):
+            least = max(round.least[name] for _, round in known) if has_letters else math.inf
+            for value in np.unique(values[is_left & (values < least)]):
                 here = is_left & (values == value)
                 others = {other: own[here] for other, own in counts.items() if other != name}
                 seconds[here] = self.at({**hyper, name: value.item()}, others)
                 is_left &= ~here
-        if round and is_left.any():
-            seconds[is_left] = round.seconds_per_step(question.costs, {k: v[is_left] for k, v in counts.items()})
+        if is_left.any():
+            seconds[is_left] = mean_seconds({name: values[is_left] for name, values in counts.items()})
         return seconds
 
     def _without_letters(self, question: Question, hyper: Mapping[str, ArrayLike]) -> float:
@@ -151,3 +159,14 @@ class _Paced:
             except Unsupported:
                 self.rounds[key] = None
         return self.rounds[key]
+
+
+def _for_each_graph(question: Question) -> list[tuple[float, Question]]:
+    """The graphs that a step may draw, with their chances, each as if it were drawn in every step."""
+    carriers = question.workers.carriers
+    if len(carriers.get("gossip", ())) < 2:
+        return [(1, question)]
+    return [
+        (chance, replace(question, workers=question.workers._replace(carriers={**carriers, "gossip": [(1.0, sent)]})))
+        for chance, sent in carriers["gossip"]
+    ]

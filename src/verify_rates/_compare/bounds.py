@@ -108,6 +108,8 @@ def _of_graph(law: Law, topology: object, bed: Testbed) -> dict[str, float]:
 
 def _law_of(entry: Entry, bed: Testbed, plan: Plan, kept: Kept) -> Law:
     """The claim about the method, or its own theorem.  Unsupported says why there is none for all parameters."""
+    if bed.allocates:
+        raise Unsupported("an allocation seeks no common minimiser, as a theorem assumes")
     if "sampled" in plan.runs:
         raise Unsupported("with sampled workers, compare takes no bound for all parameters")
     if NONLINEAR_WORDS & entry.words and not entry.claim_on(bed):

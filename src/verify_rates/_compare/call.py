@@ -17,6 +17,7 @@ from verify_rates._compare.bounds import messages_of, subject_of
 from verify_rates._compare.comparison import Comparison
 from verify_rates._compare.gap import with_gap
 from verify_rates._compare.kept import Kept
+from verify_rates._compare.own_task import fitted
 from verify_rates._compare.plan import Plan, Subject
 from verify_rates._compare.question import Amount, Axis, Entry, MethodSpec, Range
 from verify_rates._compare.result import Study
@@ -127,6 +128,9 @@ def compare(
         rates=bool(rates),
         formula_seconds=formula_seconds,
     )
+    if units.seconds(compute, "compute") == 0:
+        raise UsageError("compute must be above 0, or more steps would cost nothing.")
+    beds = [fitted(bed, entries, plan) for bed in beds]
     tasks = [_task(entry, bed, plan) for bed, entry in itertools.product(beds, entries)]
     found_by_task = _studies(tasks, whole(jobs, "jobs"), scheduler)
     subjects = [cache(partial(_subject, task)) for task in tasks]
@@ -196,13 +200,6 @@ class _Task(NamedTuple):
 
 
 def _task(entry: Entry, bed: Testbed, plan: Plan) -> _Task:
-    """A mistake in the network shows here, before any run."""
-    if units.seconds(plan.network["compute"], "compute") == 0:
-        raise UsageError("compute must be above 0, or more steps would cost nothing.")
-    plan.network_of(entry, bed).seconds_per_step(entry.method, entry.fixed)
-    messages = messages_of(entry, bed, None)
-    if messages and messages.compressor.bits(bed.problem.d) is None:
-        raise UsageError(f"compare needs messages of a fixed length, and those of {messages.words} depend on the data.")
     options = described(bed.problem)
     named = [*(options or {}).values(), *plan.runs.values(), entry.compressor or entry.method.compressor]
     names = sweeps._names(*map(_as_text, named))

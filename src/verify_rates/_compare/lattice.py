@@ -75,6 +75,18 @@ class Paces:
         return self._seconds[link, choice]
 
 
+class CountedPaces(Paces):
+    """For messages whose length depends on the data.  A choice that has not run yet is timed like the latest one."""
+
+    def __init__(self, method: Method, network: Network, complete: Callable[[Choice], Mapping[str, float]]) -> None:
+        super().__init__(method, network, complete)
+        self.shares: dict[Choice, float] = {}  # of the entries that the runs have sent
+
+    def __call__(self, link: Link, choice: Choice) -> float:
+        latest = next(reversed(self.shares.values()), 1.0)
+        return super().__call__(link, choice._replace(delta=self.shares.get(choice, latest)))
+
+
 class Lattice:
     """All choices on one network.  ``values`` lists those of each setting, the mildest first."""
 

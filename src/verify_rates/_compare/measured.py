@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from verify_rates._compare.lattice import Choice, Lattice, Link
+from verify_rates._compare.lattice import Choice, CountedPaces, Lattice, Link
 from verify_rates._compare.plan import Subject
 from verify_rates._compare.predicted import Predicted
 from verify_rates._compare.runner import MOST_STEPS
@@ -46,7 +46,7 @@ class Measured:
     def tune(self, link: Link, expected: Choice | None) -> None:
         """Search for the fastest choice on this network, and measure it.  ``expected`` is the model's."""
         subject = self._subject
-        lattice = subject.lattice(link)
+        lattice = subject.lattice(link, subject.paces_of_runs)
         trusted = expected if expected is not None and not self.has_failed(expected) else None
 
         def steps_of(choice: Choice, most: float) -> float:
@@ -64,7 +64,7 @@ class Measured:
 
     def best_on(self, link: Link) -> tuple[Choice, Tuned]:
         """The fastest of all measured choices on this network; or else the one that came nearest."""
-        lattice = self._subject.lattice(link)
+        lattice = self._subject.lattice(link, self._subject.paces_of_runs)
         best = lattice.best_of({choice: tuned.run.steps for choice, tuned in self._measured.items()})
         if best is not None:
             return best, self._measured[best]
@@ -80,6 +80,13 @@ class Measured:
     def _keep(self, choice: Choice, tuned: Tuned) -> None:
         if choice not in self._measured or tuned.run.steps < self._measured[choice].run.steps:
             self._measured[choice] = tuned
+            self._count_bits(choice, tuned)
+
+    def _count_bits(self, choice: Choice, tuned: Tuned) -> None:
+        subject, paces = self._subject, self._subject.paces_of_runs
+        if isinstance(paces, CountedPaces) and tuned.ending is Ending.REACHED:
+            settings = subject.complete(choice)
+            paces.shares[choice] = subject.runner.sent_share(subject.bed, settings, tuned.gamma, tuned.run.steps)
 
     def _may_win(self, lattice: Lattice, choice: Choice, best: Choice, most: float) -> bool:
         """Where runs agree with the model, a choice is searched only if it does well at the model's step size."""
@@ -104,6 +111,8 @@ class Measured:
             )
             self._searched[choice] = found
             self._steps[choice] = found.run.steps
+            if choice not in self._measured:
+                self._count_bits(choice, found)
         return self._steps[choice]
 
     def _start(self, choice: Choice) -> Start:

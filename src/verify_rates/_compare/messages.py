@@ -25,11 +25,13 @@ class Messages:
     ----------
     is_tuned : it is a sparsifier whose k was left open.
     is_mask : it draws a mask that the workers share.
+    is_counted : the length of a message depends on the data, so the runs count it.
     """
 
     compressor: Compressor
     is_tuned: bool = False
     is_mask: bool = False
+    is_counted: bool = False
 
     @classmethod
     def of(cls, given: str | Compressor, d: int, is_mask: bool = False) -> Messages:
@@ -47,7 +49,7 @@ class Messages:
                 given = f"{name}({', '.join(options)})"
         compressor = get_compressor(given, d)
         compressor.constants(d)  # it refuses a k above d
-        return cls(compressor, is_tuned, is_mask)
+        return cls(compressor, is_tuned, is_mask, compressor.bits(d) is None)
 
     @property
     def is_sparse(self) -> bool:
@@ -86,8 +88,10 @@ class Messages:
         return replace(self.compressor, k=kept)
 
     def timed(self, entries: int, share: float) -> Compressor | None:
-        """The compressor of the time line; None if whole vectors are sent."""
-        return None if self.is_sparse and share >= 1 else self.at(entries, share)
+        """The compressor of the time line; None if whole vectors are sent.  Counted messages are timed like top-k."""
+        if share >= 1 and (self.is_sparse or self.is_counted):
+            return None
+        return TopK(k=max(1, round(share * entries))) if self.is_counted else self.at(entries, share)
 
     def share_in_bound(self, d: int, share: float, unbiased: bool) -> float | None:
         """The delta with which a bound covers it; None if it is outside the bound's class.

@@ -10,15 +10,17 @@ import numpy as np
 
 from verify_rates._compare.judge import Judge
 from verify_rates._compare.kept import Kept
-from verify_rates._compare.lattice import COUNTS, Choice, Lattice, Link, Paces
+from verify_rates._compare.lattice import COUNTS, Choice, CountedPaces, Lattice, Link, Paces
 from verify_rates._compare.messages import Messages
 from verify_rates._compare.question import Axis, Entry
 from verify_rates._compare.runner import Runner
 from verify_rates._compare.testbeds import Testbed
 from verify_rates.theory._seconds.law import Law
 from verify_rates.theory._seconds.network import Network
+from verify_rates.theory.letters import units
 
 RANDOM_WORDS = frozenset({"chance", "sample", "each"})
+GRADIENT_WORDS = frozenset({"grad", "grad_pair", "uneven_grad", "full_grad"})
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
 SHORTER = 0.95  # a share is worth trying if its message is shorter than this share of the last one
 
@@ -59,7 +61,18 @@ class Plan:
         """The first network."""
         first = self.axes[0].links[0]
         link = {"latency": first.latency, "bandwidth": first.bandwidth}
-        return Network(**self.network, **link, **self.workers_of(entry), n=bed.problem.n)
+        costs = dict(self.network)
+        if (batches := batches_per_gradient(entry, bed)) > 1:
+            costs["compute"] = batches * units.seconds(costs["compute"], "compute")
+        return Network(**costs, **link, **self.workers_of(entry), n=bed.problem.n)
+
+
+def batches_per_gradient(entry: Entry, bed: Testbed) -> float:
+    """The compute time is that of one batch.  A method that takes only full gradients reads all samples for each."""
+    batch, samples = (getattr(bed.problem, name, None) for name in ("batch", "m"))
+    if batch and samples and entry.words & GRADIENT_WORDS == {"full_grad"}:
+        return max(1.0, samples / batch)
+    return 1.0
 
 
 @dataclass(frozen=True)
@@ -83,7 +96,7 @@ class Subject:
         options = self.plan.runs_of(self.entry)
         return Runner(
             self.entry.method,
-            "distance" if self.bed.convex else "grad_norm",
+            self.bed.measure,
             "last",
             messages=self.messages,
             tosses_coins=bool(RANDOM_WORDS & self.entry.words or {"sampled", "topology"} & options.keys()),
@@ -103,22 +116,31 @@ class Subject:
 
     @cached_property
     def paces(self) -> Paces:
+        """Where the length of a message depends on the data, these are the paces of whole vectors."""
+        return Paces(self.entry.method, self._network, self.complete)
+
+    @cached_property
+    def paces_of_runs(self) -> Paces:
+        if self.messages and self.messages.is_counted:
+            return CountedPaces(self.entry.method, self._network, self.complete)
+        return self.paces
+
+    @cached_property
+    def _network(self) -> Network:
         network = self.plan.network_of(self.entry, self.bed)
-        if self.messages:
-            network = network.with_messages(self.messages.timed)
-        return Paces(self.entry.method, network, self.complete)
+        return network.with_messages(self.messages.timed) if self.messages else network
 
     def complete(self, choice: Choice) -> dict[str, float]:
         """The choice with the other hyper-parameters, as the user and the bound fix them."""
         return self.judge.complete(self.bed.values, choice.settings)
 
-    def lattice(self, link: Link) -> Lattice:
+    def lattice(self, link: Link, paces: Paces | None = None) -> Lattice:
         """The choices that runs have on this network."""
         values: dict[str, list[float]] = dict(self._counts)
         if self.messages and self.messages.is_sparse:
             shares = self._shares if link.delta is None else self.messages.shares(self.bed.problem.d, [link.delta])
             values = {"delta": shares} | values
-        return Lattice(values, self.paces, link)
+        return Lattice(values, paces or self.paces, link)
 
     def line(self, axis: Axis, steps: Mapping[Choice, float]) -> list[tuple[float, float]]:
         """The fewest seconds that these steps give, also between the networks of the axis."""

@@ -203,6 +203,7 @@ class Study:
     defaults : the hyper-parameters that nobody has chosen.
     fixed : hyper-parameters that the bound sets to other values than their defaults.
     line, predicted_line : the bound's seconds and regime, and the predicted seconds; also between the points.
+    remarks : sentences on what is unusual about its task, or about the seconds of its steps.
     shortfall : why runs have no time on some network.
     has_unchecked_rate : a rate among its bounds is not independently checked.
     unmet : conditions of the bound that the problem violates.
@@ -242,6 +243,7 @@ class Study:
     outcome: Outcome = Outcome.UNTESTED
     finding: str = ""
     evidence: dict[str, object] = field(default_factory=dict)
+    remarks: list[str] = field(default_factory=list)
 
     @property
     def is_claim(self) -> bool:

@@ -18,6 +18,7 @@ from verify_rates._compare.kept import Kept
 from verify_rates._compare.messages import Messages
 from verify_rates._compare.testbeds import Testbed
 from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
 from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.engine.plan import Measure
@@ -59,6 +60,7 @@ MEASURES = {
     "average_gap": Error("F0", "gap"),
     "grad_norm": Error("G0", "squared gradient"),
     "round_grad_norm": Error("G0", "squared gradient"),
+    "gradient_spread": Error("Z0", "spread of the workers' gradients"),
 }
 
 
@@ -175,12 +177,9 @@ class Runner:
         """
         usual = 1 / bed.values.get("L", 1.0)
         steps = 2 * int(lag_of(settings))
-        on_arrays = replace(self, options={**self.options, "engine": "numpy"})
 
         def moved(gamma: float) -> float:
-            history = on_arrays._history(bed, settings, gamma, steps, steps, 1, self.seed)
-            moves = np.reshape(history.final["x"], (-1, bed.problem.d)) - bed.start
-            return math.sqrt(np.mean(np.sum(moves**2, axis=1)))
+            return math.sqrt(np.mean(np.sum(self.moves(bed, settings, gamma, steps) ** 2, axis=1)))
 
         def unit() -> list[float]:
             once, twice = moved(PROBE * usual), moved(2 * PROBE * usual)
@@ -190,6 +189,29 @@ class Runner:
             return [PROBE * usual * of_gradient_descent / once]
 
         return self.kept.get(self.key("unit", bed, settings), unit)[0]
+
+    def moves(self, bed: Testbed, settings: Settings, gamma: float, steps: int) -> np.ndarray:
+        """How far the models have come after a few steps; one row for each worker, or one for a shared model."""
+        on_arrays = replace(self, options={**self.options, "engine": "numpy"})
+        history = on_arrays._history(bed, settings, gamma, steps, steps, 1, self.seed)
+        return np.reshape(history.final["x"], (-1, bed.problem.d)) - bed.start
+
+    def sent_share(self, bed: Testbed, settings: Settings, gamma: float, steps: float) -> float:
+        """The share of the entries with which sparse messages are as long as those of these runs, on average."""
+
+        def bits(runner: Runner, gamma: float) -> float:
+            length = math.ceil(steps)
+            history = runner._history(bed, settings, gamma, length, length, SEARCH_SEEDS, self.seed + FRESH)
+            return float(history.bits[:, -1].mean())
+
+        def share() -> list[float]:
+            uncompressed = replace(self, messages=Messages.of("identity", bed.problem.d))
+            of_whole_vectors = bits(uncompressed, PROBE * gamma)  # at this step size they cannot diverge
+            if not of_whole_vectors:
+                return [1.0]  # only the server compresses, and its bits are not counted
+            return [bits(self, gamma) / of_whole_vectors * FLOAT_BITS / (FLOAT_BITS + index_bits(bed.problem.d))]
+
+        return self.kept.get(self.key("sent", bed, settings, gamma, steps), share)[0]
 
     def compressor(self, bed: Testbed, settings: Settings) -> Compressor | None:
         """The compressor at the share delta.  On the hard function, rand-k takes the place of top-k."""
@@ -246,6 +268,7 @@ class Runner:
             bed.problem,
             hyper_of(settings) | {"gamma": gamma},
             compressor=self.compressor(bed, settings),
+            x0=bed.start if bed.is_nudged else None,
             steps=steps,
             every=every,
             seeds=seeds,

@@ -3,22 +3,24 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator
 from dataclasses import replace
 
 import numpy as np
 
 from verify_rates._compare.bounds import statement_of
-from verify_rates._compare.lattice import Choice, Link
+from verify_rates._compare.lattice import Choice, CountedPaces, Link
 from verify_rates._compare.measured import Measured
-from verify_rates._compare.plan import Subject
+from verify_rates._compare.plan import Subject, batches_per_gradient
 from verify_rates._compare.predicted import Predicted
 from verify_rates._compare.question import Axis
 from verify_rates._compare.result import CLOSE, Basis, Outcome, Point, Study
 from verify_rates._compare.runner import Promise, Runner, error_in_words
 from verify_rates._compare.tuning import Ending
 from verify_rates._compare.verdict import verdict_on
-from verify_rates._compare.words import percent, value_in_words
+from verify_rates._compare.words import percent, short, value_in_words
 from verify_rates._compare.worst_case import Bound, WorstCase
+from verify_rates.solvers.topologies import get_topology
 from verify_rates.support._progress import doing
 
 
@@ -84,7 +86,26 @@ class Studying:
             defaults={name: value for name, value in usual.items() if name not in chosen},
             fixed=of_law,
             why_no_prediction=self.predicted.why_none,
+            remarks=list(self._remarks()),
         )
+
+    def _remarks(self) -> Iterator[str]:
+        subject, bed, name = self.subject, self.subject.bed, self.subject.entry.title
+        if bed.allocates:
+            yield "The workers keep the sum of their vectors, so the task is to allocate it: their gradients must agree"
+        if bed.is_nudged:
+            yield "All runs start at a random point next to 0, since a method cannot leave 0 itself"
+        if (batches := batches_per_gradient(subject.entry, bed)) > 1:
+            yield f"{name} takes full gradients, and each costs as much as {short(batches)} batches"
+        topology = subject.plan.runs_of(subject.entry).get("topology")
+        if topology is not None and getattr(get_topology(topology, bed.problem.n), "random", False):
+            yield f"A step of {name} takes the mean time of the graphs that it may draw, each with its slowest worker"
+        if isinstance(paces := subject.paces_of_runs, CountedPaces) and paces.shares:
+            sent = " to ".join(dict.fromkeys(_rounded(pick(paces.shares.values())) for pick in (min, max)))
+            yield (
+                f"The messages of {name} vary in length, and its runs have sent {sent} of the entries; "
+                "its step size is tuned for the fewest steps, and its worst case sends whole vectors"
+            )
 
     def _with_bound(self, study: Study, origin: str, links: list[Link]) -> Study:
         subject, law, worst_case = self.subject, self.subject.law, self.worst_case
@@ -161,7 +182,7 @@ class Studying:
     def _shortfall(self, link: Link) -> str:
         """Why the runs have no time; empty if they have one."""
         _, tuned = self.measured.best_on(link)
-        level = f"{percent(float(f'{tuned.run.level:.2g}'))} of its start"
+        level = f"{_rounded(tuned.run.level)} of its start"
         return {
             Ending.REACHED: "",
             Ending.CUT: f"the runs were cut at {tuned.horizon:,.0f} steps, with the error at {level}",
@@ -173,7 +194,7 @@ class Studying:
 
     def _point(self, value: float, link: Link) -> Point:
         choice, tuned = self.measured.best_on(link)
-        pace = self.subject.paces(link, choice)
+        pace = self.subject.paces_of_runs(link, choice)
         seconds = math.nan if tuned.ending is Ending.CUT else tuned.run.steps * pace
         low, high = np.percentile(tuned.run.draws or [math.nan], [2.5, 97.5]) * pace
         gamma = tuned.gamma if math.isfinite(seconds) else math.nan
@@ -220,3 +241,7 @@ class Studying:
         settling = subject.bed.settling_steps(promise.gamma, worst_case.eps)
         sharper = worst_case.rate(subject.complete(choice), Promise(promise.gamma, round(min(promise.steps, settling))))
         return replace(point, at_numbers=pace * sharper.steps)
+
+
+def _rounded(share: float) -> str:
+    return percent(float(f"{share:.2g}"))

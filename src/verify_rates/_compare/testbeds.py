@@ -13,7 +13,10 @@ from verify_rates._compare.words import problem_in_words
 from verify_rates.errors import Unsupported
 from verify_rates.problems._hard import Hard
 from verify_rates.problems.base import Problem
+from verify_rates.solvers._operators.measures import State
+from verify_rates.solvers.engine.plan import Measure
 from verify_rates.solvers.oracle import Oracle
+from verify_rates.solvers.words import World, grad, mean, spread, sqnorm
 from verify_rates.theory.quadratic._prediction import QuadraticModel, quadratic_model
 
 HARD_TARGETS = {True: 0.01, False: 0.05}  # share of the first error, with and without strong convexity
@@ -22,6 +25,7 @@ FLAT_CURVATURE = 0.1  # of L, where the class has no mu
 FLAT_SHARES = {True: 0.6, False: 0.2}
 AT_MINIMISER = 0.5  # share of a limit on the heterogeneity that the hard function has at x*
 LEAST_DIMENSION = 3
+NUDGE = 1e-9  # the size of an entry of a start next to the origin; too small to change a constant
 
 
 @dataclass(frozen=True)
@@ -34,6 +38,8 @@ class Testbed:
     target : the accuracy, as a share of the first error.
     is_hard : it is our own hard function, and not the user's problem.
     remark : what tells it from another problem of the same name.
+    allocates : the workers keep the sum of their vectors, and the task is to make their gradients equal.
+    is_nudged : the runs start at a random point next to the origin.
     """
 
     __test__ = False  # for pytest
@@ -43,6 +49,8 @@ class Testbed:
     target: float
     is_hard: bool = False
     remark: str = ""
+    allocates: bool = False
+    is_nudged: bool = False
 
     @property
     def name(self) -> str:
@@ -50,8 +58,17 @@ class Testbed:
         return f"{name} ({self.remark})" if self.remark else name
 
     @property
+    def measure(self) -> str | Measure:
+        """The error of the task."""
+        if self.allocates:
+            return gradient_spread
+        return "distance" if self.convex else "grad_norm"
+
+    @property
     def model(self) -> QuadraticModel:
         """The problem's quadratic model.  Unsupported says why there is none."""
+        if self.allocates:
+            raise Unsupported("the quadratic model lies around a common minimiser, which an allocation does not seek")
         if isinstance(self._model, Unsupported):
             raise self._model
         return self._model
@@ -66,10 +83,13 @@ class Testbed:
     @cached_property
     def identity(self) -> list[object]:
         """What tells it from the others of a comparison."""
-        return [described(self.problem) or self.problem.name, self.convex, self.target, self.is_hard]
+        problem = described(self.problem) or self.problem.name
+        return [problem, self.convex, self.target, self.is_hard, self.allocates, self.is_nudged]
 
     @cached_property
     def start(self) -> np.ndarray:
+        if self.is_nudged:
+            return NUDGE * np.random.default_rng(0).standard_normal(self.problem.d)
         return np.asarray(getattr(self.problem, "start", np.zeros(self.problem.d)))
 
     @cached_property
@@ -84,6 +104,8 @@ class Testbed:
             "F0": problem.value(self.start) - constants.f_star[0],
             "G0": np.sum(problem.grads(self.start).mean(axis=0) ** 2),
         }
+        if self.allocates:
+            values["Z0"] = np.sum(problem.grads(self.start).var(axis=0))
         if self.convex:
             distance = np.sum((self.start - constants.x_star) ** 2)
             values |= {"mu": constants.mu_min, "zeta2_star": constants.zeta2_star, "D": distance}
@@ -115,6 +137,12 @@ class Testbed:
         distance = min(values[letter] / size for letter, size in of_unit.items() if letter in limiting)
         problem = _with_cheap_noise(replace(unit, radius=math.sqrt(distance)))
         return Testbed(problem, self.convex, self.target, is_hard=True)
+
+
+def gradient_spread(s: State, w: World, h: object) -> object:
+    """``mean_i ||g_i - mean g||^2`` for the gradients at the workers' own vectors.  It is 0 at the best allocation."""
+    g = grad(w, s.x)
+    return sqnorm(w, g - spread(w, mean(w, g)))
 
 
 def described(problem: Oracle) -> dict[str, object] | None:

@@ -209,6 +209,7 @@ def _how_it_ran(study: Study) -> Iterator[str]:
         parts.append(f"{', '.join(map(' = '.join, study.fixed.items()))}, as its bound requires")
     if parts:
         yield f"{study.title} runs with {' and '.join(parts)}"
+    yield from study.remarks
 
 
 def _what_is_missing(study: Study) -> Iterator[str]:

@@ -73,7 +73,9 @@ class WorstCase:
         """What ``rate`` proves for these parameter values: at the step size of a run, or else at its best one."""
         bed = bed or self._subject.bed
         key = str([settings, at, bed.is_hard])
-        if bed.convex and BOUNDED_STEPS & self._subject.entry.words:
+        if bed.allocates:
+            self._refusals[key] = "`rate` assumes one too"
+        elif bed.convex and BOUNDED_STEPS & self._subject.entry.words:
             self._refusals[key] = "a step of bounded length has no linear rate"
         if key not in self._refusals:
             try:
