@@ -96,6 +96,7 @@ def test_every_shown_output_has_its_command_or_program(page):
 def test_an_example_prints_what_its_guide_shows(command, program, shown, reader_folder, monkeypatch, capsys):
     monkeypatch.chdir(reader_folder)
     monkeypatch.setenv("VERIFY_RATES_CACHE", str(reader_folder / "cache"))
+    monkeypatch.setenv("VERIFY_RATES_PROOF_SECONDS", "300")  # other tests turn the proofs of claims off
     if command:  # in a process of its own, since other tests have loaded files with the same methods
         printed = subprocess.run([*TOOL, *shlex.split(command)], stdout=subprocess.PIPE, encoding="utf-8").stdout
     else:
@@ -133,9 +134,8 @@ def test_a_program_of_a_guide_runs(program, capsys):
 
 
 @pytest.mark.slow
-def test_the_claims_have_the_verdicts_that_the_guide_tells():
-    local_steps, gossip = map(run, programs(PAGES["claims"])[1:3])
-    assert [result.verdict for result in local_steps["report"].results] == [Verdict.CERTIFIED, Verdict.REFUTED]
+def test_the_claim_about_gossip_passes():
+    gossip = run(programs(PAGES["claims"].partition("## A claim at listed points")[2])[1])
     assert vr.check([gossip["mixes"]]).results[0].verdict in (Verdict.CERTIFIED, Verdict.HOLDS)
 
 
