@@ -143,6 +143,19 @@ def test_the_commands_of_the_readme_run_in_an_empty_folder(line, shown, tmp_path
     assert shown in result.stdout
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", ["rate", "check", *(pytest.param(name, marks=pytest.mark.exhaustive) for name in ("compare", "plan"))]
+)
+def test_the_commands_of_the_readme_take_the_template(name, tmp_path):
+    """Each runs in a process of its own, since other tests have loaded a method of the same name."""
+    tool = [sys.executable, "-c", "from verify_rates.cli import main; main()"]
+    line = re.search(rf"\| `verify-rates ({name} [^`]*)` \|", README)[1]
+    subprocess.run([*tool, "new", "my_method.py"], cwd=tmp_path, check=True)
+    answer = subprocess.run([*tool, *shlex.split(line)], cwd=tmp_path, stdout=subprocess.PIPE, check=True)
+    assert b"my_method" in answer.stdout
+
+
 def test_the_claims_of_the_manual_have_the_verdicts_it_tells():
     space = {}
     page = (ROOT / "docs" / "claims.md").read_text(encoding="utf-8")
