@@ -77,7 +77,7 @@ def test_a_quadratic_condition_gives_the_longest_step():
     quadratic = claim("local_sgd", "grad_norm", "F0/(gamma*N)", "gamma*L + gamma**2*L**2*H*(H - 1) <= 1")
     limits = [float(law_of_claim(quadratic).limit_at({"L": 2, "H": H})) for H in (1, 3)]
     assert limits == pytest.approx([1 / 2, 1 / 6])
-    with pytest.raises(vr.Unsupported, match="gamma <= "):
+    with pytest.raises(vr.Unsupported, match="limit it from above"):
         law_of_claim(damaged(quadratic, "+ gamma**2", "- gamma**2"))
 
 

@@ -123,7 +123,7 @@ def test_of_a_claim_with_unknown_constants_only_the_exponents_count():
     assert InSeconds(law, Network(**LINK)).rule == {"delta": "min(1, T_comp/T_bw)", "tau": "max(1, T_lat/T_comp)"}
 
 
-@pytest.mark.parametrize(("claim", "why"), [("lupa.1", "fixes its step size"), ("deco.7", "about convex functions")])
+@pytest.mark.parametrize(("claim", "why"), [("tailopt.2", "limit it from above"), ("deco.7", "about convex functions")])
 def test_a_claim_without_a_law_says_why(claim, why):
     with pytest.raises(vr.Unsupported, match=why):
         law_for("dd_ef_sgd", "nonconvex", claim=claim)

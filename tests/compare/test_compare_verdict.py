@@ -135,12 +135,6 @@ def test_no_true_claim_of_the_catalogue_is_contradicted():
 
 
 @pytest.mark.slow
-def test_a_bound_on_an_averaged_iterate_is_refused():
-    with pytest.raises(vr.Unsupported, match="average iterate"):
-        vr.compare(claim="khaled_2020.thm5", problem="hard")
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize(("share", "is_above"), [(1, False), (0.5, True)])
 def test_noise_alone_puts_no_run_above_an_exact_bound(share, is_above):
     """The bound is a share of the stationary error of SGD, so half of all means lie above the exact one."""

@@ -59,6 +59,8 @@ class InSeconds(Plain):
     @cached_property
     def order(self) -> Order:
         """Unsupported if the bound or the time line has no order in letters."""
+        if not self.law.has_plain_limit:
+            raise Unsupported("an order in seconds needs a bound for all step sizes up to a limit")
         return Order(self.law, self._step)
 
     @property

@@ -9,19 +9,19 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._seconds.law import ROUNDS, Law, renamed
+from verify_rates.theory._seconds.law import ROUNDS, STEP, Law, renamed
+from verify_rates.theory._seconds.step_sizes import GAMMA, is_never_negative, longest_step
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.letters._own import asks_for_whole_rounds
 from verify_rates.theory.letters.symbols import parse, parse_condition
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE
 from verify_rates.theory.timeline.tasks.periods import constants, period_steps
 
 STARTS = {"distance": "D", "function_gap": "F0"}
 FREE = ("a", "b", "c", "u")  # the standard letters without a meaning
+SHARES = ("p", "q", "alpha", "beta", "theta")  # those that may stand for any hyper-parameter
 COUNTS = ("N", "T", "R", "t")  # of steps or rounds
 MEASURES = ("distance", "function_gap", "grad_norm")
 CLASSES = ("smooth", "smooth_strongly_convex")
-GAMMA = sp.Symbol(STEP_SIZE)
 
 
 def law_of_claim(claim: Claim, method: Method | None = None) -> Law:
@@ -33,16 +33,18 @@ def law_of_claim(claim: Claim, method: Method | None = None) -> Law:
     """
     _require_upper_bound(claim)
     method = method or get_method(getattr(claim.method, "given", claim.method))
-    lets = _definitions(claim)
-    hyper = {name: value for name, value in lets.items() if name in method.hyper._fields}
-    texts = [text for text in claim.when if not asks_for_whole_rounds(text)]  # k counts whole rounds anyway
-    relations = [_with(lets, one) for text in texts for one in sp.And.make_args(parse_condition(text))]
-    limit, conditions = _limit(claim, [one for one in relations if one is not sp.true])
+    lets = _definitions(claim, method)
+    step = lets.get(STEP_SIZE)
+    hyper = {name: value for name, value in lets.items() if name in method.hyper._fields and name != STEP_SIZE}
+    stated = [one for text in claim.when for one in sp.And.make_args(parse_condition(text))]
+    relations = [_with(lets, one) for one in stated if not _holds_in_whole_rounds(one)]
+    relations = [one for one in relations if one is not sp.true]
+    limit, conditions = _limit(claim, relations) if step is None else (step, relations)
     bound = _with(lets, parse(claim.bound))
-    if sp.Tuple(limit, *conditions, *hyper.values()).has(*sp.symbols(COUNTS)) or bound.has(sp.Symbol(ROUNDS)):
-        raise Unsupported(
-            f"the claim {claim.id} chooses its parameters by the number of steps, so no single bound covers all steps"
-        )
+    if sp.Tuple(*hyper.values()).has(*sp.symbols(COUNTS)) or sp.Tuple(bound, *conditions).has(sp.Symbol(STEP)):
+        raise Unsupported(f"the claim {claim.id} ties more than its step size to the number of steps")
+    if sp.Tuple(bound, limit, *conditions).has(sp.Symbol(ROUNDS)):
+        raise Unsupported(f"the claim {claim.id} counts the entries k; write it with their share delta")
     letters = _in_our_letters(claim, method, hyper)
     law = Law(
         method,
@@ -56,7 +58,9 @@ def law_of_claim(claim: Claim, method: Method | None = None) -> Law:
         conditions=(*(_with(letters, one) for one in conditions), *_of_setting(claim)),
         unbiased=claim.setting.compressor == "unbiased",
         claim=claim,
+        sets_step=step is not None,
     )
+    _require_long_runs(claim, law)
     return law if claim.setting.compressor or "delta" not in law.settings else _about_whole_vectors(law, claim)
 
 
@@ -81,67 +85,56 @@ def _with(values: Mapping[str, sp.Expr], expression: sp.Basic) -> sp.Basic:
     return renamed(expression, values, others=sp.Symbol)
 
 
-def _definitions(claim: Claim) -> dict[str, sp.Expr]:
-    """The step size stays a letter.  If it is a multiple of a free one, as ``c/L``, that one is defined by it."""
-    lets: dict[str, sp.Expr] = {}
+def _holds_in_whole_rounds(condition: sp.Rel) -> bool:
+    """Such a condition on N goes without saying, since k counts whole rounds."""
+    H, rounds = sp.symbols("H k", integer=True, positive=True)
+    is_about_steps = "N" in map(str, condition.free_symbols)
+    return is_about_steps and _with({"N": H * rounds, "H": H}, condition) is sp.true
+
+
+def _definitions(claim: Claim, method: Method) -> dict[str, sp.Expr]:
+    """If the step size is a multiple of a free letter, as ``c/L``, it stays a letter and defines that one."""
+    lets = _other_names(claim, method)
     for name, text in claim.lets.items():
         value = _with(lets, parse(text))
-        if name != STEP_SIZE:
+        free = [letter for letter in sp.symbols(FREE) if value.has(letter)]
+        if value == sp.Symbol(name):
+            continue
+        if name != STEP_SIZE or not free:
             lets[name] = value
             continue
-        free = [letter for letter in sp.symbols(FREE) if value.has(letter)]
-        if len(free) != 1 or (value / free[0]).has(free[0]):
-            raise Unsupported(
-                f"the claim {claim.id} fixes its step size, but a time needs a bound for all step sizes up to a limit"
-            )
+        if len(free) > 1 or (value / free[0]).has(free[0]):
+            raise Unsupported(f"the step size of the claim {claim.id} is no multiple of one free constant, as c/L is")
         by_step = {free[0].name: GAMMA * free[0] / value}
         lets = {other: _with(by_step, earlier) for other, earlier in lets.items()} | by_step
     return lets
 
 
+def _other_names(claim: Claim, method: Method) -> dict[str, sp.Expr]:
+    """Where a claim only calls a hyper-parameter by a shorter letter, that letter is the hyper-parameter."""
+    fields = set(method.hyper._fields) - {STEP_SIZE}
+    spare = {*FREE, *SHARES} - fields - set(claim.lets)
+    return {text: sp.Symbol(name) for name, text in claim.lets.items() if name in fields and text in spare}
+
+
 def _limit(claim: Claim, relations: list[sp.Rel]) -> tuple[sp.Expr, list[sp.Rel]]:
-    """The longest step size, and the conditions that are not about it."""
+    """The longest step size, and the conditions that it does not settle."""
     of_step = [one for one in relations if one.has(GAMMA)]
-    limits = [_solved(one) if isinstance(one, sp.Le | sp.Ge) else None for one in of_step]
-    if not limits or None in limits:
-        raise Unsupported(
-            f"a bound on the time needs conditions of the form gamma <= ..., and the claim {claim.id} has others"
-        )
-    return sp.Min(*limits), [one for one in relations if one not in of_step]
+    if sp.Tuple(*of_step).has(*sp.symbols(COUNTS)):
+        raise Unsupported(f"the claim {claim.id} limits its step size by the number of steps; set gamma in its lets")
+    found = longest_step(of_step)
+    if found is None:
+        raise Unsupported(f"the claim {claim.id} must set its step size, or limit it from above, as gamma <= 1/L does")
+    limit, unsettled = found
+    return limit, [one for one in relations if one not in of_step] + unsettled
 
 
-def _solved(condition: sp.Le | sp.Ge) -> sp.Basic | None:
-    """The step size at which a condition ends, if its smaller side is a multiple of gamma, or a rising quadratic.
-
-    >>> L = sp.Symbol("L")
-    >>> _solved(L * GAMMA + 2 * L**2 * GAMMA**2 <= 1)
-    1/(2*L)
-    """
-    limit = renamed(GAMMA * condition.gts / condition.lts, {})
-    if STEP_SIZE not in map(str, limit.free_symbols):
-        return limit
-    excess = (condition.lts - condition.gts).as_poly(GAMMA)
-    if excess is None or not 1 <= excess.degree() <= 2:
-        return None
-    constant, linear, square = (sp.factor(excess.nth(power)) for power in range(3))
-    if not (_is_never_negative(linear) and _is_never_negative(square)):
-        return None
-    return _limit_of_quadratic(*(renamed(one, {}) for one in (square, linear, -constant)))
-
-
-def _limit_of_quadratic(square: sp.Expr, linear: sp.Expr, most: sp.Expr) -> sp.Expr:
-    """This form of the root also holds where ``square`` is 0."""
-    return 2 * most / (linear + sp.sqrt(linear**2 + 4 * square * most))
-
-
-def _is_never_negative(coefficient: sp.Expr) -> bool:
-    """For counts of at least 1, shares of at most 1, and other letters of at least 0."""
-
-    def in_its_range(name: str) -> sp.Expr:
-        free = sp.Symbol(name, nonnegative=True)
-        return 1 + free if name in ("H", "n") else 1 / (1 + free) if name in ("delta", "p") else free
-
-    return bool(sp.factor(renamed(coefficient, {}, others=in_its_range)).is_nonnegative)
+def _require_long_runs(claim: Claim, law: Law) -> None:
+    """The search for the fewest rounds needs conditions that stay true once they hold."""
+    rounds = sp.Symbol(ROUNDS)
+    for condition in (one for one in law.conditions if one.has(rounds)):
+        if condition.rel_op in ("==", "!=") or not is_never_negative((condition.gts - condition.lts).diff(rounds)):
+            raise Unsupported(f"the claim {claim.id} has a condition that longer runs may violate")
 
 
 def _in_our_letters(claim: Claim, method: Method, hyper: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:

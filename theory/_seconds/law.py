@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 
 ROUNDS = "k"
+STEP = "t"  # the number of a step, in a step size that decays
 COUNTS = ("H", "tau")
 Values = Mapping[str, ArrayLike]
 
@@ -33,7 +34,10 @@ SIZES, ZOOMS = 17, 4  # step sizes in one pass; each further pass looks between 
 
 
 class Promise(NamedTuple):
-    """The step size with which a bound reaches an accuracy soonest.  The counts are infinite if it never does."""
+    """The step size with which a bound reaches an accuracy soonest.  The counts are infinite if it never does.
+
+    A step size that decays is NaN.
+    """
 
     gamma: float
     rounds: float
@@ -50,6 +54,8 @@ class Law:
     standing : "proved", or who says so.
     has_constants : False if unknown constants were set to 1.  Only the exponents then count.
     conditions : on the other letters, besides H >= 1 and 0 < delta <= 1.  Where one fails, nothing is promised.
+        One on the rounds must stay true in longer runs.
+    sets_step : the step size is ``limit`` itself, which may then depend on k and t.  The bound is free of gamma.
     unbiased : the compressor has the variance ``omega = 1/delta - 1``, as scaled rand-k with the share delta has.
         A bound in omega is rewritten so.
     """
@@ -66,6 +72,7 @@ class Law:
     unbiased: bool = False
     theorem: Theorem | None = field(default=None, repr=False)
     claim: Claim | None = field(default=None, repr=False)
+    sets_step: bool = False
 
     def __post_init__(self) -> None:
         by_share = {"omega": 1 / symbol("delta") - 1}
@@ -104,7 +111,7 @@ class Law:
     @property
     def letters(self) -> tuple[str, ...]:
         """The constants that need a value.  A hyper-parameter among them has the method's default otherwise."""
-        return tuple(name for name in self._names if name not in (STEP_SIZE, ROUNDS, *self.settings))
+        return tuple(name for name in self._names if name not in (STEP_SIZE, ROUNDS, STEP, *self.settings))
 
     @property
     def numbers(self) -> dict[str, float]:
@@ -123,10 +130,11 @@ class Law:
         conditions = [renamed(one, values, others=sp.Symbol) for one in self.conditions]
         if sp.false in conditions:
             return None
+        limits = [renamed(one, values) for one in sp.Min.make_args(self.limit)]
         return replace(
             self,
             bound=renamed(self.bound, values),
-            limit=renamed(self.limit, values),
+            limit=sp.Min(*(one for one in limits if not one.has(sp.zoo))),  # as 1/(H - 1) at H = 1
             hyper={name: renamed(value, values) for name, value in self.hyper.items()} | values,
             conditions=tuple(one for one in conditions if one is not sp.true),
         )
@@ -171,8 +179,13 @@ class Law:
         return self._functions["bound"](values)
 
     def limit_at(self, values: Values) -> np.ndarray:
-        """The longest step size."""
-        return self._functions["limit"](values)
+        """The longest step size.  One that is set is by default the first of a very long run."""
+        return self._functions["limit"]({ROUNDS: MOST_ROUNDS, STEP: 0, **values})
+
+    @property
+    def has_plain_limit(self) -> bool:
+        """Whether every step size up to the limit is allowed, in runs of every length."""
+        return not self.sets_step and {STEP_SIZE, ROUNDS}.isdisjoint(_names_in(*self.conditions))
 
     def steps_per_round(self, values: Values) -> ArrayLike:
         """H, or the period of the method."""
@@ -192,8 +205,6 @@ class Law:
         shape = np.broadcast_shapes(*(np.shape(values[name]) for name in values))
         limit = np.broadcast_to(self.limit_at(values), shape)
         is_covered = np.isfinite(limit) & (limit > 0)
-        for holds in self._conditions:
-            is_covered = is_covered & holds(values)
         shares = np.linspace(0, 1, SIZES).reshape(-1, *[1] * len(shape))
         top, width = np.zeros(shape), float(OCTAVES)
         for _ in range(ZOOMS):
@@ -205,8 +216,17 @@ class Law:
         gamma = limit * 2**-best
         whole = np.ceil(rounds.min(axis=0))
         fewer = np.maximum(whole - 1, np.ceil(self._functions["first"](values)))  # the bisection ends just above
-        whole = np.where(self.bound_at({**values, STEP_SIZE: gamma, ROUNDS: fewer}) <= eps, fewer, whole)
+        whole = np.where(self._promises({**values, STEP_SIZE: gamma, ROUNDS: fewer}, eps), fewer, whole)
+        if self.sets_step:
+            is_constant = STEP not in _names_in(self.limit)
+            gamma = np.broadcast_to(self.limit_at({**values, ROUNDS: whole}) if is_constant else math.nan, shape)
         return gamma, np.where(is_covered, whole, math.inf)
+
+    def _promises(self, values: Values, eps: float) -> np.ndarray:
+        is_promised = self.bound_at(values) <= eps
+        for holds in self._conditions:
+            is_promised = is_promised & holds(values)
+        return is_promised
 
     def _rounds(self, values: Values, eps: float) -> np.ndarray:
         shape = np.shape(values[STEP_SIZE])
@@ -214,7 +234,7 @@ class Law:
         high = np.full(shape, math.log(MOST_ROUNDS))
         for _ in range(HALVINGS):
             middle = (low + high) / 2
-            is_reached = self.bound_at({**values, ROUNDS: np.exp(middle)}) <= eps
+            is_reached = self._promises({**values, ROUNDS: np.exp(middle)}, eps)
             low, high = np.where(is_reached, low, middle), np.where(is_reached, middle, high)
         return np.where(high < math.log(MOST_ROUNDS), np.exp(high), math.inf)
 

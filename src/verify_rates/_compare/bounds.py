@@ -202,7 +202,8 @@ def _region(law: Law, latex: bool) -> list[str]:
         conditions += [sp.Ge(sp.Symbol("k"), first, evaluate=False) for first in firsts]
     conditions += [sp.Eq(sp.Symbol(name), value, evaluate=False) for name, value in law.hyper.items()]
     texts = [_written(one, latex) if latex else condition_in_words(one) for one in conditions]
-    return [rf"\gamma \le {limit}" if latex else f"gamma <= {limit}", *texts]
+    relation = "=" if law.sets_step else r"\le" if latex else "<="
+    return [rf"\gamma {relation} {limit}" if latex else f"gamma {relation} {limit}", *texts]
 
 
 def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float, at: Promise | None) -> Promise:

@@ -66,7 +66,7 @@ class _Explanation:
 
     def at_numbers(self, point: Point) -> float:
         """The seconds by ``rate``, which is made for the length of the run on the hard function."""
-        if not math.isfinite(point.bound):
+        if not _has_one_step_size(point):
             return math.nan
         steps = round(min(point.bound, self.hard(point)) / point.pace)
         sharper = WorstCase(self._subject).rate(self._settings(point), Promise(point.gamma, steps))
@@ -92,8 +92,13 @@ class _Explanation:
         return self._subject.complete(Choice.of(point.settings))
 
     def _seconds_on(self, bed: Testbed, point: Point) -> float:
-        if not math.isfinite(point.bound):
+        if not _has_one_step_size(point):
             return math.nan
         runner = self._subject.judge.runner
         promise = Promise(point.gamma, round(point.bound / point.pace))
         return point.pace * runner.as_promised(bed, self._settings(point), runner.eps(self._subject.bed), promise)
+
+
+def _has_one_step_size(point: Point) -> bool:
+    """Whether the bound promises the accuracy at a step size that does not decay."""
+    return math.isfinite(point.bound) and math.isfinite(point.gamma)

@@ -6,8 +6,9 @@ The steps do not depend on the network, so every run serves all networks.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
@@ -29,6 +30,7 @@ from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS
 
 MOST_STEPS = 400_000  # to the accuracy, in one run
 RECORDS = 60  # of one run
+AVERAGES = 16  # runs of different lengths, in which the error of the averaged iterate is measured
 MEAN_RECORDS = 10  # over the target: with fewer, the first trapezoid spoils a running mean
 COARSE = 8  # a run that needs less than its horizon over this has too few records there, and is made again
 LONG_RUN = 10_000  # steps; a longer run has a smaller and quieter step, and gets fewer seeds
@@ -43,7 +45,7 @@ FRESH = 10**6  # is added to the seed for runs that confirm a finding
 PROBE = 1e-6  # a step size over which the gradient does not change, times L
 LINEAR = 0.1  # by which twice that step size may miss twice the move
 
-TAKES = ("last", "best", "mean", "mean_of_steps")
+TAKES = ("last", "best", "mean", "mean_of_steps", "average_iterate")
 Settings = Mapping[str, float]  # the hyper-parameters but gamma, and delta if the method sparsifies
 
 
@@ -94,7 +96,7 @@ class Runner:
 
     Attributes
     ----------
-    take : "last", "best", "mean" (over the starts of the rounds) or "mean_of_steps".
+    take : "last", "best", "mean" (over the starts of the rounds), "mean_of_steps" or "average_iterate".
     messages : its compressor, if it compresses.
     tosses_coins : the step draws random numbers itself.
     options : further arguments of ``simulate``.
@@ -159,7 +161,7 @@ class Runner:
         def multiple() -> list[float]:
             steps = int(min(promise.steps, MOST_STEPS))
             seeds = TEST_SEEDS if self._is_random(bed, settings) else 1
-            every = steps if self.take == "last" else self._term(settings)
+            every = steps if self.take in ("last", "average_iterate") else self._term(settings)
             history = self._history(bed, settings, promise.gamma, steps, every, seeds, self.seed + FRESH)
             curve = self._curve(history, settings, eps, every)
             if steps < promise.steps and not curve.diverged:
@@ -263,21 +265,22 @@ class Runner:
         seed: int,
         until: float | None = None,
     ) -> History:
-        return simulate(
+        run = partial(
+            simulate,
             self.method,
             bed.problem,
             hyper_of(settings) | {"gamma": gamma},
             compressor=self.compressor(bed, settings),
             x0=bed.start if bed.is_nudged else None,
-            steps=steps,
-            every=every,
             seeds=seeds,
             seed=seed,
             measures=[self.measure],
-            until=until,
             jobs=1,
             **self.options,  # type: ignore[arg-type]
         )
+        if self.take == "average_iterate":
+            return _at_averages(run, steps, every)
+        return run(steps=steps, every=every, until=until)
 
     def _curve(self, history: History, settings: Settings, eps: float, every: int) -> Curve:
         (values,) = history.values.values()
@@ -287,11 +290,21 @@ class Runner:
         return Curve(history.steps, measured, errors, eps, _period(settings))
 
 
+def _at_averages(run: Callable[..., History], steps: int, every: int) -> History:
+    """A run knows its averaged iterate only at its end.  So the same seeds run for several lengths."""
+    lengths = every * np.unique(np.geomspace(1, steps // every, AVERAGES).round().astype(int))
+    histories = [run(steps=int(length), every=int(length), track=("average",)) for length in lengths]
+    ((name, values),) = histories[-1].values.items()
+    errors = np.column_stack([values[:, 0], *(history.at_average[name] for history in histories)])
+    return replace(histories[-1], steps=np.array([0, *lengths]), values={name: errors})
+
+
 def error_in_words(measure: str | Measure, take: str) -> str:
     """What a bound is on."""
     name = measure if isinstance(measure, str) else measure.__name__
     kind = "mean " if take.startswith("mean") else "least " if take == "best" else ""
-    return f"the {kind}{MEASURES[name].words}"
+    where = " of the averaged iterate" if take == "average_iterate" else ""
+    return f"the {kind}{MEASURES[name].words}{where}"
 
 
 def hyper_of(settings: Settings) -> dict[str, float]:

@@ -236,7 +236,7 @@ class Studying:
             bound=pace * promise.steps,
             forced=worst_case.forced_seconds(link, self._bounds[link]),
         )
-        if not (subject.plan.rates and subject.law and subject.law.has_constants):
+        if not (subject.plan.rates and subject.law and subject.law.has_constants and math.isfinite(promise.gamma)):
             return point
         settling = subject.bed.settling_steps(promise.gamma, worst_case.eps)
         sharper = worst_case.rate(subject.complete(choice), Promise(promise.gamma, round(min(promise.steps, settling))))

@@ -69,7 +69,7 @@ def _by_samples(subject: Subject, worst_case: WorstCase, why_not_searched: str) 
         for choice in _tested_choices(subject, worst_case):
             settings = judge.complete(hard.values, choice.settings)
             promise = judge.promise(hard.values, settings, eps) if subject.law else worst_case.rate(settings, bed=hard)
-            if math.isfinite(promise.steps):
+            if math.isfinite(promise.steps) and math.isfinite(promise.gamma):  # these runs keep their step size
                 judge.run(hard, settings, eps, promise)
     if judge.objections:
         return Verdict(Outcome.CONTRADICTED, judge.objections[0], {})
