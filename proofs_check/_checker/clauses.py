@@ -141,6 +141,9 @@ MEANINGS = {
     "whole": Clause("@ is a whole number"),
     "dimension": Clause("the dimension is @"),
     "operators": Clause("the operators are <names>"),
+    "shares": Clause(
+        "share multiplies every entry by any number in [0, 1], which may depend on all that was drawn before it"
+    ),
     "squares": Clause(
         "entry by entry, v = a^2 + z^2 is a running mean of squares from 0, where a and z are the places <places>; "
         "a quotient with the numbers (eps, most, low, high, c, late) is m/(sqrt(v + c') + e) for some "

@@ -133,6 +133,12 @@ def newton_schulz(p: Proof) -> None:
     p.implied("the sum over the singular values", wanted, [(1, summed), (rank * loss, nuclear - length)])
 
 
+@proof("operators.share", "<u, v - u> >= 0 if every entry of u is a share of that of v")
+def share(p: Proof) -> None:
+    kept, lost = sp.symbols("kept lost", nonnegative=True)  # their sum is 1
+    p.implied("one entry", kept * t * ((kept + lost) * t - kept * t), squares=[(kept * lost, t)])
+
+
 @proof("operators.vote", "a majority vote maximises the product with a median, which is within a deviation of the mean")
 def vote(p: Proof) -> None:
     p.assume("in an entry, the vote +1 leaves a median that is not negative, and the vote 0 leaves the median 0")

@@ -410,6 +410,37 @@ def add_noise(w: World, v: _Vector, std: float) -> _Vector:
 
 
 @dataclass(frozen=True)
+class Share(BuiltIn):
+    """Every entry keeps any share of itself, from 0 to 1.  The shares may depend on all that was drawn so far."""
+
+    name = "share"
+    repeats = False
+    scales = True
+    aligned = True
+
+    @property
+    def assumed(self) -> str:
+        return (
+            "where the step masks, weights or divides the entries of a vector, the proof uses only the range of their "
+            "factors; these may depend on all that was drawn before"
+        )
+
+    def apply(self, v: ndarray, *more: ndarray) -> ndarray:
+        return self.xp.where(v > 0, v, self.xp.zeros_like(v))
+
+    def near(self, v: Symbol) -> Symbol:
+        return v / 2
+
+    def each(self, a: Use) -> Inequalities:
+        yield a.u @ (a.v - a.u)
+
+
+def scaled_between(w: World, v: _Vector, one: Number, other: Number) -> _Vector:
+    """Every entry of v times any number between these two, as a proof writes it."""
+    return one * v if one == other else one * v + (other - one) * Share()(w, v)
+
+
+@dataclass(frozen=True)
 class Vote(BuiltIn):
     """``sign(mean(sign(v)))``.  It maximises the product with a median, which is the mean plus the hidden vector."""
 

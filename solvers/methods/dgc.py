@@ -5,8 +5,8 @@ from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, 
 
 NO_RATE = {
     "dgc": (
-        "it clears the momentum where entries were sent, and a class of compressors does not say which these "
-        "are; dgc_unmasked has a rate"
+        "it drops what a compressor changes in the entries that it sends; dgc_residual, which is the same method "
+        "for top-k, has a rate"
     ),
 }
 
@@ -42,6 +42,16 @@ def dgc(s, w, h, t):
     u, v = accumulated(s, w, h)
     m = compress(w, v)
     return State(x=s.x - h.gamma * mean(w, m), u=outside(w, m, u), v=outside(w, m, v))
+
+
+@method(state=State, hyper=Hyper, paper="dgc", title="DGC with a residual", usual={"beta": 0.9})
+def dgc_residual(s, w, h, t):
+    """Deep gradient compression that subtracts the message from the accumulated momentum.  It equals dgc if the
+    compressor sends its entries unchanged, as top-k does.
+    """
+    u, v = accumulated(s, w, h)
+    m = compress(w, v)
+    return State(x=s.x - h.gamma * mean(w, m), u=outside(w, m, u), v=v - m)
 
 
 @method(state=State, hyper=Hyper, paper="dgc", title="DGC without masking", usual={"beta": 0.9})

@@ -2,12 +2,13 @@ import math
 from typing import NamedTuple
 
 from verify_rates.solvers.method import method
-from verify_rates.solvers.words import PerWorker, clip, divide, grad, mean, spread, sqrt, times
+from verify_rates.solvers.methods._roots import clipped_root
+from verify_rates.solvers.words import PerWorker, clip, divide, grad, mean, spread, times
 
 NO_RATE = {
     "mt_dao": (
-        "no inequality says that clipping keeps the signs that Adam sees, so even one worker gets only a trivial "
-        "bound; squares that are averaged over the workers have no inequality either; mt_dao_sgdm has a rate"
+        "with unequal workers, clipping or local roots can leave an error; there is a bound with G2, most = limit and "
+        "an eps near the limit, and mt_dao_sgdm has a rate"
     ),
 }
 
@@ -32,6 +33,7 @@ class Hyper(NamedTuple):
     K_x: int = 1  # the models are averaged every K_x steps
     limit: float = 1.0  # where gradients are clipped, entry by entry
     eps: float = 1e-8  # added to the root
+    most: float = 0.0  # if positive, the root is clipped there; this is our addition, which a rate needs
 
 
 @method(
@@ -54,7 +56,8 @@ def mt_dao(s, w, h, t):
         z = spread(w, mean(w, z))
     if t % h.K_v == 0:
         v = spread(w, mean(w, v))
-    x = s.x - h.gamma * divide(w, (1 - h.omega_1 - h.omega_2) * g + h.omega_1 * u + h.omega_2 * z, sqrt(w, v) + h.eps)
+    direction = (1 - h.omega_1 - h.omega_2) * g + h.omega_1 * u + h.omega_2 * z
+    x = s.x - h.gamma * divide(w, direction, clipped_root(w, v, h.most) + h.eps)
     if t % h.K_x == 0:
         x = spread(w, mean(w, x))
     return State(x=x, u_1=u, u_2=z, v=v)

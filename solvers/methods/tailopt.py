@@ -1,12 +1,13 @@
 from typing import NamedTuple
 
 from verify_rates.solvers.method import method
-from verify_rates.solvers.words import PerWorker, Shared, divide, grad, mean, rescale, spread, sqrt, times
+from verify_rates.solvers.methods._roots import clipped_root
+from verify_rates.solvers.words import PerWorker, Shared, divide, grad, mean, rescale, spread, times
 
 NO_RATE = {
     "tailopt": (
-        "Adagrad's sum of squares is no running mean, and with one no inequality says that clipping keeps the"
-        " directions that the outer step sees"
+        "Adagrad's root grows without limit, and a fixed threshold can leave an error; there is a bound with G2, if "
+        "the root is clipped at most and eps is near that"
     ),
 }
 
@@ -27,6 +28,7 @@ class Hyper(NamedTuple):
     keep: float = 1.0  # v = keep*v + fresh*D^2: (1, 1) is Adagrad, (b, 1-b) RMSProp and Adam
     fresh: float = 1.0
     eps: float = 1e-3  # added to the root
+    most: float = 0.0  # if positive, the root is clipped there; this is our addition, which a rate needs
 
 
 @method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="tailopt", title="TailOPT")
@@ -39,6 +41,6 @@ def tailopt(s, w, h, t):
         D = mean(w, x) - y
         u = h.beta * u + (1 - h.beta) * D
         v = h.keep * v + h.fresh * times(w, D, D)
-        y = y + h.eta * divide(w, u, sqrt(w, v) + h.eps)
+        y = y + h.eta * divide(w, u, clipped_root(w, v, h.most) + h.eps)
         x = spread(w, y)
     return State(x=x, y=y, u=u, v=v)

@@ -1,10 +1,14 @@
 from typing import Annotated, NamedTuple
 
 from verify_rates.solvers.method import method
-from verify_rates.solvers.words import PerWorker, Shared, compress, divide, grad, mean, spread, sqrt, times
+from verify_rates.solvers.methods._roots import clipped_root
+from verify_rates.solvers.words import PerWorker, Shared, compress, divide, grad, mean, spread, times
 
 NO_RATE = {
-    "zero_one_adam": "it needs an inequality for squares that stay frozen while the momentum moves on",
+    "zero_one_adam": (
+        "its root is not bounded; there is a bound if the root is clipped at most, eps is near that, and the "
+        "compressor loses little"
+    ),
 }
 
 
@@ -28,6 +32,7 @@ class Hyper(NamedTuple):
     window: float = 1.0  # at a synchronisation: sum of the step sizes since the last one, over gamma
     # x and u move with the momentum after its update (released code); 0: before it, as printed
     new: Annotated[int, range(2)] = 1
+    most: float = 0.0  # if positive, the root is clipped there; this is our addition, which a rate needs
 
 
 @method(
@@ -43,7 +48,7 @@ def zero_one_adam(s, w, h, t):
     """0/1 Adam: local steps with a frozen root, synchronised by an all-reduce that is compressed both ways;
     use norm_sign.
     """
-    g, root = grad(w, s.x), sqrt(w, s.v) + h.eps
+    g, root = grad(w, s.x), clipped_root(w, s.v, h.most) + h.eps
     m = h.beta * s.m + (1 - h.beta) * g
     used = m if h.new == 1 else s.m
     x, u = s.x - h.gamma * divide(w, used, spread(w, root)), s.u + h.gamma * used

@@ -59,6 +59,9 @@ MEANINGS = {
     "delay": r"$\operatorname{oldest}$ reads a queue of $\tau$ items, and $\operatorname{push}$ replaces that item "
     r"by a newest one (for $\tau = 0$ the new item is read at once)",
     "times": r"$\odot$ is the product of entries",
+    "outside": r"$\mathrm{outside}(m, v)$ has the entries of $v$ where $m$ is $0$, and is $0$ elsewhere",
+    "uneven_grad": r"$\mathrm{uneven\_grad}(x, k, c)$ is a worker's gradient at $x$, with its noise, "
+    "which the first $k$ workers multiply by $c$",
     "tree_mean": r"$\mathrm{tree\_mean}$ adds the workers' messages in pairs, compresses every sum again, "
     "and divides the last one by $n$",
     "cut_rank": r"$\mathrm{cut\_rank}(v, r, c)$ drops the singular values up to $c$ times the largest, "

@@ -12,6 +12,7 @@ from typing import NamedTuple
 WORKERS, MU = 4, 0.25
 
 MOMENTS = "m@ = 0.5 * s.m@ + 0.5 * u; v@ = 0.75 * s.v@ + 0.25 * vr.times(w, u, u)"
+LARGE = "vr.clip(w, u, 1) - u"  # it is 0 in the small entries of u, so a mask by it follows the noise
 FEEDBACK = "p = s.e@ + u; u = vr.compress(w, p); e@ = p - u"
 # The ways of writing each stage.  A name that ends in @ is a field of the state, and @ becomes the stage's number.
 STAGES = {
@@ -30,6 +31,11 @@ STAGES = {
         f"{MOMENTS}; u = vr.divide(w, m@, vr.sqrt(w, v@ + 1))",
         f"{MOMENTS}; u = vr.divide(w, m@ / (1 - 0.5 ** (t + 1)), vr.sqrt(w, v@ / (1 - 0.75 ** (t + 1))) + 1e-8)",
     ],
+    "shares": [
+        f"u = u - 0.5 * vr.outside(w, {LARGE}, u)",
+        f"m@ = 0.5 * vr.outside(w, {LARGE}, s.m@) + u; u = m@",
+        "v@ = s.v@ + vr.times(w, u, u); u = vr.divide(w, u, vr.clip(w, vr.sqrt(w, v@), 1) + 1)",
+    ],
     "added noise": ["u = vr.add_noise(w, u, 0.5)"],
     "delay": ["q@, u = vr.delay(w, s.q@, u)"],
     "any delays": ["q@, u = vr.delay(w, s.q@, u)"],
@@ -38,6 +44,7 @@ STAGES = {
 GRADIENTS = {  # in place of ``u = vr.grad(w, x)``.  # is the model of each worker.
     "grad_pair": "a, b = vr.grad_pair(w, x, s.old); old = x; u = r = a + 0.5 * (s.r - b)",
     "full_grad": "u = (vr.grad(w, x) + vr.full_grad(w, x)) / 2",
+    "uneven": "u = vr.uneven_grad(w, x, 1, 0.5)",
     "prox": "u = 2 * (# - vr.prox(w, #, 0.5))",
 }
 MEANS = {"mean": ["u = vr.mean(w, u)"], "robust": ["u = vr.robust_mean(w, u, 0.0625)"]}
@@ -171,7 +178,7 @@ class Question(NamedTuple):
     def problem(self):
         """The other arguments of ``rate``."""
         problem = {"n": WORKERS}
-        if self.has(*NONLINEAR, "added noise"):
+        if self.has(*NONLINEAR, "added noise", "shares"):
             problem["d"] = 2
         if self.has(*NONCONVEX) and not self.has(*HETEROGENEITIES):
             problem["zeta2_sup"] = 0

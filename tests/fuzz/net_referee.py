@@ -157,6 +157,9 @@ class Operations:
         g, sigma2 = self.full_grad(x), self.printed.number(r"noise\|\|\^2 <= #")
         return g + sigma2**0.5 * self._skewed(WORKERS) * self._direction(g, "noise") if sigma2 else g
 
+    def uneven_grad(self, x, count, weight):
+        return self.grad(x) * np.where(np.arange(WORKERS) < count, weight, 1)[:, None, None]
+
     def grad_pair(self, x, y):
         g = self.grad(x)
         return g, g - self.full_grad(x) + self.full_grad(y)
@@ -238,6 +241,9 @@ class Operations:
         for _ in range(5):
             v = v * np.polynomial.polynomial.polyval(length(v) ** 2, QUINTIC)
         return v
+
+    def outside(self, m, v):
+        return np.where(m == 0, v, 0)
 
     def sqrt(self, v):
         return np.sqrt(v)

@@ -81,6 +81,7 @@ READ_AS = {  # a rate reads these as operations of the net
     "on_box": "clip",
     "polar": "orthogonalise",
     "vote": "sign",
+    "share": "outside",
     **dict.fromkeys(("running_spread", "adam_quotient", "corrected_quotient", "fading_quotient", "ones"), "divide"),
 }
 IDENTITIES = {"gathered", "seldom"}  # they change what is sent, and no vector
@@ -93,7 +94,7 @@ OUTSIDE = {  # they have rates, but the referee has no sums and no searches; the
 }
 NO_RATE = """
     adjoint apply coordinate_mean cut_rank dct epsilon_subgradient factor_mean factor_step flip gap_of group_mean idct
-    log low_rank_mean mean_sent outside part require_in total tree_mean uneven_grad
+    log low_rank_mean mean_sent part require_in total tree_mean
 """.split()  # noqa: SIM905
 
 

@@ -97,7 +97,7 @@ def test_a_measure_cannot_call_an_operator_that_is_no_function():
 
 def test_every_proof_of_an_operator_holds():
     results = run_proofs([name for name in proofs() if name.startswith("operators.")])
-    assert len(results) == 9
+    assert len(results) == 10
     assert [result.message for result in results if not result.ok] == []
 
 

@@ -78,6 +78,7 @@ OPERATORS = {
     "on_ball": lambda v: v / np.maximum(size(v), 1),
     "on_box": lambda v: np.clip(v, -1, 1),
     "robust_mean": lambda v, kappa: mean(v) + np.sqrt(float(kappa) * mean(size(v - mean(v)) ** 2)) * unit(mean(v)),
+    "share": lambda v: v * np.clip(1 / 2 + 3 * mean(v) * np.roll(v, 1, -1), 0, 1),  # it reads the others' draws
 }
 
 

@@ -202,6 +202,12 @@ CLIPPED = [["grad", X], operate(own({3: "1/2"}), "on_ball"), operate(shared({3: 
 CLIPPED += [operate(own({3: "1/2", 4: "1"}), "on_ball"), operate(own({3: "1"}), "normalise")]
 ATTACKED = [["grad", Y], operate(own({3: "1"}), "add_noise", "1/2"), operate(own({4: "1"}), "robust_mean", "1/2")]
 ATTACKED += [operate(Y, "normalise"), operate(own({5: "1"}), "normalise"), operate(X, "sign")]
+SHARES = [
+    ["grad", Y],
+    operate(own({3: "1"}), "share"),
+    ["grad", own({2: "1", 4: "-1/2"})],
+    operate(own({5: "1"}), "share"),
+]
 ERROR = [["1", own({3: "-1", 4: "1"})]]
 INEXACT = [["full_grad", Y], ["free", shared({})]]
 INEXACT += [
@@ -246,6 +252,7 @@ CASES = {
     "clipping": nonconvex({"d": "4"}, CLIPPED, scale=0.1),
     "clipping in a theorem": nonconvex({"L": "L", "d": "4", "sigma2": "sigma2"}, CLIPPED, scale=0.1, in_letters=True),
     "attackers": nonconvex({"d": "4"}, ATTACKED),
+    "shares": nonconvex({}, SHARES),
     "stated conditions": strongly_convex({}, INEXACT),
     "local steps": local_steps([{1: "1", 3: "-1/10"}, {2: "1"}]),
     "local momentum": local_steps([{1: "1", 2: "-1/20", 3: "-1/10"}, {2: "1/2", 3: "1"}]),

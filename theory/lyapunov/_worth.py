@@ -69,6 +69,9 @@ class _OnALine(ThroughOperate):
         is_rare = self.rng.random(g.shape) < usual**2 / (1 + usual**2)
         return g + self.sigma * np.where(is_rare, 1 / usual, -usual)
 
+    def uneven_grad(self, x: ndarray, count: float, weight: float) -> ndarray:
+        return self.grad(x) * np.where(np.arange(self.n) < int(count), weight, 1)
+
     def full_grad(self, x: ndarray) -> ndarray:
         return self.curvature * x + self.slopes
 

@@ -221,6 +221,8 @@ def _of_operators(problem: Problem) -> Iterator[Assumed]:
         yield _clause("dimension", "d" if operators.letter == "d" else operators.d)
     if problem.specs:
         yield _clause("operators", names=", ".join(map(name_of, problem.specs)))
+    if ("share",) in problem.specs:
+        yield _clause("shares")
     if problem.squares:
         yield _clause("squares", places=" or ".join(f"{a} and {z}" for a, z in problem.squares))
     elif any(name in QUOTIENTS for name, *_ in problem.specs):

@@ -8,6 +8,7 @@ An operator gives u for the argument v; r is the smaller side of v as a matrix, 
     orthogonalise rows eps      M (M'M + eps I)^(-1/2)
     newton_schulz rows          Muon's five steps
     robust_mean kappa           any shared u with |u - mean v|^2 <= kappa mean |v - mean v|^2
+    share                       every entry of v times any number in [0, 1]
     vote                        sign(mean(sign(v)))
     add_noise std               v plus a draw with the mean 0 and the variance d std^2
     running_spread theta        sqrt(theta v^2 + theta (1 - theta) y^2), entry by entry
@@ -229,6 +230,11 @@ def _robust_mean(_: Callable[[], int], kappa: Fraction) -> Known:
     return Known(each, repeats=False, pools=True, centred=True)
 
 
+def _share(_: Callable[[], int]) -> Known:
+    """Each entry of u is c v for a c in [0, 1] that an attacker picks.  So ``<u, v - u> = sum c (1 - c) v^2 >= 0``."""
+    return Known(lambda a: [_not_negative((1, a.u, less(a.v, a.u)))], repeats=False)
+
+
 def _vote(d: Callable[[], int]) -> Known:
     """The majority of the signs is the sign of a median m of the workers' vectors, entry by entry.
 
@@ -329,6 +335,7 @@ BUILT_IN: dict[str, Callable[..., Known]] = {
     "orthogonalise": _orthogonalise,
     "newton_schulz": _newton_schulz,
     "robust_mean": _robust_mean,
+    "share": _share,
     "vote": _vote,
     "add_noise": _add_noise,
     "running_spread": _running_spread,
@@ -357,6 +364,7 @@ IN_LETTERS = {
     "on_ball": Grows.UP_TO_1,
     "on_box": Grows.UP_TO_1,
     "robust_mean": Grows.ALIKE,
+    "share": Grows.ALIKE,
 }
 
 

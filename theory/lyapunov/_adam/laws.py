@@ -101,7 +101,7 @@ class _Reading:
     def __getattr__(self, word: str) -> Callable[..., object]:
         def on_vectors(*arguments: object) -> object:
             if any(isinstance(argument, (Squares, Root)) for argument in arguments):
-                refuse(f"no inequality is known for {word} of the squares")
+                refuse(f"no inequality is known for {word} of the squares, unless their root is clipped")
             return getattr(self.world, word)(*arguments)
 
         return on_vectors

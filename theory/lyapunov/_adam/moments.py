@@ -23,6 +23,7 @@ from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.traced.graph import Hyper, Path, State
 from verify_rates.solvers.traced.program import Program
 from verify_rates.solvers.words import Kind, World
+from verify_rates.theory.lyapunov._adam.clipped_root import clips_squares, without_squares
 from verify_rates.theory.lyapunov._adam.corrections import (
     HALF,
     USUAL,
@@ -242,7 +243,7 @@ def with_moments(
     """The method for proofs at these exact hyper-parameters; the method itself if it divides by no root of squares.
 
     ``scratch`` gives a new world, and a state of the method with unknown vectors in it.  With a dimension ``d``, the
-    method also gets the fields of the long run.
+    method also gets the fields of the long run.  If the root is clipped, ``clipped_root.py`` reads the method instead.
     """
     graphs = clock_of(method.program, hyper).graphs.values()
     squared: set[str] = set()
@@ -251,6 +252,8 @@ def with_moments(
         squared.update(name for name, i in zip(method.kinds, graph.results, strict=False) if i in nodes)
     if not squared or not any({"sqrt", "divide"} <= graph.words for graph in graphs):
         return method
+    if clips_squares(graphs, squared):
+        return without_squares(method, squared)
     fields = []
     for name, kind in method.kinds.items():
         fields += [(new, Annotated[object, kind]) for new in (_halves_of(name) if name in squared else [name])]

@@ -13,7 +13,7 @@ from functools import cached_property
 
 import sympy as sp
 
-from verify_rates.solvers._operators.built_in import Polar, RobustMean
+from verify_rates.solvers._operators.built_in import Polar, RobustMean, Share
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, Data, names_in
@@ -124,6 +124,8 @@ class Wording:
         for name, *numbers in self.said.operators:
             if name == RobustMean.name:
                 sentences.append(RobustMean.assumed_for(str(self._constant(*numbers))))
+            if name == Share.name:
+                sentences.append(Share().assumed)
             if name == Polar.name:
                 sentences.append(Polar(int(*numbers), d=int(str(d))).assumed)
         entries = {"operators": sentences, Key.STATED: self.said.states_conditions}

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 
+from verify_rates.solvers._operators.built_in import Share
 from verify_rates.theory.lyapunov._adam.long_run import LARGE_ROOT, LEAST_EPS, LOGARITHM
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
@@ -44,6 +45,12 @@ MASK = (
     r"Lemma (masks). A shared mask $M$ gives $M v_i = M \bar v + M e_i$, where $e_i = v_i - \bar v$. "
     r"The first part cancels before it reaches a model or a gradient, so all fields below are meant without it. "
     r"The second has $\mathbb E\|M e_i - e_i\|^2 \le (1 - p_M)\,\mathbb E\|e_i\|^2$."
+)
+SHARES = (
+    r"Lemma (shares). If every entry of $u$ is that of $v$ times a number in $[0, 1]$, then "
+    r"$\langle u, v - u\rangle \ge 0$, on whatever these numbers depend. "
+    r"A mask on $v$ gives such a $u$. Factors between $a$ and $b$, as of uneven weights or of a bounded divisor, give "
+    r"$a\,v + (b - a)\,u$. The proof knows nothing else of these operations."
 )
 LONG_RUN = (
     r"Lemma (Adam in the long run). Let the momentum $m$ have the memory $\beta$. "
@@ -127,5 +134,7 @@ def lemmas_of(scripted: ScriptedRound, take: Take, storages: int = 1, is_for_eve
         texts.append(f"{delays} {_reference('D1', 'D2')}")
     if scripted.setting.mask:
         texts.append(f"{MASK} {_reference('M')}")
+    if any(isinstance(operator, Share) for operator, _ in scripted.operators):
+        texts.append(f"{SHARES} {_reference('F')}")
     texts += [_of_the_long_run()] if scripted.long_run else []
     return list(map(NewParagraph, texts))

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._operators.built_in import Normalise, OnBall, Polar, RobustMean, Sign, Vote
+from verify_rates.solvers._operators.built_in import Normalise, OnBall, Polar, RobustMean, Share, Sign, Vote
 from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.kinds import every_word
 from verify_rates.solvers.measures import MEASURES
@@ -29,7 +29,7 @@ from verify_rates.theory.symbolic._scripts.script import (
 from verify_rates.theory.worst_case.question import Question
 
 SMOOTH = ("smooth", "smooth_strongly_convex")
-IN_LETTERS = (Sign, Normalise, Polar, Vote, OnBall, RobustMean)  # the operators of theorems
+IN_LETTERS = (Sign, Normalise, Polar, Vote, OnBall, RobustMean, Share)  # the operators of theorems
 OF_ALL_KINDS = frozenset({*GRADIENTS, *COMPRESSIONS, *MIXINGS, *SAMPLES, Word.LOCAL_REST, Word.DELAY})
 
 

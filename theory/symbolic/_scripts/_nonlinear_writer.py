@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 
-from verify_rates.solvers._operators.built_in import Sign, Vote
+from verify_rates.solvers._operators.built_in import Sign, Vote, scaled_between
 from verify_rates.solvers._operators.declared import BuiltIn, Operator, ThroughOperate
 from verify_rates.theory.symbolic._scripts._stating_writer import StatingWriter
 from verify_rates.theory.symbolic._scripts.script import SAMPLES, Call, Script, Word
 from verify_rates.theory.symbolic.interpreters._operator_calls import for_proofs, is_function
-from verify_rates.theory.symbolic.vectors.algebra import Form, Vec
+from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Form, Vec, exact
 
 
 class NonlinearWriter(StatingWriter, ThroughOperate):
@@ -19,6 +19,12 @@ class NonlinearWriter(StatingWriter, ThroughOperate):
     def operate(self, v: Vec, name: str, more: Sequence[Vec], numbers: Sequence[Fraction]) -> Vec:
         operator, inner, outer = for_proofs(name, numbers, [v, *more], self.setting)
         return self._applied(operator, v / inner, tuple(more)) * outer if outer else 0 * v
+
+    def outside(self, m: Vec, v: Vec) -> Vec:
+        return scaled_between(self, v, ZERO, ONE)
+
+    def uneven_grad(self, x: Vec, count: Fraction, weight: Fraction) -> Vec:
+        return scaled_between(self, self.grad(x), ONE, exact(weight))
 
     def _applied(self, operator: Operator, v: Vec, more: tuple[Vec, ...]) -> Vec:
         if isinstance(operator, Sign) and (votes := self._averaged_signs(v)):

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers._operators.built_in import Share
 from verify_rates.solvers.words import excess, of_each_worker
 from verify_rates.theory.symbolic._scripts._classes import has_one_proximal_point, terms_of
 from verify_rates.theory.symbolic._scripts._products import NOTHING
@@ -73,6 +74,8 @@ class StatingWriter(Writer):
         return any(call and call.word in FREEING for call in calls) and self._foresees([v])
 
     def _draws(self, call: Call) -> bool:
+        if isinstance(call.operator, Share):  # its factors may come from any draw, which its argument does not show
+            return True
         if call.word in COMPRESSIONS:
             return self.setting.compressing(call.word is Word.COMPRESS_SHARED).omega is not None
         return call.word in (Word.GRAD, Word.SAME_GRAD, *SAMPLES) or bool(call.operator and call.operator.draws)
