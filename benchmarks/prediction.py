@@ -26,9 +26,9 @@ COLUMNS = ("cases", "within a factor 2", "median", "range", "others with a warni
 TEXT = """## Predicted steps against tuned runs
 
 `python benchmarks/prediction.py {arguments}` wrote this section.
-The [quadratic model](prediction.md) was built on the digits and on a1a, and was frozen before these data were used.
-None of the five methods had been run on data until then.
-They are {methods}.
+The [quadratic model](prediction.md) was developed on the digits and on a1a.
+Neither the data nor the five methods of this section were used to develop it.
+The methods are {methods}.
 The last one is read from the file `benchmarks/prediction_method.py`.
 
 A case is one task, one method and one of six networks, from 1 ms to 1 s at 10 Gbit/s and at 100 Mbit/s.
@@ -44,7 +44,7 @@ So it catches nearly every miss by its design, and it also marks some close pred
 """
 OF_NETWORK = """
 The next table is for the neural network `{network}` on the digits, with {methods}.
-It has 610 weights, and its squared gradient must fall to 5 %. It was tried once while the model was built.
+It has 610 weights, and its squared gradient must fall to 5 %. It was used once in developing the model.
 
 {table}
 """

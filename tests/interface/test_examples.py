@@ -145,7 +145,7 @@ def test_the_commands_of_the_readme_run_in_an_empty_folder(line, shown, tmp_path
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "name", ["rate", "check", *(pytest.param(name, marks=pytest.mark.exhaustive) for name in ("compare", "plan"))]
+    "name", ["check", *(pytest.param(name, marks=pytest.mark.exhaustive) for name in ("rate", "compare", "plan"))]
 )
 def test_the_commands_of_the_readme_take_the_template(name, tmp_path):
     """Each runs in a process of its own, since other tests have loaded a method of the same name."""

@@ -22,7 +22,8 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 PAGES = {page.stem: page.read_text(encoding="utf-8") for page in sorted(DOCS.glob("*.md"))}
 COMMAND = re.compile(r"^    verify-rates (.*)$|\| `verify-rates ([^`]*)` \|$", re.MULTILINE)
-GUIDES = ("methods", "real_code", "rates", "letters", "claims")  # the planner's guide has a test of its own
+# The guides to the planner and to compare have tests of their own.
+GUIDES = ("methods", "real_code", "rates", "letters", "claims", "worst_cases", "networks", "schedules", "federated")
 # A command or a program, and directly below it what it prints.
 EXAMPLE = re.compile(r"^(?:    verify-rates ([^\n]*)\n|```python\n([^`]*)```\n)\n```text\n([^`]*)```", re.MULTILINE)
 NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?(?:e[+-]\d+)?")
