@@ -42,9 +42,18 @@ def get_problem(name: Any, **options: Any) -> Any:
         A sum is a text such as ``f: ridge(data=digits) + h: l1(lam=0.1)``, or a dictionary of its terms.
     options : of the family; ``get_problem(**problem.describe())`` makes a problem again.
 
-    Errors: UsageError for an unknown name or option (with the nearest known ones), or for options beside an object.
+    Returns
+    -------
+    The problem.  It has ``n``, ``d``, its ``constants``, and the functions ``value`` and ``grads``.
 
-    >>> get_problem("quadratic", n=2, d=3, L=4.0).constants.L, get_problem("quadratic(L=4)").constants.L
+    Raises
+    ------
+    UsageError for an unknown name or option (with the nearest known ones), or for options beside an object.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> vr.get_problem("quadratic", n=2, d=3, L=4.0).constants.L, vr.get_problem("quadratic(L=4)").constants.L
     (4.0, 4.0)
     """
     if is_sum(name) and str(name).partition(":")[0] not in problems():

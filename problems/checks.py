@@ -78,17 +78,23 @@ def check_constants(
     Parameters
     ----------
     problem : follows :class:`verify_rates.solvers.oracle.Oracle`, or the name of one.
-    rng : default: seed 0.
-    points : random points, besides x* and 0.
-    draws : stochastic gradients a point.
+    rng : the NumPy generator of all points and draws; by default one with the seed 0.
+    points : the number of random points, besides x* and 0.
+    draws : the number of stochastic gradients at each point.
 
     Returns
     -------
-    The findings; empty where everything holds.  Errors: UsageError where a function fails, shapes are wrong, numbers
-    are not finite, or two equal calls differ.
+    A list of ``Finding`` records, each with a constant, its ``declared`` and its ``measured`` value.  It is empty if
+    everything holds.
 
-    >>> from verify_rates.problems import get_problem
-    >>> check_constants(get_problem("quadratic", n=2, d=3))
+    Raises
+    ------
+    UsageError where a function fails, shapes are wrong, numbers are not finite, or two equal calls differ.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> vr.check_constants(vr.get_problem("quadratic", n=2, d=3))
     []
     """
     if isinstance(problem, str):

@@ -158,6 +158,8 @@ def make_problem(
 
     Parameters
     ----------
+    name : its name, made of letters, digits and underscores.
+    n, d : the number of workers, and the dimension.
     value : ``value(x) -> f(x)``, x of shape (d,), f the mean over the workers.
     grad : ``grad(i, x) -> (d,)``: worker i's gradient at its point x, (d,); with a third parameter,
         ``grad(i, x, gen)``, it draws its own noise from ``gen``, and is exact where gen is None.
@@ -176,14 +178,23 @@ def make_problem(
     check : spot-check gradients, constants and kernel now (:func:`~verify_rates.problems.checks.check_constants`).
     noise : ``sigma2``, ``noise``, ``p`` for additive noise.
 
-    Errors: UsageError for a taken name, missing or contradictory constants, and for the first spot check that fails.
+    Returns
+    -------
+    The problem, which ``simulate`` and ``compare`` take as it is or by its name.
 
+    Raises
+    ------
+    UsageError for a taken name, missing or contradictory constants, and for the first spot check that fails.
+
+    Examples
+    --------
+    >>> import numpy as np
+    >>> import verify_rates as vr
     >>> constants = {"L": 2, "mu": 2, "L_max": 2, "mu_min": 2, "f_star": 0}
-    >>> f = make_problem("parabola", 2, 3, lambda x: float(x @ x), lambda X: 2 * X, constants)
+    >>> f = vr.make_problem("parabola", 2, 3, lambda x: float(x @ x), lambda X: 2 * X, constants)
     >>> f.grads(np.ones(3)).shape
     (2, 3)
-    >>> from verify_rates.problems import get_problem
-    >>> get_problem("parabola") is f
+    >>> vr.get_problem("parabola") is f
     True
     """
     if not isinstance(name, str) or not name.isidentifier():

@@ -54,11 +54,19 @@ def on_ball(problem: Any, radius: float, centre: Any = None) -> Ball:
     radius : of the ball, more than 0.
     centre : (d,); 0 if not given.
 
-    Errors: UsageError for a radius that is not positive and finite, or a centre of another shape or not finite.
+    Returns
+    -------
+    A ``Ball`` with the constants ``L``, ``L_max``, ``mu`` and ``mu_min``.
 
-    >>> from verify_rates.problems import get_problem
-    >>> f = get_problem("phase_retrieval", n=2, d=3)
-    >>> f.constants.L, on_ball(f, 1.0).L < on_ball(f, 2.0).L < float("inf")
+    Raises
+    ------
+    UsageError for a radius that is not positive and finite, or a centre of another shape or not finite.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> f = vr.get_problem("phase_retrieval", n=2, d=3)
+    >>> f.constants.L, vr.on_ball(f, 1.0).L < vr.on_ball(f, 2.0).L < float("inf")
     (inf, True)
     """
     radius = number("radius", radius, 0, strict=True)

@@ -90,16 +90,22 @@ def certify(
     bound : the claimed bound; by default the upper bound of the worst case.
     inflate : by how much more is proved, relatively: an exact bound leaves no room for the rounding of multipliers.
 
-    Errors
+    Returns
+    -------
+    The certificate, as a dictionary that can be saved as JSON.  ``verify-rates check-certificate FILE`` checks it
+    again.  Its key "rate" is the proved bound, as a fraction.
+
+    Raises
     ------
     Refused where no certificate was found, as for a bound that is too small.  UsageError for bad input.  Unsupported
     for an assumption that the checker does not know.
 
-    Example
-    -------
-    >>> made = certify("gd", {"gamma": 1}, steps=2, bound=Fraction(1, 10), n=1)
-    >>> made["rate"], check(made)[:33]
-    ('1000001/10000000', 'function_gap <= 1000001/10000000 ')
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> made = vr.certify("gd", {"gamma": 1}, steps=2, bound=0.1, n=1)
+    >>> made["rate"]
+    '1000001/10000000'
     """
     if bound is None:
         bound = to_prove(solve.worst_case(method, hyper, steps=steps, **problem))
@@ -183,15 +189,22 @@ def certify_contraction(
     method, hyper, problem : as for :func:`verify_rates.contraction`.
     inflate : by how much more than the factor is proved, relatively.
 
-    Errors
+    Returns
+    -------
+    The certificate, as a dictionary that can be saved as JSON.  ``verify-rates check-certificate FILE`` checks it
+    again.  Its key "rate" is the proved factor, as a fraction.
+
+    Raises
     ------
     Refused where there is no such function, or no certificate of it; UsageError and Unsupported as there.
 
-    Example
-    -------
-    >>> made = certify_contraction("gd", {"gamma": 1}, mu=Fraction(1, 10), n=1)
-    >>> round(float(Fraction(made["rate"])), 5), confirm(made)[:5]
-    (0.81, 'V <= ')
+    Examples
+    --------
+    >>> from fractions import Fraction
+    >>> import verify_rates as vr
+    >>> made = vr.certify_contraction("gd", {"gamma": 1}, mu=Fraction(1, 10), n=1)
+    >>> round(float(Fraction(made["rate"])), 5)
+    0.81
     """
     method, hyper, problem = get_method(method), typed(hyper), typed(problem)
     found = contraction(method, hyper, ahead=problem.pop("ahead", None), **problem)

@@ -72,15 +72,22 @@ def certify_chain(
     method, hyper, steps, problem : as for :func:`verify_rates.potential`.
     inflate : by how much more is proved, relatively: room for rounding, which the links share.
 
-    Errors
+    Returns
+    -------
+    The certificate, as a dictionary that can be saved as JSON.  ``verify-rates check-certificate FILE`` checks it
+    again.  Its key "rate" is the proved bound, as a fraction.
+
+    Raises
     ------
     Refused where no chain was found or a link has no rational multipliers; UsageError and Unsupported as there.
 
-    Example
-    -------
-    >>> chain = certify_chain("gd", {"gamma": 1}, steps=12, n=1)
-    >>> abs(float(Fraction(chain["rate"])) * 50 - 1) < 2e-6, check_chain(chain)[:15]
-    (True, 'function_gap <=')
+    Examples
+    --------
+    >>> from fractions import Fraction
+    >>> import verify_rates as vr
+    >>> chain = vr.certify_chain("gd", {"gamma": 1}, steps=12, n=1)
+    >>> round(float(Fraction(chain["rate"])), 6)  # 1/(4 N + 2)
+    0.02
     """
     question = _question_of(method, typed(hyper), steps=steps, **typed(problem))
     room = _fraction("inflate", inflate)

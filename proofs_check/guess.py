@@ -55,12 +55,18 @@ def guess_closed_form(
     -------
     A SymPy expression with rational coefficients.
 
-    Errors: Refused where nothing that simple fits, or only by chance; UsageError for missing or non-finite data.
+    Raises
+    ------
+    Refused where nothing that simple fits, or only by chance; UsageError for missing or non-finite data.
 
+    Examples
+    --------
+    >>> import math
+    >>> import verify_rates as vr
     >>> grid = [{"a": a, "b": b} for a in range(1, 6) for b in range(1, 6)]
-    >>> guess_closed_form(grid, [(p["a"] + 2) / p["b"] for p in grid])
+    >>> vr.guess_closed_form(grid, [(p["a"] + 2) / p["b"] for p in grid])
     (a + 2)/b
-    >>> guess_closed_form(grid, [p["a"] + math.sqrt(p["a"] ** 2 + p["b"]) for p in grid])
+    >>> vr.guess_closed_form(grid, [p["a"] + math.sqrt(p["a"] ** 2 + p["b"]) for p in grid])
     a + sqrt(a**2 + b)
     """
     names = sorted(points[0]) if points else []

@@ -210,14 +210,14 @@ class Claim(Typeset):
     domain : the ranges that an attack searches, by parameter or by argument of ``check``.  A range is a pair (least,
         largest) or a list of choices; whole limits mean whole numbers.
         Letters have natural ranges without it, but the arguments of a check do not.
-    printed : what the source says, in its own letters.  ``statement`` is our reading of it.
+    printed : what the source says, in its own notation.  ``statement`` is our reading of it.
     covers : says that ``check`` needs no domain.  "numbers": the statement is about given numbers.  "symbols":
         the check uses symbols.
     source : a text, or a :class:`~verify_rates.theory.sources.Source`, which also sets ``provenance``.
     erratum : for a statement that fails as its source prints it: what that amounts to, the repair, and the premises.
-    letters : what the paper's letters are in ours, such as ``{"T": "N", "tau": "H", "sigma": "sqrt(sigma2)"}``.
+    letters : what the paper's symbols are in ours, such as ``{"T": "N", "tau": "H", "sigma": "sqrt(sigma2)"}``.
         The other fields may use them, and ``lets`` may define the paper's constants.  The claim then holds its formulas
-        in our letters, and a report shows them as they were typed.
+        in our notation, and a report shows them as they were typed.
     """
 
     id: str
@@ -485,7 +485,18 @@ def letters_in(measure: Any) -> list[str]:
 def product(**values: Any) -> tuple[Point, ...]:
     """All combinations of the given values, as parameter points.
 
-    >>> product(L=1, N=(1, 2))
+    Parameters
+    ----------
+    values : for each parameter, one value or a sequence of values.
+
+    Returns
+    -------
+    A tuple with one dictionary for each combination, as the ``grid`` of a claim takes it.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> vr.product(L=1, N=(1, 2))
     ({'L': 1, 'N': 1}, {'L': 1, 'N': 2})
     """
     listed = [v if isinstance(v, (tuple, list)) else (v,) for v in values.values()]

@@ -35,6 +35,7 @@ def make_term(
 
     Parameters
     ----------
+    name : its name, made of letters, digits and underscores.
     of_class : its class with the constants, as ``"convex"`` or ``"lipschitz_monotone(L=2, mu=0.1)"``.
     value : ``x -> number``.  Sets and operators need none.
     gradient : ``x ->`` a (sub)gradient, or the value of an operator.
@@ -42,10 +43,20 @@ def make_term(
     lmo : ``g ->`` a point of the set with the least ``<g, x>``.
     d : the dimension, if the term fits one only.
 
-    Errors: UsageError where the functions contradict the class, or each other, at random points.
-    Passing this test is no proof.
+    Returns
+    -------
+    The ``Term``, which is registered under its name.
 
-    >>> make_term("at_most_one", "indicator", prox=lambda v, gamma: np.minimum(v, 1.0)).value(np.array([2.0]))
+    Raises
+    ------
+    UsageError where the functions contradict the class, or each other, at random points. Passing this test is no proof.
+
+    Examples
+    --------
+    >>> import numpy as np
+    >>> import verify_rates as vr
+    >>> term = vr.make_term("at_most_one", "indicator", prox=lambda v, gamma: np.minimum(v, 1.0))
+    >>> term.value(np.array([2.0]))
     inf
     """
     taken = {

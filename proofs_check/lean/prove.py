@@ -43,11 +43,23 @@ def prove(method: str | Method, hyper: dict[str, Any], *, steps: int | None = No
     ----------
     method, hyper, problem : as for :func:`verify_rates.certify`; without ``steps`` as for
         :func:`verify_rates.certify_contraction`.
+    steps : the number N of steps.
 
-    Errors: Refused if no certificate is found; Unsupported for what Lean theorems do not cover;
-    UsageError for bad input.
+    Returns
+    -------
+    A ``Theorem``.  ``statement`` is what a reader has to check, and ``proof`` is what Lean checks.  ``write`` saves
+    both, and ``check`` runs Lean on them.
 
-    >>> print(prove("gd", {"gamma": 1}, steps=2, n=1, bound=Fraction(1, 10)).statement.splitlines()[-1].strip())
+    Raises
+    ------
+    Refused if no certificate is found; Unsupported for what Lean theorems do not cover; UsageError for bad input.
+
+    Examples
+    --------
+    >>> from fractions import Fraction
+    >>> import verify_rates as vr
+    >>> theorem = vr.prove("gd", {"gamma": 1}, steps=2, n=1, bound=Fraction(1, 10))
+    >>> print(theorem.statement.splitlines()[-1].strip())
     f (x 2) - f xs ≤ (1000001 / 10000000 : K)
     """
     if problem.get("apart") or problem.get("sampled") or len(problem.get("groups") or ()) > 1:
@@ -71,7 +83,21 @@ def prove_certificate(made: Mapping[str, Any], method: str | Method | None = Non
     method : by default the one that the certificate names.
     measures : ``measure`` and ``initial``, if they are functions.
 
-    Errors: Refused if the certificate is wrong; Unsupported for what Lean theorems do not cover.
+    Returns
+    -------
+    A ``Theorem`` for Lean, as :func:`verify_rates.prove` returns it.
+
+    Raises
+    ------
+    Refused if the certificate is wrong; Unsupported for what Lean theorems do not cover.
+
+    Examples
+    --------
+    >>> from fractions import Fraction
+    >>> import verify_rates as vr
+    >>> made = vr.certify("gd", {"gamma": 1}, steps=1, n=1, bound=Fraction(1, 6))
+    >>> print(vr.prove_certificate(made).statement.splitlines()[-1].strip())
+    f (x 1) - f xs ≤ (1000001 / 6000000 : K)
     """
     confirm(made, method, **measures)
     run = _Run(made, method or made["about"]["method"], **measures)

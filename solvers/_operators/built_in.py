@@ -378,6 +378,23 @@ def robust_mean(w: World, v: _Vector, kappa: float) -> _Vector:
 
     It is any u with ``||u - mean v||^2 <= kappa mean_i ||v_i - mean v||^2``.
     In a run, u lies that far against the mean.
+
+    Parameters
+    ----------
+    w : the second argument of the step function.
+    v : the honest workers' vectors, ``(n, d)``.
+    kappa : the robustness coefficient, at least 0.  With 0, the result is the mean.
+
+    Returns
+    -------
+    A shared vector, ``(d,)``.
+
+    Examples
+    --------
+    In a step with two workers:
+
+    >>> vr.robust_mean(w, np.array([[1.0, 0.0], [3.0, 0.0]]), 0.25)
+    array([1.5, 0. ])
     """
     return RobustMean(kappa)(w, v)
 
@@ -402,7 +419,26 @@ class AddNoise(BuiltIn):
 
 
 def add_noise(w: World, v: _Vector, std: float) -> _Vector:
-    """``v`` plus Gaussian noise with this standard deviation in every entry.  Every worker draws for itself."""
+    """``v`` plus Gaussian noise with this standard deviation in every entry.  Every worker draws for itself.
+
+    Parameters
+    ----------
+    w : the second argument of the step function.
+    v : a shared or a per-worker vector.
+    std : the standard deviation, in the unit of the entries.
+
+    Returns
+    -------
+    A vector of the same kind as ``v``.
+
+    Examples
+    --------
+    In a step with two workers:
+
+    >>> noisy = vr.add_noise(w, np.zeros((2, 2)), 0.1)
+    >>> noisy.shape, bool((noisy[0] != noisy[1]).all())
+    ((2, 2), True)
+    """
     return AddNoise(std)(w, v)
 
 

@@ -53,7 +53,7 @@ class Scaled(NamedTuple):
 
 @dataclass(frozen=True)
 class Operator:
-    """A nonlinear word of your own.  A subclass is a frozen dataclass, whose fields are its numbers.
+    """A nonlinear operation of your own.  A subclass is a frozen dataclass, whose fields are its numbers.
 
     ``apply`` says what it does to arrays.  ``each`` and ``pair`` yield expressions in inner products ``a @ b`` that are
     never negative; a rate or a worst case knows nothing else of it.  They are tested on random arrays, which is no

@@ -164,13 +164,34 @@ def _allowance(values: ndarray, size: float) -> ndarray:
 def check_operator(operator: Operator, arguments: int = 1, trials: int = 100, workers: int | None = None) -> None:
     """Test what an operator declares on random arrays.  Passing is no proof.
 
-    Rates and worst cases do this by themselves.  ``arguments`` is the number of its vectors.
-    An operator that pools is tried with so many ``workers``, and by default with several numbers from 1 to 100.
+    Rates and worst cases do this by themselves.
 
-    Errors: UsageError, with the arrays, for an inequality or a flag that is seen to be wrong.
+    Parameters
+    ----------
+    operator : an instance of your subclass of ``Operator``.
+    arguments : the number of vectors that it takes.
+    trials : the number of random tests.
+    workers : for an operator that pools the workers, their number.  By default several from 1 to 100 are tried.
 
-    >>> from verify_rates.solvers._operators.built_in import Sign
-    >>> check_operator(Sign(), trials=5)
+    Returns
+    -------
+    None, if no declaration was seen to be wrong.
+
+    Raises
+    ------
+    UsageError, with the arrays, for an inequality or a flag that is seen to be wrong.
+
+    Examples
+    --------
+    >>> from dataclasses import dataclass
+    >>> import verify_rates as vr
+    >>> @dataclass(frozen=True)
+    ... class Halve(vr.Operator):
+    ...     def apply(self, v):
+    ...         return v / 2
+    ...     def each(self, a):
+    ...         yield a.v @ a.v - 4 * (a.u @ a.u)
+    >>> vr.check_operator(Halve(), trials=5)
     """
     if not isinstance(operator, Operator):
         raise UsageError(f"check_operator takes an operator with its numbers, such as Mine(0.5), not {operator!r}.")

@@ -127,13 +127,24 @@ def compressor(
     Parameters
     ----------
     delta, omega, Delta2 : numbers, or functions of ``(d, *parameters)``; at least one.
-    bits : bits of a message, a function of ``(d, *parameters)``; or, where they depend on the data,
-    message_bits : a function of ``(m, *parameters)`` of the message m, (d,).
+    bits : the bits of a message, as a function of ``(d, *parameters)``.
+    message_bits : in place of ``bits`` where they depend on the data: a function ``(m, *parameters)`` of the message m,
+        (d,).
     name : by default the function's name.
 
-    Errors: UsageError for a missing class or missing bits, or a name that is taken.
+    Returns
+    -------
+    A decorator.  It turns the function into a compressor class, and registers that under its name.
 
-    >>> @compressor(delta=lambda d: 1 / d, bits=lambda d: 32.0 + np.ceil(np.log2(d)))
+    Raises
+    ------
+    UsageError for a missing class or missing bits, or a name that is taken.
+
+    Examples
+    --------
+    >>> import numpy as np
+    >>> import verify_rates as vr
+    >>> @vr.compressor(delta=lambda d: 1 / d, bits=lambda d: 32.0 + np.ceil(np.log2(d)))
     ... def largest(v, gen):
     ...     out = np.zeros_like(v)
     ...     i = np.argmax(np.abs(v))
@@ -141,7 +152,7 @@ def compressor(
     ...     return out
     >>> largest().constants(4), largest().bits(4)
     ({'delta': 0.25}, 34.0)
-    >>> get_compressor("largest")(np.array([[1.0, -3.0, 2.0, 0.0]]), [None])
+    >>> largest()(np.array([[1.0, -3.0, 2.0, 0.0]]), [None])
     array([[ 0., -3.,  0.,  0.]])
     """
     declared = {key: rule for key, rule in (("delta", delta), ("omega", omega), ("Delta2", Delta2)) if rule is not None}

@@ -63,15 +63,24 @@ def check_compressor(
     Parameters
     ----------
     compressor : object by the protocol of :mod:`verify_rates.solvers.oracle`, or its text such as ``topk(k=3)``.
-    d : dimension.
+    d : the dimension of the vectors.
     rng : source of all vectors and draws; by default seed 0.
     kernel : also compare the compiled version, where there is one, with the array version.
 
-    Errors: UsageError where the compressor declares no constant, fails, returns another shape or NaN, or gives two
-    answers for one vector and one state of the generator.
+    Returns
+    -------
+    A list of ``Violation`` records, each with the ``constant``, its ``declared`` and ``measured`` value, and the
+    ``vector`` that shows it.  It is empty if none was found.
 
-    >>> from verify_rates.solvers.compressors.common import TopK
-    >>> check_compressor(TopK(3), 10, np.random.default_rng(0))
+    Raises
+    ------
+    UsageError where the compressor declares no constant, fails, returns another shape or NaN, or gives two answers for
+    one vector and one state of the generator.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> vr.check_compressor("topk(k=3)", d=10)
     []
     """
     if isinstance(compressor, str):

@@ -59,7 +59,7 @@ def simulate(
 
     Parameters
     ----------
-    method : name or :class:`Method`.
+    method : a method or its name.
     problem, compressor, topology : objects by the protocols of ``solvers/oracle.py``, or their names.
     hyper : dict or NamedTuple of hyper-parameters;
         a value may be a schedule ``t -> number`` or a sequence indexed by t.
@@ -78,26 +78,32 @@ def simulate(
     dtype : "float64", or "float32" on the array engines.  ``settings["dtype"]`` records it.
     jobs : threads of the compiled engine, one trial each; by default all processors.
     progress : called with the finished share of the work, from 0 to 1; it is 0 while code is compiled.
-    sampled : every step draws so many workers.  ``sample`` and ``each`` see them; without these words, ``mean`` does.
+    sampled : every step draws so many workers.  ``sample`` and ``each`` see them, or else ``mean`` does.
     delays : by default every message arrives after tau steps.  "any" draws each step's delay uniformly from 0 to tau.
         A list gives it for every step; ``timeline(...).delays`` is such a list.
     until : stop before T once the seeds' mean of the first measure has stayed at most this large for the last third of
         the steps, or has grown by a factor of 1e30.  ``history.reached(until)`` is the step from which it stays there.
+    engine : "auto", "numpy", "numba", "cupy" or an array-API namespace, as described above.
+
+    Returns
+    -------
+    A ``History``.  ``values[name]`` has one row for each seed and one column for each of the recorded ``steps``.  It
+    also has the ``bits`` that were sent, ``plot()`` and ``to_frame()``.
 
     Raises
     ------
     UsageError : bad input, in one sentence.
-    Unsupported : a measure or a word without a meaning here, with the reason.
+    Unsupported : a measure or an operation without a meaning here, with the reason.
 
-    A trial that leaves the finite numbers is not an error:
+    A trial that overflows is not an error:
     ``history.diverged`` marks it and its values are NaN from there on.
 
     Examples
     --------
-    >>> from verify_rates.problems import get_problem
-    >>> h = simulate("gd", get_problem("quadratic"), {"gamma": 0.1}, steps=50, engine="numpy", measures=("distance",))
-    >>> int(h.steps[-1]), bool(h.values["distance"][0, -1] < h.values["distance"][0, 0])
-    (50, True)
+    >>> import verify_rates as vr
+    >>> run = vr.simulate("gd", "quadratic(L=1, mu=1)", {"gamma": 0.5}, steps=3, measures=["distance"])
+    >>> run.steps, run.values["distance"].round(4)
+    (array([0, 1, 2, 3]), array([[1.    , 0.25  , 0.0625, 0.0156]]))
     """
     with blamed():
         plan = make_plan(

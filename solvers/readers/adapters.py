@@ -38,6 +38,10 @@ class in_processes:
     """Code that uses ``torch.distributed``.
 
     Every worker runs it in a process of its own, on gloo over the loopback interface.
+
+    Parameters
+    ----------
+    code : a function that makes the optimiser, or a loop, as :func:`verify_rates.conforms` takes them.
     """
 
     code: Code
@@ -45,7 +49,14 @@ class in_processes:
 
 @dataclass(frozen=True)
 class with_clients:
-    """A Flower strategy whose clients take ``H`` gradient steps of size ``gamma`` in a round.  No server is started."""
+    """A Flower strategy whose clients take ``H`` gradient steps of size ``gamma`` in a round.  No server is started.
+
+    Parameters
+    ----------
+    strategy : a strategy of ``flwr.serverapp`` or ``flwr.server``.
+    gamma : the clients' step size.
+    H : the number of their steps in a round.
+    """
 
     strategy: Code
     gamma: float

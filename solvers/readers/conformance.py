@@ -95,6 +95,7 @@ def conforms(
         transformation; a Flower strategy, whose clients take the method's H steps of size gamma; or a generator
         ``loop(x0, w)`` that calls ``w.grad(x, i)`` and yields its model.
         ``in_processes(code)`` runs code that uses ``torch.distributed``.
+    method, hyper : a method or its name, and a dictionary of its hyper-parameters.
     steps : gradients of every worker; by default four rounds and at least 12, after every delay and warm-up.
         One further run then has 128.
     n, d : workers (3 and then 20, or 2 in processes) and dimension.
@@ -102,14 +103,24 @@ def conforms(
     dtype : of the start that the code gets, "float64", "float32" or "bfloat16".
     tolerance : relative.  By default it is what rounding in the code's number format may cause, and at least 1e-9.
 
-    Errors: UsageError for bad input and for an error of the code.
-    Unsupported for methods with proximal steps or coins, except those of a Flower strategy's sample.
+    Returns
+    -------
+    A ``Conformance``, which is true if the code conforms.  ``error`` is the relative difference, ``step`` is where it
+    first appears, and ``repair`` has hyper-parameters with which the two agree, if some were found.
 
+    Raises
+    ------
+    UsageError for bad input and for an error of the code. Unsupported for methods with proximal steps or coins, except
+    those of a Flower strategy's sample.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
     >>> def loop(x, w):
     ...     while True:
     ...         x = x - 0.2 * sum(w.grad(x, i) for i in w.own) / w.n
     ...         yield x
-    >>> bool(conforms(loop, "gd", {"gamma": 0.2})), conforms(loop, "gd", {"gamma": 0.1}).repair
+    >>> bool(vr.conforms(loop, "gd", {"gamma": 0.2})), vr.conforms(loop, "gd", {"gamma": 0.1}).repair
     (True, {'gamma': 0.2})
     """
     method = get_method(method)

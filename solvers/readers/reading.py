@@ -42,17 +42,27 @@ def read(
     Parameters
     ----------
     code : as for :func:`conforms`; a Flower strategy goes through ``with_clients``.
+    name : the name of the method.
     steps : that are read, up to the end of a round.  By default they are 48, or as many as show the period.
     late : accept first steps that differ from the later ones.  A factor is then that of the later ones.
     n : the workers with which the code is read; it is needed if its step depends on their number.
 
-    Errors: Unsupported for code that is not linear, computes in float32, or treats its workers differently.
+    Returns
+    -------
+    A ``Method``, which the analyses take like any other.
 
+    Raises
+    ------
+    Unsupported for code that is not linear, computes in float32, or treats its workers differently.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
     >>> def loop(x, w):
     ...     while True:
     ...         x = x - 0.5 * sum(w.grad(x, i) for i in w.own) / w.n
     ...         yield x
-    >>> print(read(loop, "half_a_gradient", steps=12).doc)
+    >>> print(vr.read(loop, "half_a_gradient", steps=12).doc)
     Read from 12 steps of code. It repeats after 1, and is assumed to go on so. It was run with 2, 3 and 20 workers.
     step 0, mean: x <- +1 x -0.5 g
     """

@@ -28,14 +28,22 @@ def topology(make: Callable[..., Any]) -> Callable[..., Any]:
         0..n-1 (mixed with Metropolis weights unless ``mixing`` says otherwise), or a symmetric doubly stochastic (n, n)
         matrix.  It must return the same each time; parameters are numbers, annotated ``int``, ``bool`` or ``float``.
 
-    Errors: UsageError for a taken name or a function without n; what it returns is checked where it is used.
+    Returns
+    -------
+    The function, so that this works as a decorator.
 
-    >>> @topology
+    Raises
+    ------
+    UsageError for a taken name or a function without n; what it returns is checked where it is used.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> @vr.topology
     ... def wheel(n, spokes: int = 1):
     ...     return [(0, i) for i in range(1, n)] + [(i, i % (n - 1) + 1) for i in range(1, n)]
-    >>> get_topology("wheel", 5).name
-    'wheel(mixing=metropolis)'
-    >>> del GRAPHS["wheel"], OWN_GRAPHS["wheel"]
+    >>> vr.traffic("gossip_sgd", d=10, n=5, topology="wheel").up_per_step
+    1024.0
     """
     name, parameters = make.__name__, list(inspect.signature(make).parameters.values())
     if not name.isidentifier():

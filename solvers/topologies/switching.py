@@ -242,10 +242,20 @@ def switching(
         links are optional.
     chances : draw one in every step with these probabilities instead; they sum to 1.
     mixing : weights of graphs: ``metropolis``, ``max_degree``; ``best`` needs connected graphs.
+    name : what results call it.
 
-    Errors: UsageError for members of different sizes or none, and as in :class:`Switching`.
+    Returns
+    -------
+    A ``Switching``, which can be passed as a ``topology``.
 
-    >>> t = switching([[(0, 1), (2, 3)], [(1, 2), (0, 3)]])
+    Raises
+    ------
+    UsageError for members of different sizes or none, and as in :class:`Switching`.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> t = vr.switching([[(0, 1), (2, 3)], [(1, 2), (0, 3)]])
     >>> t.window, round(t.period_rho, 6) + 0.0
     (2, 0.0)
     """

@@ -579,7 +579,7 @@ def run_along(
     sampled: int | None = ...,
     workers: object = ...,
 ) -> AlongTrace:
-    """The time of a run along a trace, and the steady state at the trace's mean.  Arguments as in :func:`along`."""
+    """The time of a run on links whose bandwidth and latency follow a trace."""
 
 def simulate(
     method: str | Method,

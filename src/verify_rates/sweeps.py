@@ -67,6 +67,7 @@ def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
 
     Parameters
     ----------
+    method : a method or its name.
     grid : values of hyper-parameters and of the arguments of the analysis, as
         ``{"gamma": "0.1:2:20", "delta": [0.1, 0.5]}``.
         A text is ``LOW:HIGH:COUNT``, ``LOW:HIGH:COUNT:log``, values between commas, or one value.
@@ -85,6 +86,17 @@ def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
     The bound's numbers follow.  Its D is the one that :func:`verify_rates.rate` names, which may differ by method.
     If the independent checker has not seen some rate or contraction, a column ``checker`` says so.
     It is asked about no worst case.
+
+    Returns
+    -------
+    A pandas DataFrame with the columns that are described above.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> table = vr.sweep("gd", {"gamma": [0.5, 1.0]}, steps=2, n=1, jobs=1)
+    >>> table["upper"].round(4).tolist()
+    [0.1667, 0.1]
     """
     return optional("pandas", "tables").DataFrame(rows_of(method, grid, **options))
 

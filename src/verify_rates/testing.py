@@ -35,6 +35,24 @@ def for_all(*strategies: st.SearchStrategy[object]) -> Callable[[Callable[..., N
     """``hypothesis.given`` without its deadline of 0.2 s, which one semidefinite program can pass.
 
     All other settings stay.
+
+    Parameters
+    ----------
+    strategies : strategies of Hypothesis, one for each argument of the test.
+
+    Returns
+    -------
+    A decorator for a test, which then runs on many drawn values.
+
+    Examples
+    --------
+    >>> from hypothesis import strategies as st
+    >>> import verify_rates as vr
+    >>> from verify_rates import testing
+    >>> @testing.for_all(st.sampled_from([1, 2, 3]))
+    ... def test_gradient_descent(N):
+    ...     assert vr.worst_case("gd", {"gamma": 1}, steps=N, n=1).upper <= 1 / (4 * N)
+    >>> test_gradient_descent()
     """
     return lambda test: hypothesis.settings(deadline=None)(hypothesis.given(*strategies)(test))
 
@@ -50,8 +68,21 @@ def problems(
     ----------
     functions : "smooth_strongly_convex" (quadratics and logistic losses), "smooth_convex" (also flat quadratics and
         Huber functions) or "smooth" (also cosines).
+    most_workers : the largest number of workers.
     heterogeneous : the workers' functions may differ.
     noise : gradients may carry noise.
+
+    Returns
+    -------
+    A strategy of Hypothesis that draws problems.
+
+    Examples
+    --------
+    >>> import hypothesis
+    >>> from verify_rates import testing
+    >>> problem = hypothesis.find(testing.problems("smooth_convex", most_workers=1), lambda problem: True)
+    >>> problem.n, problem.constants.convex
+    (1, True)
     """
     width = _CLASSES.index(found(functions, _CLASSES, "class of problems"))
     workers = st.integers(1, whole(most_workers, "most_workers"))
@@ -106,8 +137,28 @@ class Case:
 def cases(claim: str | Claim) -> st.SearchStrategy[Case]:
     """Points that meet the conditions of a claim, or of the catalogue's claim with that id.
 
-    They are those that an attack searches.  The first case is the search of the far corners and of each source of
-    error, with which ``check`` tests a claim that lists no points.
+    They are those that an attack searches.  The first case is a search at extreme parameter values and for each
+    source of error, with which ``check`` tests a claim that lists no points.
+
+    Parameters
+    ----------
+    claim : a claim, or its id.
+
+    Returns
+    -------
+    A strategy of Hypothesis that draws cases for :func:`assert_holds`.
+
+    Examples
+    --------
+    >>> import hypothesis
+    >>> from verify_rates import testing
+    >>> import verify_rates as vr
+    >>> claim = vr.Claim("descent", "A short step does not raise the gap.", source="derived", method="gd",
+    ...                  measure="function_gap", initial="function_gap", bound="V0", when=("gamma <= 1/L", "N <= 2"),
+    ...                  grid=vr.product(L=1, gamma=1, N=1))
+    >>> case = hypothesis.find(testing.cases(claim), lambda case: "N" in case.values)
+    >>> case.claim, case.values["N"] <= 2
+    ('descent', True)
     """
     if isinstance(claim, str):
         claim = claims()[found(claim, claims(), "claim")]
@@ -161,7 +212,30 @@ def _values(values: Range) -> st.SearchStrategy[object]:
 
 
 def assert_holds(case: Case) -> None:
-    """AssertionError if the claim is refuted at this case.  A case that decides nothing is not counted."""
+    """Raise an AssertionError if the claim is refuted at this case.  A case that decides nothing is not counted.
+
+    Parameters
+    ----------
+    case : a case that :func:`cases` has drawn.
+
+    Returns
+    -------
+    None, if the claim is not refuted.
+
+    Examples
+    --------
+    >>> import hypothesis
+    >>> from verify_rates import testing
+    >>> import verify_rates as vr
+    >>> claim = vr.Claim("descent", "A short step does not raise the gap.", source="derived", method="gd",
+    ...                  measure="function_gap", initial="function_gap", bound="V0", when=("gamma <= 1/L", "N <= 2"),
+    ...                  grid=vr.product(L=1, gamma=1, N=1))
+    >>> @hypothesis.settings(max_examples=3, deadline=None, derandomize=True)
+    ... @hypothesis.given(testing.cases(claim))
+    ... def test_the_claim(case):
+    ...     testing.assert_holds(case)
+    >>> test_the_claim()
+    """
     check = case.arena.scout(case.point)
     if outcome(check) in (Verdict.REFUTED, Verdict.INCONCLUSIVE):
         check = case.arena.confirm(case.point)

@@ -10,8 +10,11 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from example_world import OF_OPERATIONS, within_a_step
 
 import verify_rates
+from verify_rates.solvers.method import REGISTRY, methods
+from verify_rates.solvers.topologies.fixed_graphs import GRAPHS, OWN_GRAPHS
 
 ROOT = Path(__file__).resolve().parents[2]
 FOLDERS = ("src", "solvers", "problems", "theory", "proofs_check")
@@ -83,12 +86,26 @@ def test_constraints_are_names_and_versions():
         assert re.split(r"[^A-Za-z0-9._-]", wanted)[0].lower() in pinned
 
 
+@pytest.fixture
+def same_catalogue_afterwards():
+    """An example may register a method or a topology, which other tests must not find."""
+    methods()
+    before = [(table, set(table)) for table in (REGISTRY, GRAPHS, OWN_GRAPHS)]
+    yield
+    for table, names in before:
+        for name in table.keys() - names:
+            del table[name]
+
+
 @pytest.mark.parametrize(
     "name", [name for name in modules() if name != "verify_rates"]
 )  # it only hands on the names of others
+@pytest.mark.usefixtures("same_catalogue_afterwards")
 def test_examples_in_docstrings(name):
     module = importlib.import_module(name)
-    found = doctest.testmod(module, optionflags=doctest.ELLIPSIS | doctest.IGNORE_EXCEPTION_DETAIL)
+    given = within_a_step() if name in OF_OPERATIONS else {}
+    given["annotations"] = None  # or the examples would inherit the module's import from __future__
+    found = doctest.testmod(module, extraglobs=given, optionflags=doctest.ELLIPSIS | doctest.IGNORE_EXCEPTION_DETAIL)
     assert found.failed == 0
 
 

@@ -28,6 +28,7 @@ def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
 
     Parameters
     ----------
+    method : a method or its name.  Without one, several methods are compared.
     compute, latency, bandwidth : of one gradient and of the link; in s and bit/s, or as texts such as "50ms".
     size, d : the model, as "400MB" or "7B:bf16", or in numbers of ``dtype_bits`` bits.
     over : values to try for H, tau and delta, in place of the usual ones.
@@ -36,9 +37,22 @@ def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
     problem : it has the constants of the bounds.  Or give mu, sigma2 and zeta2_star; with a method, ``letters``.
     claim : with a method, the claim whose bound gives the steps; by default its first suitable one.
     compressor : with a method, "topk" or "randk", of which ``k = delta*d`` entries are kept.
+    dtype_bits : with a method, the bits of one number of the model.
+    letters : with a method, the constants of the bound by name, such as ``{"L": 1, "sigma2": 0.1}``.
+    mu, sigma2, zeta2_star : without a method, these constants for L = 1 and a distance of 1 at the start.
+    n, places, methods, progress, early : without a method, as for :func:`verify_rates.decide`.
 
-    >>> made = plan("dd_ef_sgd", compute="200ms", latency="1s", bandwidth="100Mbit/s", size="50MB", target=1e-2,
-    ...             letters={"n": 10, "L": 1, "F0": 1, "sigma2": 0.1, "zeta2_sup": 0.1})
+    Returns
+    -------
+    Without a method, a ``Decision``: its ``answer`` is the recommended setting, and ``options`` has all that were
+    compared.  With a method, a ``Plan``: its ``optimum`` is the fastest setting, and ``rules`` are the choices of rules
+    of thumb.  Times are in seconds.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> made = vr.plan("dd_ef_sgd", compute="200ms", latency="1s", bandwidth="100Mbit/s", size="50MB", target=1e-2,
+    ...                letters={"n": 10, "L": 1, "F0": 1, "sigma2": 0.1, "zeta2_sup": 0.1})
     >>> print(made.optimum)
     optimum: tau = 0, delta = 1; 3200 steps of 5.2 s, 16640 s
     """

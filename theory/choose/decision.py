@@ -92,7 +92,7 @@ def decide(
 
     Parameters
     ----------
-    compute, latency, bandwidth, size : as for :func:`verify_rates.timeline`.
+    compute, latency, bandwidth, size : in seconds, seconds, bit/s and bytes, or as texts such as "50ms" and "400MB".
     places : a worker at each place, with its own links, as ``read_links(FILE).among(["Ohio", "Tokyo"])``.
         It replaces latency and bandwidth.  With another number of workers, all links are like the slowest one.
     n : workers, such as regions; by default the places, those of the problem, or 2.
@@ -105,6 +105,19 @@ def decide(
     methods : further methods, such as your own or "slowmo(beta=0.5)".
     progress : is called with the steps of the work that are done, their number, and the next one's name.
     early : is called with the share of the time spent computing, before the slow work begins.
+
+    Returns
+    -------
+    A ``Decision``.  Its ``answer`` is the recommended setting, and ``options`` has all that were compared.  Times are
+    in seconds.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> network = {"compute": "1s", "latency": "1ms", "bandwidth": "100Gbit/s", "size": "4MB"}
+    >>> made = vr.decide(**network, over={"H": [1], "tau": [0]})
+    >>> round(made.answer.seconds_per_step, 2)
+    1.0
     """
     if not (isinstance(target, float) and 0 < target < 1):
         raise UsageError(f"the target is a share of the first squared distance, between 0 and 1, not {target!r}.")

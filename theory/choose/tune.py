@@ -158,6 +158,7 @@ def tune(
 
     Parameters
     ----------
+    method : a method or its name.
     hyper : parameters that stay as they are.
     over : the parameters to choose, by name or with their ranges ``{"gamma": (low, high)}``;
         ``gamma`` on a logarithmic scale.
@@ -170,13 +171,19 @@ def tune(
     largest : find the largest ``gamma`` with a proved contraction, and the least one at which a quadratic diverges.
     problem : functions, L, mu, and whatever else those functions take.
 
-    Errors
+    Returns
+    -------
+    A ``Tuned``.  ``hyper`` has the best parameters that were found, ``value`` the guarantee there, and ``best`` the
+    whole answer there.
+
+    Raises
     ------
     UsageError on bad input or where no value in the range has a finite value; Unsupported as the functions do.
 
-    Example
-    -------
-    >>> found = tune("gd", L=1.0, mu=0.1, n=1)
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> found = vr.tune("gd", L=1.0, mu=0.1, n=1)
     >>> abs(found.hyper["gamma"] - 2 / 1.1) < 1e-4, abs(found.value - (0.9 / 1.1) ** 2) < 1e-6
     (True, True)
     """

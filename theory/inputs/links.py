@@ -118,13 +118,26 @@ def read_links(path: str | Path) -> Links:
     A column named latency holds one way, and a column named rtt or ping holds round trips.  A matrix holds round trips,
     unless its corner or its title says "one way".  A link that is given in one direction serves for both.
 
-    Errors: UsageError naming the line for bad or negative numbers, pairs given twice, and links to the same place.
+    Parameters
+    ----------
+    path : the file.
 
+    Returns
+    -------
+    A ``Links`` with the ``names`` of the places, and the tables ``latency`` in seconds and ``bandwidth`` in bit/s.
+
+    Raises
+    ------
+    UsageError naming the line for bad or negative numbers, pairs given twice, and links to the same place.
+
+    Examples
+    --------
     >>> import tempfile, pathlib
+    >>> import verify_rates as vr
     >>> with tempfile.TemporaryDirectory() as folder:
     ...     file = pathlib.Path(folder) / "t.csv"
     ...     _ = file.write_text("from,to,latency_s\\nOslo,Rome,0.03\\nRome,Oslo,0.02\\n")
-    ...     print(read_links(file))
+    ...     print(vr.read_links(file))
     2 places, latency 0.02 to 0.03 s one way; not symmetric: Oslo and Rome differ by 33.3%
     """
     file = read_text(path, "table of links")

@@ -176,10 +176,18 @@ def fit(table: str | Path | ArrayLike, measured: str | None = None) -> Any:
     measured : what was timed, if the file does not say it: "one_way", "round_trip" (the bytes go there and back), or a
         collective with its ranks, such as "all_reduce:8".  For a table of places: the places, such as "Ohio,Tokyo".
 
-    Errors: UsageError for fewer than three rows, one size only, and for numbers that are not finite, negative,
-    or times of 0.
+    Returns
+    -------
+    The fit or the reading that is described above.  Its ``latency`` is in seconds, and its ``bandwidth`` in bit/s.
 
-    >>> found = fit([(0, 0.1), (1000, 0.101), (1_000_000, 0.9), (2_000_000, 1.7)])
+    Raises
+    ------
+    UsageError for fewer than three rows, one size only, and for numbers that are not finite, negative, or times of 0.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> found = vr.fit([(0, 0.1), (1000, 0.101), (1_000_000, 0.9), (2_000_000, 1.7)])
     >>> f"{found.latency:.2f} s, {found.bandwidth / 1e6:.1f} Mbit/s", found.doubts
     ('0.10 s, 10.0 Mbit/s', ())
     """

@@ -81,13 +81,26 @@ def read_model(path: str | Path) -> Model:
     A number takes 4 bytes, unless the row names a type such as bfloat16.  A tensor whose row says ``False`` (for
     ``requires_grad``) or ``frozen`` is left out.
 
-    Errors: UsageError naming the line for sizes that are not positive whole numbers and for names given twice.
+    Parameters
+    ----------
+    path : the file.
 
+    Returns
+    -------
+    A ``Model`` with the ``names`` and the ``bytes`` of the tensors.  It can be passed as a ``size``.
+
+    Raises
+    ------
+    UsageError naming the line for sizes that are not positive whole numbers and for names given twice.
+
+    Examples
+    --------
     >>> import tempfile, pathlib
+    >>> import verify_rates as vr
     >>> with tempfile.TemporaryDirectory() as folder:
     ...     file = pathlib.Path(folder) / "t.csv"
     ...     _ = file.write_text("name,bytes\\nfc.bias,4000\\nfc.weight,8192000\\n")
-    ...     print(read_model(file))
+    ...     print(vr.read_model(file))
     2 tensors, 8,196,000 bytes, 2,049,000 float32 values; largest fc.weight (8,192,000 bytes, number 2)
     """
     file = read_text(path, "list of tensors")

@@ -149,17 +149,26 @@ def read_profile(
     stream : count only what ran on this stream (a thread's name or number).
     skip : durations to leave out at the start of every stream of a file, such as warm-up.
 
-    Errors: UsageError for files that are empty, malformed or without matching events,
-    and for durations that are negative or not numbers.
+    Returns
+    -------
+    A ``Profile`` with the ``durations`` in seconds, and their means ``per_worker``.  It can be passed as ``compute``.
+
+    Raises
+    ------
+    UsageError for files that are empty, malformed or without matching events, and for durations that are negative or
+    not numbers.
 
     Limits: overlapping kernels count once.  Gaps between kernels do not count, so a step whose device waits for the CPU
     is shorter than its wall time.  Gaps between CPU operators do count.
 
-    >>> import json, tempfile, pathlib
+    Examples
+    --------
+    >>> import tempfile, pathlib
+    >>> import verify_rates as vr
     >>> with tempfile.TemporaryDirectory() as folder:
     ...     file = pathlib.Path(folder) / "t.csv"
     ...     _ = file.write_text("worker,seconds\\n0,0.2\\n1,0.3\\n1,0.5\\n")
-    ...     read_profile(file).per_worker
+    ...     vr.read_profile(file).per_worker
     [0.2, 0.4]
     """
     paths = [file for part in ([path] if isinstance(path, (str, Path)) else path) for file in _files(part)]

@@ -241,7 +241,21 @@ def periodic(high: Any, low: Any, period: Any, share: float = 0.5, latency: Any 
 def outage(bandwidth: Any, start: Any, duration: Any, latency: Any = 0.0) -> Trace:
     """A link that fails once.  A transfer waits during the outage and then goes on; nothing is sent twice.
 
-    >>> outage("8bit/s", "1s", "5s").transfer(0.0, 16)
+    Parameters
+    ----------
+    bandwidth : before and after the outage, in bit/s, or a text such as "1Gbit/s".
+    start, duration : of the outage, in seconds, or texts such as "5s".
+    latency : in seconds, at all times.
+
+    Returns
+    -------
+    A ``Trace``, which :func:`verify_rates.run_along` takes.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> link = vr.outage("8bit/s", start="1s", duration="5s")
+    >>> link.transfer(0.0, 16)  # when 16 bits are through
     7.0
     """
     rate, down = units.bits_per_second(bandwidth), units.seconds(start, "the start of an outage")
@@ -330,7 +344,7 @@ def resampled(trace: Trace, length: Any, block: Any = "10s", seed: int = 0) -> T
 
 
 def read_trace(path: str | Path, latency: Any = 0.0, *, gaps: str = "hold") -> Trace:
-    """A trace from iperf, from mahimahi, or from a table ``time_s,bandwidth_bit_per_s[,latency_s][,until_s]``.
+    r"""A trace from iperf, from mahimahi, or from a table ``time_s,bandwidth_bit_per_s[,latency_s][,until_s]``.
 
     Times are shifted to start at 0; after the last row it repeats.
     A row holds until ``until_s``, or else until the next row.
@@ -339,11 +353,28 @@ def read_trace(path: str | Path, latency: Any = 0.0, *, gaps: str = "hold") -> T
     Parameters
     ----------
     path : the file.
-    latency : of all rows where the file has no such column.
+    latency : in seconds, for all rows if the file has no such column.
     gaps : "hold" (the values before go on), "zero" (nothing passes) or "error";
         the trace's ``note`` records what was done.
 
-    Errors: UsageError naming the line of a value that is not a number, negative, or out of order.
+    Returns
+    -------
+    A ``Trace`` with the ``times`` and the ``latency`` in seconds, and the ``bandwidth`` in bit/s.
+
+    Raises
+    ------
+    UsageError naming the line of a value that is not a number, negative, or out of order.
+
+    Examples
+    --------
+    >>> import pathlib, tempfile
+    >>> import verify_rates as vr
+    >>> with tempfile.TemporaryDirectory() as folder:
+    ...     file = pathlib.Path(folder) / "link.csv"
+    ...     _ = file.write_text("time_s,bandwidth_bit_per_s\n0,100\n1,300\n")
+    ...     link = vr.read_trace(file)
+    >>> link.bandwidth, link.mean_bandwidth
+    ((100.0, 300.0), 200.0)
     """
     wait = units.seconds(latency, "a latency")
     if gaps not in GAPS:
@@ -404,7 +435,27 @@ def trace_in(file: Text, wait: float, gaps: str) -> Trace | None:
 
 
 def write_trace(path: str | Path, trace: Trace) -> None:
-    """A CSV file that :func:`read_trace` reads as the same trace (fractions become floats)."""
+    """Write a CSV file that :func:`read_trace` reads as the same trace.  Fractions become floats.
+
+    Parameters
+    ----------
+    path : the file to write.
+    trace : the link over time.
+
+    Returns
+    -------
+    None.
+
+    Examples
+    --------
+    >>> import pathlib, tempfile
+    >>> import verify_rates as vr
+    >>> with tempfile.TemporaryDirectory() as folder:
+    ...     file = pathlib.Path(folder) / "link.csv"
+    ...     vr.write_trace(file, vr.outage("8bit/s", start="1s", duration="5s"))
+    ...     vr.read_trace(file).times
+    (0.0, 1.0, 6.0)
+    """
     ends = (*trace.times[1:], trace.period)
     rows = [
         [repr(float(v)) for v in row] for row in zip(trace.times, ends, trace.bandwidth, trace.latency, strict=True)

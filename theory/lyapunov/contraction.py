@@ -55,14 +55,20 @@ def contraction(
     groups : kinds of workers with their own L, mu and delta, as for :func:`worst_case`;
         V then weighs every kind by itself.
 
-    Errors
-    ------
-    UsageError on bad input; Unsupported where a word has no quadratic description, for classes without a minimiser and
-    for compressors with an absolute error, under which nothing contracts.
-
-    Example
+    Returns
     -------
-    >>> found = contraction("gd", {"gamma": 1.0}, L=1.0, mu=0.1, n=1)
+    A ``Contraction``.  The best factor per round lies between ``lower`` and ``upper``, ``lyapunov`` is the function V,
+    and ``contracts`` says whether the factor is below 1.
+
+    Raises
+    ------
+    UsageError on bad input; Unsupported where an operation has no quadratic description, for classes without a
+    minimiser and for compressors with an absolute error, under which nothing contracts.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> found = vr.contraction("gd", {"gamma": 1.0}, L=1.0, mu=0.1, n=1)
     >>> abs(found.upper - 0.81) < 1e-6, found.rigorous
     (True, True)
     """

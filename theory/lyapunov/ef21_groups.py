@@ -81,15 +81,21 @@ def ef21_groups(groups: Sequence[Mapping[str, float]], gamma: float, delta: floa
     Parameters
     ----------
     groups : as ``[{"n": 3, "L": 1, "mu": 0.1}, {"n": 5, "L": 10, "mu": 1}]``.
-    gamma : step size; delta : the compressors' contraction constant, below 1.
+    gamma : the step size.
+    delta : the compressors' contraction constant, below 1.
 
-    Errors
+    Returns
+    -------
+    A ``Groups``.  The factor per step lies between ``lower`` and ``upper``.
+
+    Raises
     ------
     UsageError on bad input.
 
-    Example
-    -------
-    >>> found = ef21_groups([{"n": 2, "L": 1, "mu": 0.1}], gamma=2 / 1.1 / 3, delta=0.75)
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> found = vr.ef21_groups([{"n": 2, "L": 1, "mu": 0.1}], gamma=2 / 1.1 / 3, delta=0.75)
     >>> abs(found.upper - 0.8848082906) < 1e-6
     True
     """
@@ -118,10 +124,24 @@ def ef21_cubic(gamma: float, L: float, mu: float, deltas: tuple[float, float]) -
     Source: derived.  Guarantee: no V contracts faster, at any step size.  ``contraction`` proves it to 1e-6 except
     within two per cent of the best step, where other instances are worse by less than 0.3 % (docs/exact_tables.md).
 
-    Errors: UsageError where not 0 < mu <= L, 0 < delta <= 1 and gamma > 0 are finite.
+    Parameters
+    ----------
+    gamma : the step size.
+    L, mu : the largest and the least curvature.
+    deltas : the contraction constants of the two compressors.
 
-    >>> s, step = 0.5, 2 / 1.1 / 3
-    >>> round(ef21_cubic(step, 1.0, 0.1, (0.75, 0.75)), 9)
+    Returns
+    -------
+    The factor by which the squared error shrinks in one step.
+
+    Raises
+    ------
+    UsageError where not 0 < mu <= L, 0 < delta <= 1 and gamma > 0 are finite.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> round(vr.ef21_cubic(2 / 1.1 / 3, 1.0, 0.1, (0.75, 0.75)), 9)
     0.884808291
     """
     are_numbers = all(not is_truth(value) and math.isfinite(value) for value in (gamma, L, mu, *deltas))

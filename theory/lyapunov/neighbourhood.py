@@ -28,14 +28,19 @@ def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: An
     method, hyper, problem : as for :func:`contraction`.
     zeta2_star : a positive number.  ``distance`` is proportional to it.
 
-    Errors
+    Returns
+    -------
+    A ``Neighbourhood``.  After k rounds, ``||x - x*||^2 <= factor^k V_0 + distance``, where V is its ``lyapunov``.
+
+    Raises
     ------
     As for :func:`contraction`.  Unsupported also for a class that is defined by its minimiser,
     and for a sum unless its fixed point is x*.
 
-    Example
-    -------
-    >>> found = neighbourhood("local_sgd", {"gamma": 0.2, "H": 2}, mu=0.1, zeta2_star=1)
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> found = vr.neighbourhood("local_sgd", {"gamma": 0.2, "H": 2}, mu=0.1, zeta2_star=1)
     >>> found.factor < 1, 0 < found.distance < 1
     (True, True)
     """

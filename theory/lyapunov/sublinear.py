@@ -31,14 +31,20 @@ def sublinear(
     measure : "function_gap", "grad_norm" or "distance" after each round;
         or "residual", the squared move of the state in each round.
 
-    Errors
+    Returns
+    -------
+    A ``Sublinear``.  ``upper`` is the constant of the bound, or infinite if none was proved, and ``lyapunov`` is the
+    function that proves it.
+
+    Raises
     ------
     UsageError and Unsupported as for :func:`contraction`.
 
-    Example
-    -------
+    Examples
+    --------
+    >>> import verify_rates as vr
     >>> functions = {"f": "smooth_strongly_convex", "h": "convex"}
-    >>> found = sublinear("proximal_gradient", {"gamma": 1}, functions=functions, n=1)
+    >>> found = vr.sublinear("proximal_gradient", {"gamma": 1}, functions=functions, n=1)
     >>> round(found.upper, 4)
     0.5
     """

@@ -382,9 +382,19 @@ def quadratic(
         and moments hold for the deterministic map alone).
     gossip : an eigenvalue of the mixing matrix other than 1, several, or a topology; a symbol if None.
 
-    Errors: UsageError for unknown or bad hyper-parameters; Unsupported for words and compressors that are not linear.
+    Returns
+    -------
+    A ``Quadratic``.  Its methods give the ``characteristic`` polynomial, the ``spectral_radius``, the
+    ``stability_limit`` and exact ``moments``.
 
-    >>> quadratic("acco").characteristic()
+    Raises
+    ------
+    UsageError for unknown or bad hyper-parameters; Unsupported for operations and compressors that are not linear.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> vr.quadratic("acco").characteristic()
     (gamma*lam + 2*z)*(gamma*lam + z - 1)/2
     """
     read = get_method(method)

@@ -117,18 +117,29 @@ def expected_time(
 ) -> Expected:
     """The expected seconds of a step, for a method with coins.
 
-    Further arguments are those of :func:`verify_rates.timeline`.
-
     Guarantee: exact up to rounding for at most 500 states; otherwise the mean of ``steps`` simulated steps.
 
     Parameters
     ----------
-    seed, steps : used only for a simulation.
+    method, hyper : a method or its name, and a dictionary of its hyper-parameters.
+    seed, steps : the seed and the number of steps, if a simulation is needed.
+    compute, latency, bandwidth, size : in seconds, seconds, bit/s and bytes, or as texts such as "50ms" and "400MB".
+    n, link, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled : as for
+        :func:`verify_rates.timeline`.
 
-    Errors: UsageError for bad input; Unsupported where the method has no time line.
+    Returns
+    -------
+    An ``Expected`` with ``seconds_per_step``.  For a simulation, ``low`` and ``high`` are the ends of a 95 % interval.
 
+    Raises
+    ------
+    UsageError for bad input; Unsupported where the method has no time line.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
     >>> coins = {"p_x": 0.25, "p_1": 0, "p_2": 0}
-    >>> print(expected_time("mt_dao_sgdm", coins, compute=1, latency=2, bandwidth=8, size=4))
+    >>> print(vr.expected_time("mt_dao_sgdm", coins, compute=1, latency=2, bandwidth=8, size=4))
     2.5 s per step to be expected
     exact, over 4 states
     """

@@ -204,17 +204,30 @@ def collective(
         "fair" (sides share their time among the transfers under way).
     per_node, local_latency, local_bandwidth : hierarchical: workers of a node and the links within it; the workers of a
         node share its one link to the others.
+    chunks : the number of pieces in which a tree or a chain sends the vector.
+    servers : the number of parameter servers.
+    topology : the graph of "gossip" and "pairwise".
+    matchings : for these two, the lists of pairs that exchange at the same time.
 
-    Errors: UsageError for bad input.  ``formula`` is None, with the reason, for unequal links,
-    unequal messages and fair sharing.
+    Returns
+    -------
+    A ``CollectiveTime`` with the ``seconds``, the ``formula``, and ``algbw`` and ``busbw`` in bit/s.
+
+    Raises
+    ------
+    UsageError for bad input.  ``formula`` is None, with the reason, for unequal links, unequal messages and fair
+    sharing.
 
     Source: the factors of busbw are those of nccl-tests (PERFORMANCE.md); halving_doubling is Rabenseifner's algorithm.
 
-    >>> found = collective("ring", n=8, size="400MB", latency="1ms", bandwidth="10Gbit/s")
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> found = vr.collective("ring", n=8, size="400MB", latency="1ms", bandwidth="10Gbit/s")
     >>> gigabits = found.busbw / 1e9
     >>> round(found.seconds, 6), str(found.formula), f"{gigabits:.3f} Gbit/s, {found.latency_share:.1%} latency"
     (0.574, '7*T_tx/4 + 14*lat', '9.756 Gbit/s, 2.4% latency')
-    >>> collective("parameter_server", n=4, size="1MB", latency=0, bandwidth="8Mbit/s", link="fair").seconds
+    >>> vr.collective("parameter_server", n=4, size="1MB", latency=0, bandwidth="8Mbit/s", link="fair").seconds
     6.0
     """
     given: dict[str, object] = {"chunks": chunks, "servers": servers, "per_node": per_node}
@@ -307,11 +320,23 @@ def collective_table(
 
     Parameters
     ----------
-    sizes, ns, kinds : the values to combine.  Further arguments of :func:`collective` go to the kinds that take them.
+    sizes, ns, kinds : the sizes in bytes, the numbers of workers, and the algorithms.  All combinations are timed.
+    latency, bandwidth : of a link, in seconds and bit/s, or as texts such as "1ms".
+    given : further arguments of :func:`collective`.  They go to the kinds that take them.
 
-    Errors: UsageError for bad input; a kind that does not work for some number of workers gets a row with the reason.
+    Returns
+    -------
+    A ``CollectiveTable``.  Its ``rows`` are dictionaries with the keys "kind", "n", "bytes", "seconds", "algbw" and
+    "busbw"; the last two are in bit/s.
 
-    >>> table = collective_table(["1MB"], [4], ["ring", "direct"], latency="1ms", bandwidth="1Gbit/s")
+    Raises
+    ------
+    UsageError for bad input; a kind that does not work for some number of workers gets a row with the reason.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> table = vr.collective_table(["1MB"], [4], ["ring", "direct"], latency="1ms", bandwidth="1Gbit/s")
     >>> [(row["kind"], round(row["seconds"], 6)) for row in table.rows]
     [('ring', 0.018), ('direct', 0.014)]
     """

@@ -175,8 +175,9 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
 
     Parameters
     ----------
+    method : a method or its name.
     hyper : the method's hyper-parameters. Those without effect on time, such as gamma, may be left out.
-        ``{"H": "H", "tau": "tau"}`` keeps these two as letters, and ``compressor="topk:delta"`` or
+        ``{"H": "H", "tau": "tau"}`` leaves these two open, and ``compressor="topk:delta"`` or
         ``bytes_share="delta"`` the compression.  The result is then a formula alone.
     compute : seconds of one gradient, a text such as "50ms", or a list with one time for each worker. A distribution
         such as "lognormal(mean=50ms, sigma=0.3)" draws every time independently. The result is then a simulated
@@ -194,7 +195,7 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     collective : the algorithm of ``mean``, such as "ring" or "tree(chunks=4)"; :func:`verify_rates.collective` lists
         all. It holds the link until the next collective can start. A FIFO ring holds it for
         ``2(n-1)/n*T_tx + (2n-3)*latency``. If no such time exists, every transfer is its own task. "gossip" and
-        "pairwise" carry out the word ``gossip`` by matchings of the topology.
+        "pairwise" carry out the operation ``gossip`` by matchings of the topology.
     buckets : send a gradient in parts while it is computed, as DDP does. Give a number of equal buckets, a list of
         sizes (the rest is one more bucket), or the size of a full bucket, such as "25MB". Only an average of the
         gradient itself uses buckets.
@@ -204,18 +205,28 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     sampled : every step draws so many of the n workers.  If the workers are alike, an average involves only these.
     steps : the number of steps that the events show, or that a simulated run has.
 
-    Errors: UsageError for bad input, Unsupported for random branches.
+    Returns
+    -------
+    A ``TimeLine`` with ``seconds_per_step``, ``seconds_per_round``, the ``limit`` that sets the pace, its ``formula``
+    and ``plot()``.  Random compute times and fair links give the simulated results that are named above.
+
+    Raises
+    ------
+    UsageError for bad input, Unsupported for random branches.
 
     Limits: without ``collective``, an average is one transfer, as long as its download. With it, an average starts
     when the last worker is ready and ends when the last worker has it. This is exact for identical workers and links if
     the collective ends everywhere at once (ring, direct, and the two doubling algorithms for 2**q workers).
     Otherwise it is an upper bound.
 
+    Examples
+    --------
+    >>> import verify_rates as vr
     >>> network = {"latency": "100ms", "bandwidth": "1Gbit/s"}
-    >>> t = timeline("dd_ef_sgd", {"tau": 2}, compute="50ms", **network, size="400MB", bytes_share=0.01)
+    >>> t = vr.timeline("dd_ef_sgd", {"tau": 2}, compute="50ms", **network, size="400MB", bytes_share=0.01)
     >>> round(t.seconds_per_step, 6), t.limit, str(t.formula)
     (0.060667, 'feedback loop', 'Max(T_comp, T_tx, T_comp/3 + T_tx/3 + lat/3)')
-    >>> timeline("local_sgd", {"H": "H"}, compute="50ms", **network, size="400MB").formula
+    >>> vr.timeline("local_sgd", {"H": "H"}, compute="50ms", **network, size="400MB").formula
     (H*T_comp + T_tx + lat)/H
     """
     if _has_letters(hyper, given):

@@ -153,10 +153,28 @@ class AlongTrace(Told):
 
 @takes(asked, *FIXED)
 def run_along(method: str | Method, hyper: Any, trace: Trace, *, steps: int, **given: Any) -> AlongTrace:
-    """The time of a run along a trace, and the steady state at the trace's mean.  Arguments as in :func:`along`.
+    """The time of a run on links whose bandwidth and latency follow a trace.
 
-    >>> run_along("gd", {}, Trace((0, 1), (8, 0), (0, 0), 2), steps=4, compute=0.0, size=1.0).seconds
-    7.0
+    Parameters
+    ----------
+    method, hyper : a method or its name, and a dictionary of its hyper-parameters.
+    trace : the link over time, from :func:`verify_rates.read_trace` or :func:`verify_rates.outage`.
+    steps : the number of steps.
+    compute, size : the seconds of a gradient and the bytes of a vector, or texts such as "50ms" and "400MB".
+    n, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled : as for
+        :func:`verify_rates.timeline`.
+
+    Returns
+    -------
+    An ``AlongTrace``.  It has the ``seconds`` of the run, its ``seconds_per_step``, and ``at_mean``: the seconds per
+    step on a link that keeps the mean of the trace.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> link = vr.outage("8Mbit/s", start="1s", duration="5s")
+    >>> vr.run_along("gd", {}, link, steps=4, compute="0s", size="1MB").seconds
+    9.0
     """
     world = _played(method, hyper, trace, steps, **given)
     mean = timeline(method, hyper, latency=trace.mean_latency, bandwidth=trace.mean_bandwidth, steps=1, **given)

@@ -65,12 +65,22 @@ def pipeline(
     Parameters
     ----------
     schedule : "gpipe" (Huang et al. 2019) or "1f1b" (PipeDream-Flush, Narayanan et al. 2021).
-    forward, backward : time of one micro-batch on one stage, or a list with one time a stage.
+    stages : the number of pipeline stages.
+    forward, backward : seconds of one micro-batch on one stage, or a list with one time a stage.
         By default backward takes twice as long.
     size : bytes of the activations of one micro-batch between two stages; their gradient has the same size.
-    latency, bandwidth : of the link between two stages, or a list with one value a link.
+    latency, bandwidth : of the link between two stages, in seconds and bit/s, or lists with one value for each link.
+    micro_batches : the number of micro-batches in a step.
 
-    >>> pipeline("gpipe", stages=4, micro_batches=8, forward=1, size=1, latency=0, bandwidth=16).seconds
+    Returns
+    -------
+    A ``PipelineTime``.  It has the ``seconds`` of a step, the share ``idle`` of it in which the stages wait, and the
+    most micro-batches of activations that a stage has ``kept``.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> vr.pipeline("gpipe", stages=4, micro_batches=8, forward=1, size=1, latency=0, bandwidth=16).seconds
     36.0
     """
     schedule, p, m = (

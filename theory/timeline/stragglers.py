@@ -160,7 +160,7 @@ class Stragglers(Told):
     Attributes
     ----------
     seconds_per_step, standard_error : mean over the seeds, from the middle of the run to its end.
-    interval : at 95 %, by Student's law over the runs; None if the variance is infinite.
+    interval : at 95 %, by Student's distribution over the runs; None if the variance is infinite.
     at_mean : steady seconds per step if every gradient took its worker's mean.
     slowdown : their ratio.
     told : the distribution of each worker.
@@ -237,17 +237,30 @@ def stragglers(
 
     Parameters
     ----------
+    method, hyper : a method or its name, and a dictionary of its hyper-parameters.
     compute : a distribution (:func:`durations`: text or a list of seconds) of all n workers; a :class:`Profile`, whose
         workers keep their own times; or a list of n distributions.
     n : number of workers, unless ``compute`` gives it.
     steps, seeds, seed : steps of a run, number of runs, and the seed of all.
-    given : latency, bandwidth, size and the rest, as in :func:`verify_rates.timeline`.
+    latency, bandwidth, size : in seconds, bit/s and bytes, or as texts such as "1ms" and "400MB".
+    link, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled : as for
+        :func:`verify_rates.timeline`.
 
-    Errors: UsageError for bad input, Unsupported as in :func:`verify_rates.timeline`.
+    Returns
+    -------
+    A ``Stragglers`` with ``seconds_per_step``, its ``standard_error``, and the ``slowdown`` against workers that always
+    take their mean time.
+
+    Raises
+    ------
+    UsageError for bad input, Unsupported as in :func:`verify_rates.timeline`.
 
     Differs from a time line: the time of a step is random, so there is no cycle that sets the pace.
 
-    >>> made = stragglers("gd", compute="exponential(mean=1s)", n=4, latency=0, bandwidth=8e9, size=1)
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> made = vr.stragglers("gd", compute="exponential(mean=1s)", n=4, latency=0, bandwidth=8e9, size=1)
     >>> round(made.slowdown, 1)  # 1 + 1/2 + 1/3 + 1/4 for the slowest of four
     2.1
     """

@@ -115,6 +115,7 @@ def traffic(
 
     Parameters
     ----------
+    method : a method or its name.
     hyper : the method's hyper-parameters (gamma may be left out).
     d, n : dimension and number of workers.
     compressor : text or object, or ``{"uplink": ..., "downlink": ...}``; by default nothing is compressed.
@@ -123,9 +124,18 @@ def traffic(
     value_bits : bits of a number that a compressor keeps; by default ``dtype_bits``.
     sampled : every step draws so many workers, as in :func:`verify_rates.simulate`.  All workers receive the result.
 
-    Errors: UsageError for bad input, Unsupported where random branches lead to very many states.
+    Returns
+    -------
+    A ``Traffic`` with ``up_per_step``, ``down_per_step``, ``up_per_round`` and ``down_per_round``, in bits.
 
-    >>> t = traffic("ef_sgd", d=123, n=10, compressor="topk:12")
+    Raises
+    ------
+    UsageError for bad input, Unsupported where random branches lead to very many states.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> t = vr.traffic("ef_sgd", d=123, n=10, compressor="topk:12")
     >>> t.up_per_step, t.down_per_step
     (468.0, 3936.0)
     """

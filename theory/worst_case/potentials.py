@@ -140,13 +140,19 @@ def potential(
     initial, initial_value : a measure of the first state, of a standard start, that is at most ``initial_value``.
     measure, take : what is bounded: its value after N steps ("last") or its mean over the states 0..N-1 ("mean").
 
-    Errors
-    ------
-    UsageError on bad input; Unsupported where a word or a measure has no quadratic description, and for shared coins.
-
-    Example
+    Returns
     -------
-    >>> found = potential("gd", {"gamma": 1.0}, steps=50, n=1)
+    A ``Potential``.  ``upper`` is the bound in the unit of the measure, and ``potentials`` is the chain that proves it.
+
+    Raises
+    ------
+    UsageError on bad input; Unsupported where an operation or a measure has no quadratic description,
+    and for shared coins.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> found = vr.potential("gd", {"gamma": 1.0}, steps=50, n=1)
     >>> abs(found.upper * 202 - 1) < 1e-6, found.rigorous
     (True, True)
     """

@@ -107,7 +107,17 @@ def compare(
     -------
     A comparison.  It prints as a summary with tables, and has ``plot``, ``to_frame``, ``latex`` and ``verdict``.
 
-    Errors: UsageError for bad input.  Unsupported for a claim that cannot be read as a bound for every number of steps.
+    Raises
+    ------
+    UsageError for bad input.  Unsupported for a claim that cannot be read as a bound for every number of steps.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> problem = "quadratic(d=4, mu=0.5)"
+    >>> result = vr.compare(["gd", "ef_sgd"], problem=problem, latency="100ms", delta=0.5, seeds=3, worst_case=False)
+    >>> result.to_frame()["method"].tolist()
+    ['gd', 'ef_sgd']
     """
     claimed = question.claims_of(claim)
     entries = question.entries_of(methods, claimed, compressor)

@@ -17,6 +17,7 @@ from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.specs import comma_parts, option
 from verify_rates.solvers.sums import SMOOTH_CONVEX, objective_of, require_names
+from verify_rates.support._docstrings import with_parameters
 from verify_rates.support._progress import shown
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions._table import TABLE, Written
@@ -37,6 +38,21 @@ with later():
 CLASSES = ("delta", "Delta2", "omega")  # constants of a compressor, each of which names its class
 NUMBERS = ("L", "mu", "sigma2", "zeta2_star", "initial_value")  # of a class of problems
 WRITTEN = {row.name: row.written for row in TABLE if row.takers} | {"initial_value": Written.NUMBER}
+_SPELLINGS = {  # what the arguments mean that the reading of texts adds
+    "workers": "the number of workers; another name for ``n``.",
+    "delta": "the compressor is contractive: ``E||C(v) - v||^2 <= (1 - delta) ||v||^2``.",
+    "Delta2": "the compressor has an absolute error: ``E||C(v) - v||^2 <= Delta2``.",
+    "omega": "the compressor is unbiased, with ``E||C(v) - v||^2 <= omega ||v||^2``.",
+    "n": "the number of workers, for a problem that is given by its name.",
+    "d": "the dimension of such a problem.",
+    "data": "the name of a data set, or a file.  Without a problem, it is logistic regression on these data.",
+    "functions": "in place of a problem, a class of functions or a sum of classes.  The run takes random members.",
+    "L": "the smoothness constant of the problem or the class.",
+    "mu": "its constant of strong convexity.",
+    "objective": "for a sum, the names of the terms that x* minimises; by default all.",
+    "zeta2_star": "the heterogeneity of the problem, ``mean_i ||grad f_i(x*)||^2``.",
+    "sigma2": "the variance ``E||noise||^2`` of each worker's gradient.",
+}
 OF_THE_PROBLEM = (
     "n",
     "d",
@@ -233,6 +249,8 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             raise
 
     vars(read)["__signature__"] = _with_spellings(signature(function), letters)
+    added = [name for name in signature(read).parameters if name not in parameters]
+    read.__doc__ = with_parameters(function.__doc__, {name: _SPELLINGS[name] for name in added})
     read.__module__ = "verify_rates"  # where it is found again, as by pickle
     return read
 

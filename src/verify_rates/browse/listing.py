@@ -277,9 +277,22 @@ KINDS = tuple(_ROWS)
 
 
 def catalogue(kind: str, *modules: ModuleType) -> list[Row]:
-    """The entries of one kind as rows, with those of the user's modules.
+    """List the entries of one kind, as ``verify-rates list`` does.
 
-    >>> [row["name"] for row in catalogue("measures")][:2]
+    Parameters
+    ----------
+    kind : "methods", "operations", "claims", "papers", "compressors", "problems", "topologies", "measures", "symbols",
+        "classes", "terms" or "data".
+    modules : your own modules, whose claims and measures are listed too.
+
+    Returns
+    -------
+    A list with one dictionary for each entry.  Each has the keys "name" and "what".
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> [row["name"] for row in vr.catalogue("measures")][:2]
     ['distance', 'function_gap']
     """
     rows_of = _ROWS | {printed(key): rows for key, rows in _ROWS.items()}
@@ -473,9 +486,25 @@ def names(*modules: ModuleType) -> dict[str, list[str]]:
 
 
 def show(name: str | Method | Claim, *modules: ModuleType) -> list[Entry]:
-    """Everything of that name, or the entry of a method or a claim; UsageError with the nearest match for none.
+    """Look up an entry of the catalogue, as ``verify-rates show`` does.
 
-    >>> [e.kind for e in show("ef_sgd")]
+    Parameters
+    ----------
+    name : the name of an entry, or a method or a claim itself.
+    modules : your own modules, whose claims and measures are found too.
+
+    Returns
+    -------
+    A list of all entries with that name.  Each has its ``kind``, its ``text`` and its ``facts``.
+
+    Raises
+    ------
+    UsageError for an unknown name, with the nearest known ones.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> [e.kind for e in vr.show("ef_sgd")]
     ['method']
     """
     if isinstance(name, Method):

@@ -88,7 +88,7 @@ def check(
     attack: str | float | None = None,
     scheduler: str | None = None,
 ) -> Report:
-    """Check claims and return a report with one verdict a claim.
+    """Check claims, and give a verdict on each.
 
     Parameters
     ----------
@@ -97,20 +97,28 @@ def check(
     suite : "quick" or "full" (more seeds and longer searches).
     files : Python files with further methods and claims; they are run.
     data : LIBSVM file (plain or .gz) that takes the place of the embedded real data.
-    seed : of all runs and searches.
-    jobs : processes; by default one a processor.
+    seed : the seed of all runs and searches.
+    jobs : the number of processes; by default one for each processor.
     scheduler : address of a dask cluster that checks the claims instead.  An attack still runs on this machine.
     fresh : compute again what an earlier check of the same code, claim and data has stored.
     progress : called with ``{"event": "started"|"finished", "id": ..., "done": ..., "total": ..., "result": ...}``.
     attack : also search the whole domain of each claim.  Give a time for all claims together, such as ``"5m"``, or a
         number of points for each, such as ``"200 points"``.  A timed attack continues where the last one stopped.
 
+    Returns
+    -------
+    A ``Report``.  Its ``results`` have one ``verdict`` for each claim, and a witness if the claim is refuted.  It
+    prints as a table.
+
     Raises
     ------
     UsageError : unknown suite, pattern without a match among several, unreadable file, or no claim that can be checked
         as it is written; where others can, the report has the mistakes.
 
-    >>> report = check(["matcha.1"], jobs=1)
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> report = vr.check(["matcha.1"], jobs=1)
     >>> [result.verdict.value for result in report.results]
     ['holds']
     """

@@ -141,9 +141,16 @@ def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases
     claim : a claim, or its id.  Its bound is evaluated too, and it chooses the measure.
     worst_cases : numbers of steps at which the exact worst case is found.  With noise, more than 8 can take minutes.
 
+    Returns
+    -------
+    A ``Guarantee``.  At the ``steps``, it has the ``mean`` of the runs and the ``bound`` on their expectation.
+    ``rate`` is the proved inequality, and ``plot()`` draws both.
+
+    Examples
+    --------
     >>> import verify_rates as vr
     >>> run = vr.simulate("gd", "quadratic(sigma2=0.1)", {"gamma": 0.5}, steps=40, seeds=20, measures="distance")
-    >>> proved = guarantee(run)
+    >>> proved = vr.guarantee(run)
     >>> round(proved.rate.factor, 4), bool((proved.mean <= proved.bound).all())
     (0.9025, True)
     """

@@ -71,7 +71,31 @@ BOUNDED = {  # what a claim assumes by using a letter
 
 
 def write_html(report: Report, path: str | Path) -> Path:
-    """Write a report of :func:`verify_rates.check` as one HTML file; UsageError where the file cannot be written."""
+    """Write a report as one HTML file.
+
+    Parameters
+    ----------
+    report : the result of :func:`verify_rates.check`.
+    path : the file to write.
+
+    Returns
+    -------
+    The path of the file.
+
+    Raises
+    ------
+    UsageError where the file cannot be written.
+
+    Examples
+    --------
+    >>> import pathlib, tempfile
+    >>> import verify_rates as vr
+    >>> report = vr.check(["matcha.1"], jobs=1)
+    >>> with tempfile.TemporaryDirectory() as folder:
+    ...     path = vr.write_html(report, pathlib.Path(folder) / "report.html")
+    ...     "matcha.1" in path.read_text(encoding="utf-8")
+    True
+    """
     order = sorted(report.results, key=_rank)
     files = "".join(f" --from {shlex.quote(Path(f).name)}" for f in report.settings.get("files", ()))
     shipped = claims()

@@ -92,11 +92,23 @@ def write_pages(
     jobs : processes; by default one for each processor.
     progress : called with the name of each page before it is made.
 
-    Errors: UsageError for an unknown paper or suite, or a folder that cannot be written.
+    Returns
+    -------
+    A list with one ``Written`` for each page.  It has the ``name`` and the ``files``; after a check, also the
+    ``difference``.
 
-    >>> write_pages("nowhere", only="gtopkk")
-    Traceback (most recent call last):
-    verify_rates.errors.UsageError: unknown paper 'gtopkk'; did you mean 'gtopk'?
+    Raises
+    ------
+    UsageError for an unknown paper or suite, or a folder that cannot be written.
+
+    Examples
+    --------
+    >>> import tempfile
+    >>> import verify_rates as vr
+    >>> with tempfile.TemporaryDirectory() as folder:
+    ...     written = vr.write_pages(folder, only="mergecomp", jobs=1)
+    >>> [page.name for page in written]
+    ['mergecomp']
     """
     known = paper_modules()
     chosen = list(known) if only is None else [only] if isinstance(only, str) else list(only)

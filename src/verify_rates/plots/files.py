@@ -146,14 +146,24 @@ def figures(
     check : write nothing, but compute the data and compare them with those stored in the folder.
     progress : called with the name of the figure, or of the run, that is begun.
 
-    Errors: UsageError for an unknown figure or venue, a folder that cannot be written,
-    or data that are missing where they are compared.
+    Returns
+    -------
+    A list with one ``Made`` for each figure.  It has the ``name``, the ``caption`` and the ``files``; after a check,
+    also the ``difference``.
 
-    >>> sorted(FIGURES)
-    ['error-feedback', 'methods', 'time-per-step', 'time-to-accuracy']
-    >>> figures("nowhere", only="time-per-stp")
-    Traceback (most recent call last):
-    verify_rates.errors.UsageError: unknown figure 'time-per-stp'; did you mean 'time-per-step'?
+    Raises
+    ------
+    UsageError for an unknown figure or venue, a folder that cannot be written, or data that are missing where they are
+    compared.
+
+    Examples
+    --------
+    >>> import tempfile
+    >>> import verify_rates as vr
+    >>> with tempfile.TemporaryDirectory() as folder:
+    ...     (made,) = vr.figures(folder, only="time-per-step")
+    >>> made.name, len(made.files)
+    ('time-per-step', 3)
     """
     setting = {"n" if k == "workers" else k: v for k, v in setting.items() if v is not None}
     if labels and len(labels) != len(methods):

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from verify_rates.errors import UnknownArgument, Unsupported, UsageError, nearest, whole
 from verify_rates.solvers._sampling import sample_size
+from verify_rates.support._docstrings import with_parameters
 from verify_rates.theory.symbolic.assumptions import _sentences as say
 from verify_rates.theory.symbolic.assumptions._letters import Range
 from verify_rates.theory.symbolic.assumptions._record import Draw, Key, Record
@@ -482,15 +483,8 @@ def takes(analysis: Analysis) -> Callable[[Function], Function]:
         rows = [row for name, row in taken_by(analysis).items() if row.parse and name not in own.parameters]
         more = [Parameter(row.name, Parameter.KEYWORD_ONLY, default=None) for row in rows]
         vars(function)["__signature__"] = own.replace(parameters=[*named, *more])
-        before, heading, after = (function.__doc__ or "").partition("Parameters\n")
-        rule, _, entries = after.partition("\n")
-        indent = rule.removesuffix("-" * len("Parameters"))
-        listed, gap, rest = entries.partition("\n\n")
-        entries_of = (line.partition(" : ")[0] for line in listed.splitlines() if " : " in line)
-        described = {name.strip() for names in entries_of for name in names.split(",")}
-        missing = (row for name, row in taken_by(analysis).items() if name not in described)
-        added = "".join(f"\n{indent}{row.name} : {row.help}" for row in missing)
-        function.__doc__ = f"{before}{heading}{rule}\n{listed}{added}{gap}{rest}"
+        meanings = {name: row.help for name, row in taken_by(analysis).items()}
+        function.__doc__ = with_parameters(function.__doc__, meanings)
         return function
 
     return declare

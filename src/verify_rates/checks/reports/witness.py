@@ -129,9 +129,26 @@ def replay(witness: Point | str | Path, claim: Claim | None = None) -> Replay:
         By default it is the one of that id in the package and in the files read so far.
         If none has it, it is the claim that the witness states; the answer then quotes its bound.
 
+    Returns
+    -------
+    A ``Replay``.  It has the measured ``value`` and the ``bound``.  ``reproduced`` says whether the stored value came
+    out again, and ``refutes`` whether it violates the claim.
+
     Raises
     ------
     UsageError : the file is no witness, its claim is not known here, or it is about something else than the claim.
+
+    Examples
+    --------
+    >>> from verify_rates.checks.reports.witness import stored
+    >>> import verify_rates as vr
+    >>> claim = vr.Claim("too.fast", "Gradient descent is twice as fast as is known.", source="derived", method="gd",
+    ...                  measure="function_gap", bound="L*V0/(8*N + 4)", grid=vr.product(L=1, gamma=1, N=1, n=1))
+    >>> (result,) = vr.check([claim]).results
+    >>> witness = stored(claim.id, result.witness)  # what a witness file holds
+    >>> again = vr.replay(witness, claim)
+    >>> round(again.value, 4), round(again.bound, 4), again.refutes
+    (0.1667, 0.0833, True)
     """
     if isinstance(witness, (str, Path)):
         content = _validated(read(witness), str(witness))

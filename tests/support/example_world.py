@@ -1,0 +1,19 @@
+"""What the examples of operations take as given, since a step function gets its ``w`` from the tool."""
+
+import numpy as np
+
+import verify_rates as vr
+from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.engine.arrays import ArrayWorld
+from verify_rates.solvers.engine.plan import generators, twins
+
+OF_OPERATIONS = ("verify_rates.solvers.words", "verify_rates.solvers._operators.built_in")
+
+
+def within_a_step():
+    """A run of two workers in the plane, each with the function ||x - x*||^2 / 2, and with top-1 compression."""
+    problem = vr.get_problem("quadratic", n=2, d=2, L=1.0, mu=1.0, zeta2_star=0.0, rotate=False)
+    gens, shared = generators(problem.n, 0, 0)
+    mixing = np.array([[[0.75, 0.25], [0.25, 0.75]]])
+    w = ArrayWorld(problem, gens, shared, get_compressor("topk:1"), mixing, twins=twins(gens))
+    return {"np": np, "vr": vr, "w": w}
