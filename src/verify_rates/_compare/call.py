@@ -252,7 +252,8 @@ def _subject(task: _Task) -> Subject:
 def _by_names(task: _Task) -> _Task:
     """Another process finds the method and the problem by their names."""
     entry = replace(task.entry, method=task.entry.method.name)  # type: ignore[arg-type]
-    return task._replace(entry=entry, bed=replace(task.bed, problem=described(task.bed.problem)))  # type: ignore[arg-type]
+    bed = replace(task.bed, problem=described(task.bed.problem))  # type: ignore[arg-type]
+    return task._replace(entry=entry, bed=bed, plan=replace(task.plan))  # the copy has no rounds, which hold steps
 
 
 def _elsewhere(item: tuple[int, _Task]) -> list[Study]:

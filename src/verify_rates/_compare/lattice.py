@@ -76,7 +76,10 @@ class Paces:
 
 
 class CountedPaces(Paces):
-    """For messages whose length depends on the data.  A choice that has not run yet is timed like the latest one."""
+    """For messages whose length depends on the data.
+
+    A choice that has not run yet is timed by its own delta, or else like the latest one.
+    """
 
     def __init__(self, method: Method, network: Network, complete: Callable[[Choice], Mapping[str, float]]) -> None:
         super().__init__(method, network, complete)
@@ -84,7 +87,7 @@ class CountedPaces(Paces):
 
     def __call__(self, link: Link, choice: Choice) -> float:
         latest = next(reversed(self.shares.values()), 1.0)
-        return super().__call__(link, choice._replace(delta=self.shares.get(choice, latest)))
+        return super().__call__(link, choice._replace(delta=self.shares.get(choice, choice.delta or latest)))
 
 
 class Lattice:

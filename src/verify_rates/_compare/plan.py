@@ -59,12 +59,16 @@ class Plan:
 
     def network_of(self, entry: Entry, bed: Testbed) -> Network:
         """The first network."""
-        first = self.axes[0].links[0]
-        link = {"latency": first.latency, "bandwidth": first.bandwidth}
         costs = dict(self.network)
         if (batches := batches_per_gradient(entry, bed)) > 1:
             costs["compute"] = batches * units.seconds(costs["compute"], "compute")
-        return Network(**costs, **link, **self.workers_of(entry), n=bed.problem.n)
+        return self._any_network.replace(**costs, **self.workers_of(entry), n=bed.problem.n)
+
+    @cached_property
+    def _any_network(self) -> Network:
+        """Its copies share the rounds that they have read."""
+        first = self.axes[0].links[0]
+        return Network(**self.network, latency=first.latency, bandwidth=first.bandwidth)
 
 
 def batches_per_gradient(entry: Entry, bed: Testbed) -> float:

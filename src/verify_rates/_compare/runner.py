@@ -36,6 +36,7 @@ COARSE = 8  # a run that needs less than its horizon over this has too few recor
 LONG_RUN = 10_000  # steps; a longer run has a smaller and quieter step, and gets fewer seeds
 SEARCH_SEEDS = 2
 FEWEST_SEEDS = 3  # of a run that measures
+FEW_STEPS = 200  # they are not worth a compilation
 SHOWS_DRIFT = 200  # the fewest steps of a run with gossip
 LEVEL = 1e-6  # of the test whether runs lie above a bound
 TEST_SEEDS = 32  # of that test
@@ -194,8 +195,8 @@ class Runner:
 
     def moves(self, bed: Testbed, settings: Settings, gamma: float, steps: int) -> np.ndarray:
         """How far the models have come after a few steps; one row for each worker, or one for a shared model."""
-        on_arrays = replace(self, options={**self.options, "engine": "numpy"})
-        history = on_arrays._history(bed, settings, gamma, steps, steps, 1, self.seed)
+        runner = replace(self, options={**self.options, "engine": "numpy"}) if steps <= FEW_STEPS else self
+        history = runner._history(bed, settings, gamma, steps, steps, 1, self.seed)
         return np.reshape(history.final["x"], (-1, bed.problem.d)) - bed.start
 
     def sent_share(self, bed: Testbed, settings: Settings, gamma: float, steps: float) -> float:
@@ -247,7 +248,8 @@ class Runner:
         records = max(RECORDS, MEAN_RECORDS / bed.target) if self.is_mean else RECORDS
         every = self._term(settings) * math.ceil(steps / self._term(settings) / records)
         length = every * (max(2, math.ceil(steps / every)) + 1)
-        seeds = min(self.seeds, max(FEWEST_SEEDS, int(self.seeds * LONG_RUN / horizon))) if fresh else SEARCH_SEEDS
+        most, fewest = (self.seeds, FEWEST_SEEDS) if fresh else (SEARCH_SEEDS, 1)
+        seeds = min(most, max(fewest, int(most * LONG_RUN / horizon)))
         seeds = seeds if self._is_random(bed, settings) else 1
         until = None if self.is_mean or gossips else eps
         history = self._history(bed, settings, gamma, length, every, seeds, self.seed + FRESH * fresh, until)

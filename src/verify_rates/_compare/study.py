@@ -186,6 +186,7 @@ class Studying:
         return {
             Ending.REACHED: "",
             Ending.CUT: f"the runs were cut at {tuned.horizon:,.0f} steps, with the error at {level}",
+            Ending.STALLS: f"the error stays at {level} for {tuned.horizon:,.0f} steps, at the best step size",
             Ending.FLOOR: f"the error stays at {level}; other step sizes and longer runs do not lower it",
             Ending.DIVERGES: f"the runs diverge at every step size down to {tuned.gamma:.1g}",
         }[tuned.ending]
@@ -195,7 +196,7 @@ class Studying:
     def _point(self, value: float, link: Link) -> Point:
         choice, tuned = self.measured.best_on(link)
         pace = self.subject.paces_of_runs(link, choice)
-        seconds = math.nan if tuned.ending is Ending.CUT else tuned.run.steps * pace
+        seconds = math.nan if tuned.ending in (Ending.CUT, Ending.STALLS) else tuned.run.steps * pace
         low, high = np.percentile(tuned.run.draws or [math.nan], [2.5, 97.5]) * pace
         gamma = tuned.gamma if math.isfinite(seconds) else math.nan
         point = Point(value, seconds, float(low), float(high), choice.settings, gamma)

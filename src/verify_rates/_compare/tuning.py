@@ -10,16 +10,17 @@ import math
 from enum import StrEnum
 from typing import NamedTuple
 
-from verify_rates._compare.runner import MOST_STEPS, Run, Runner, Settings, lag_of
+from verify_rates._compare.runner import LONG_RUN, MOST_STEPS, Run, Runner, Settings, lag_of
 from verify_rates._compare.testbeds import Testbed
 
 FIRST_LAGS = 100  # the first length of the runs if nothing is known, in the steps that a gradient is under way
+LONGEST_FIRST = 3200  # of that length, in steps, unless a gradient is under way for longer
 LONGER = 4  # factor between two lengths
 GAIN = 0.97  # another step size is better if it has less than this share of the steps, or of the error
 MOST_HALVINGS = 24  # of the step size, in either direction
 STALLED = 0.8  # longer runs have not helped if they keep this share of the error
 SETTLED = 10  # times the steps of exact gradient descent; after them, slowness no longer explains an error
-LEAST_PATIENCE = 20_000  # steps, before nonconvex runs that have stalled are given up
+LEAST_PATIENCE = {True: 80_000, False: 20_000}  # steps before stalled runs are given up, with and without convexity
 UNMOVED = 0.5  # share of the first error; a run above it says nothing about the best step size
 LUCKY = 1.25  # if fresh seeds need this many times the steps of the search, shorter step sizes are measured too
 PATIENCE = 3  # times the expected steps that fresh seeds get
@@ -30,6 +31,7 @@ class Ending(StrEnum):
 
     REACHED = "reached"
     CUT = "cut"
+    STALLS = "stalls"  # longer runs have not helped, but the error may still fall much later
     FLOOR = "floor"
     DIVERGES = "diverges"
 
@@ -54,7 +56,8 @@ class Tuned(NamedTuple):
 def blind_start(runner: Runner, bed: Testbed, settings: Settings) -> Start:
     """For a search without a prediction.  Long steps fail quickly, so it comes from above."""
     gamma = runner.unit_step(bed, settings) / (1 + settings.get("tau", 0))
-    return Start(gamma, FIRST_LAGS * lag_of(settings), is_close=False)
+    lag = lag_of(settings)
+    return Start(gamma, min(FIRST_LAGS * lag, max(LONGEST_FIRST, 2 * lag)), is_close=False)
 
 
 def searched(runner: Runner, bed: Testbed, settings: Settings, eps: float, start: Start, most: float) -> Tuned:
@@ -65,14 +68,17 @@ def searched(runner: Runner, bed: Testbed, settings: Settings, eps: float, start
     levels: list[float] = []
     while True:
         climb = _Climb(runner, bed, settings, eps, gamma, horizon)
-        best, run = climb.best((0.5,) if start.is_close else (1, 0.5))
+        best, run = climb.best(is_close=start.is_close and not levels)
         levels.append(run.level)
         if run.steps < math.inf or run.diverged:
             return Tuned(best, run, horizon, Ending.DIVERGES if run.diverged else Ending.REACHED)
-        has_stalled = len(levels) > 2 and levels[-1] > STALLED * levels[-3]
+        has_stalled = _gains_nothing(levels) or (len(levels) > 2 and levels[-1] > STALLED * levels[-3])
         if has_stalled and bed.convex and _has_settled(runner, bed, settings, eps, best, horizon):
             return Tuned(best, run, horizon, Ending.FLOOR)
-        if horizon >= most or (has_stalled and not bed.convex and horizon >= LEAST_PATIENCE):
+        is_hopeless = _gains_nothing(levels) if bed.convex else has_stalled
+        if is_hopeless and horizon >= LEAST_PATIENCE[bed.convex]:
+            return Tuned(best, run, horizon, Ending.STALLS)
+        if horizon >= most:
             return Tuned(best, run, horizon, Ending.CUT)
         gamma = best if run.level < UNMOVED else start.gamma
         horizon = min(most, LONGER * horizon)
@@ -91,6 +97,11 @@ def confirmed(runner: Runner, bed: Testbed, settings: Settings, eps: float, foun
             break
     best = min(runs, key=lambda gamma: (runs[gamma].steps, runs[gamma].level))
     return Tuned(best, runs[best], horizon, Ending.REACHED if runs[best].steps < math.inf else Ending.CUT)
+
+
+def _gains_nothing(levels: list[float]) -> bool:
+    """Of the errors of ever longer runs: they have fallen, but the last length has not lowered them."""
+    return len(levels) > 1 and GAIN * levels[-2] < levels[-1] < UNMOVED
 
 
 def _has_settled(runner: Runner, bed: Testbed, settings: Settings, eps: float, gamma: float, horizon: float) -> bool:
@@ -112,12 +123,14 @@ class _Climb:
         self.horizon = horizon
         self.runs: dict[float, Run] = {}
 
-    def best(self, strides: tuple[float, ...]) -> tuple[float, Run]:
-        """The step size and its run."""
+    def best(self, is_close: bool) -> tuple[float, Run]:
+        """The step size and its run.  Long runs that fail are not worth the finer stride."""
         place = 0.0
         while self._run(place).diverged and place > -MOST_HALVINGS:
             place -= 1
-        for stride in strides:
+        for stride in (0.5,) if is_close else (1, 0.5):
+            if stride < 1 and not is_close and self.horizon > LONG_RUN and math.isinf(self._run(place).steps):
+                break
             first = place
             for move in (stride, -stride):
                 while abs(place + move) <= MOST_HALVINGS and self._is_better(place + move, place):
