@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from numbers import Real
-from typing import NamedTuple, cast
+from typing import NamedTuple, cast, get_args, get_type_hints
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -20,7 +20,7 @@ from verify_rates.solvers.engine.plan import Measure, Plan, generators
 from verify_rates.solvers.engine.streamed import MIN_TOTAL_ENTRIES, streamed_world, streams
 from verify_rates.solvers.kinds import check_kinds, every_word, require_downlink, words_at
 from verify_rates.solvers.measures import MEASURES, get_measure
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import DEGREE, Method, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
 from verify_rates.solvers.own import is_own, repeats
 from verify_rates.solvers.sums import require_names
@@ -74,6 +74,8 @@ def make_plan(
     words = _words_used(method, h, steps)
     problem = _with_names(method, words, problem)
     _require_parts(method, words, problem, compressor, topology)
+    if "gossip" in words and topology is not None:
+        _require_degree(method, h, topology)
     size = None if sampled is None else sample_size(sampled, problem.n)
     if size:
         method = with_sampled_means(method, h, size, problem.n, each_too=True)
@@ -178,6 +180,26 @@ def _require_parts(
         if topology.n != problem.n:
             raise UsageError(
                 f"the topology {topology.name} has {topology.n} workers but the problem {problem.name} has {problem.n}."
+            )
+
+
+def _require_degree(method: Method, h: NamedTuple, topology: Topology) -> None:
+    """A step that turns gossip into a sum over the neighbours needs the weight 1/(degree + 1) for each."""
+    hints = get_type_hints(method.hyper, include_extras=True)
+    for name in (name for name, hint in hints.items() if DEGREE in get_args(hint)):
+        weights = np.asarray(getattr(topology, "members", [topology.W]))
+        is_heard = weights != 0
+        degree = int(is_heard[0, 0].sum()) - 1
+        hears_itself = is_heard.diagonal(axis1=1, axis2=2).all()
+        if not (hears_itself and np.allclose(weights, is_heard / (degree + 1))):
+            raise UsageError(
+                f"{method.name} needs a regular graph on which a node weighs itself and its neighbours alike, such as "
+                f"ring or complete; the topology {topology.name} is not one."
+            )
+        if getattr(h, name) != degree:
+            raise UsageError(
+                f"{name} of {method.name} is {getattr(h, name)}, but in the topology {topology.name} a node has "
+                f"{degree} neighbours; give {name}={degree}."
             )
 
 

@@ -1,9 +1,14 @@
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
-from verify_rates.solvers.method import method
+from verify_rates.solvers.method import DEGREE, method
 from verify_rates.solvers.words import PerWorker, PerWorkerQueue, delay, gossip, grad
 
-NO_RATE = {"aet_sgd": "nodes add their neighbours' updates and never average, so nothing keeps their models together"}
+NO_RATE = {
+    "aet_sgd": (
+        "nodes add their neighbours' updates and never average, so nothing keeps their models together; "
+        "aet_sgd.rate has a bound for the complete graph"
+    )
+}
 
 
 class State(NamedTuple):
@@ -19,7 +24,7 @@ class Hyper(NamedTuple):
     warmup: int = 0  # steps of the warm-up
     decay: float = 0.0  # a round that begins at step t divides gamma by 1 + decay*sqrt(t)
     tau: int = 0  # rounds by which an update is late
-    degree: int = 2  # neighbours of every node; the graph must be regular, with its default weights
+    degree: Annotated[int, DEGREE] = 2  # neighbours of every node, as in the topology
 
 
 def round_of(h, t):

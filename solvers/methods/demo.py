@@ -15,7 +15,10 @@ from verify_rates.solvers.words import (
 )
 
 NO_RATE = {
-    "demo_sign": "no inequality says that the compressor keeps the directions that the sign then sees",
+    "demo_sign": (
+        "a contractive compressor need not keep the directions that the sign then sees; an absolute one gives the "
+        "bound demo.rate"
+    ),
     "demo_muon": "no inequality says that the compressor keeps the directions that the orthogonalisation then sees",
     "demo_v1": "it needs inequalities for the cosine basis and for a mean over the workers that sent an entry",
 }
@@ -67,7 +70,14 @@ def demo(s, w, h, t):
     return State(x=s.x - h.gamma * (q + h.wd * s.x), m=m)
 
 
-@method(state=State, hyper=Hyper, paper="demo", title="DeMo with signs", compressor="dct_topk", usual={"beta": 0.9})
+@method(
+    state=State,
+    hyper=Hyper,
+    paper="demo",
+    title="DeMo with signs",
+    compressor="dct_topk",
+    usual={"beta": 0.999, "alpha": 0.2},
+)
 def demo_sign(s, w, h, t):
     """DeMo (second version) with Signum: the sign of the average message."""
     q, m = exchanged(s, w, h)

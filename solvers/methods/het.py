@@ -15,7 +15,7 @@ from verify_rates.solvers.words import (
     total,
 )
 
-NO_RATE = {"het": "every entry has clocks of its own that count nonzero gradients, and no inequality describes them"}
+NO_RATE = {"het": "no inequality describes the clocks of its entries; het.rate has a bound for bounded gradients"}
 
 
 class State(NamedTuple):

@@ -5,8 +5,8 @@ from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, 
 
 NO_RATE = {
     "salientgrads": (
-        "it stays on a fixed mask, so it needs a measure on these entries alone, and inequalities for "
-        "products of entries"
+        "it stays on a fixed mask, so the whole gradient need not get small; salientgrads.rate bounds the "
+        "gradient on the mask"
     ),
 }
 

@@ -19,7 +19,9 @@ from verify_rates.solvers.words import (
 )
 
 NO_RATE = {
-    "signsgd_fd": "it needs inequalities for the weights of its votes, which are logarithms of counted errors",
+    "signsgd_fd": (
+        "the weights of its votes can all turn negative; signsgd_fd.rate bounds a variant that prevents this"
+    ),
     "signsgd_mv": "the compressor sign has no class; written with the operation sign, a majority vote has a rate",
 }
 

@@ -11,6 +11,7 @@ from verify_rates.solvers import method as registry
 from verify_rates.solvers.compressors import base, get_compressor
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.methods import gtopk
+from verify_rates.solvers.specs import split_spec
 from verify_rates.theory.claims import papers
 
 OPTIMISERS = {slug: module.PAPER.optimiser for slug, module in papers().items() if module.PAPER.optimiser}
@@ -23,6 +24,16 @@ def test_29_of_the_listed_papers_have_an_optimiser():
     for slug, optimiser in OPTIMISERS.items():
         assert papers()[slug].PAPER.rows
         assert all(name in optimiser.hyper or getattr(optimiser, name) for name in optimiser.chosen), slug
+
+
+@pytest.mark.parametrize("slug", OPTIMISERS)
+def test_what_a_method_calls_usual_is_what_its_paper_runs(slug):
+    """The paper's record may add values, and the parameters of the compressor."""
+    optimiser = OPTIMISERS[slug]
+    method = registry.get_method(optimiser.method)
+    assert method.usual.items() <= optimiser.hyper.items()
+    if method.compressor:
+        assert split_spec(method.compressor, "compressor")[0] == split_spec(optimiser.compressor, "compressor")[0]
 
 
 def parts_of(optimiser):

@@ -12,6 +12,7 @@ from verify_rates.solvers.engine.plan import generators
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.methods.gd import Hyper, State
+from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory.papers import ab_training, cocoa, decoupled_diloco, gtopk, loscar, resource_allocation
 from verify_rates.theory.protocols.messages import Network
 
@@ -209,6 +210,21 @@ def test_aet_sgd_is_the_released_loop(run, topology, degree, tau):
             x = x + np.array([sent[-1 - tau][neighbours].sum(axis=0) for neighbours in hears])
     hyper = {"gamma": 0.05, "growth": 2, "warmup": 20, "H": 5, "decay": 0.1, "tau": tau, "degree": degree}
     assert run("aet_sgd", problem, hyper, t, topology=topology)["x"] == close(x)
+
+
+@pytest.mark.parametrize(
+    ("topology", "degree", "why"),
+    [
+        ("complete", 2, "a node has 4 neighbours; give degree=4"),
+        ("ring", 4, "a node has 2 neighbours; give degree=2"),
+        ("star", 4, "needs a regular graph"),
+        ("path", 2, "needs a regular graph"),
+        ((np.eye(5) + get_topology("ring", 5).W) / 2, 2, "weighs itself and its neighbours alike"),
+    ],
+)
+def test_aet_sgd_refuses_a_graph_on_which_it_would_not_add_the_neighbours_updates(topology, degree, why):
+    with pytest.raises(vr.UsageError, match=why):
+        vr.simulate("aet_sgd", quadratic(5), {"gamma": 0.01, "degree": degree}, steps=1, topology=topology)
 
 
 @pytest.mark.slow

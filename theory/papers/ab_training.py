@@ -12,7 +12,7 @@ from typing import Any
 
 from verify_rates.errors import nearest
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
 
 with later():
@@ -36,6 +36,10 @@ PAPER = Paper(
         chosen=("warmup", "workers"),
         differs="The paper trains many matrices by AdamW and lets the step size rebound after each synchronisation, "
         "and ours trains one by SGD.",
+        bounded=Bounded(
+            reason="No inequality of ours describes steps on the factors of a matrix, and a rank cut can move the "
+            "model away from a minimiser."
+        ),
     ),
 )
 SYNCHRONISATIONS = (

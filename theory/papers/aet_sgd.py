@@ -15,6 +15,8 @@ from fractions import Fraction
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._restated import STALE_COPIES
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import networkx as nx
@@ -28,6 +30,15 @@ with later():
 
 _STEPS = 12250  # of the 49 rounds of the released run
 _RELEASED = {"growth": 10, "warmup": _STEPS, "H": 490, "decay": 0.01}
+_MISSED = 4 * (5 + 1) * 490  # of the other nodes' steps, in the running round and in the late ones
+_RATE = StatedRate(
+    STALE_COPIES,
+    {"gamma": 1e-5, "adding": 5, "reach": _MISSED},
+    {"functions": "smooth", "n": 5, "sigma2": 1},
+    "mean_{j<k} E||grad f(x_j)||^2",
+    constant=44000,
+    floor=0.015,
+)
 PAPER = Paper(
     "AET-SGD: Asynchronous Event-triggered SGD",
     "arXiv 2112.13935",
@@ -40,6 +51,11 @@ PAPER = Paper(
         workers=5,
         differs="Ours needs equally fast nodes on a regular graph, and its rounds stop growing after the 49 of the "
         "released run.",
+        bounded=_RATE.bounded(
+            "aet_sgd.rate",
+            "The bound is for the complete graph, a constant step size and bounded stochastic gradients, and it "
+            "measures the start plus all nodes' updates.",
+        ),
     ),
 )
 
@@ -256,3 +272,19 @@ def _drift(topology: str, degree: int) -> Found:
     )
     variance = float(history.values["consensus_error"][0, -1])
     return Found.exact(variance, 1e8, ">=", message=f"the variance of the models is {variance:.3g}")
+
+
+@claim(
+    "aet_sgd.rate",
+    "Our bound for a variant: the graph is complete, the step size is constant, and every stochastic gradient has a"
+    " norm of at most 1. So it does not cover the ring of aet_sgd.drift. Rounds may grow up to 490 steps, and updates"
+    " may be up to 5 rounds late. Here x_j is the start plus all nodes' updates of the first j steps."
+    f" Take gamma = 1e-05. {_RATE.text}",
+    method="aet_sgd",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """x_j takes steps of SGD, and a node's model lacks at most 6 rounds of each other node.
+    Prove the bound for all models that lie so near.
+    """
+    return _RATE.found()

@@ -15,7 +15,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import UNIT_CONVEX, Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._restated import EXACT_COCOA
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import numpy as np
@@ -26,6 +28,17 @@ with later():
     from verify_rates.theory.timeline.line import timeline
 
 
+_RIDGE = UNIT_CONVEX | {"mu": 0.01}
+_RATE = StatedRate(
+    "cocoa",
+    {"gamma": 0.5, "H": 10, "ridge": 0.01, "divisor": 1},
+    _RIDGE,
+    "||x_k - x*||^2",
+    constant=1.1,
+    offset=340,
+    factor=0.9803,
+)
+_EXACT = StatedRate(EXACT_COCOA, {"gamma": 0.01}, _RIDGE, "||x_k - x*||^2", constant=None, offset=3700, factor=0.9802)
 PAPER = Paper(
     "CoCoA: A General Framework for Communication-Efficient Distributed Optimization",
     "arXiv 1611.02189",
@@ -38,6 +51,7 @@ PAPER = Paper(
         chosen=("H", "problem"),
         differs="The released local solver changes one dual variable at a time, while ours moves all at once and "
         "needs smooth losses.",
+        bounded=_RATE.bounded("cocoa.rate"),
     ),
 )
 STRONGLY_CONVEX = ("ridge", "elastic_net", "ridge_dual")
@@ -343,3 +357,27 @@ CLAIMS = [
         for part, (claim_id, statement) in PARTS.items()
     ),
 ]
+
+
+@claim(
+    "cocoa.rate",
+    "Our bound for the step function of CoCoA+, on convex smooth losses with ridge = 0.01. A machine takes H = 10 local"
+    f" steps with gamma = 0.5, and x_k is the model after k rounds. {_RATE.text}",
+    method="cocoa",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for the step function itself."""
+    return _RATE.found()
+
+
+@claim(
+    "cocoa.rate.exact",
+    "Our bound for a variant: CoCoA+ with exact local solves, on convex smooth losses with ridge = 0.01. The dual"
+    f" variables start at 0, and x_k is the model after k rounds. {_EXACT.text}",
+    method="cocoa",
+    **OF_A_RATE,
+)
+def _exact() -> Found:
+    """With exact solves, a round is a step of dual ascent whose size is the ridge.  Prove the bound for that step."""
+    return _EXACT.found()

@@ -9,8 +9,9 @@ from fractions import Fraction
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import PLANE, floor_claim
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import numpy as np
@@ -23,6 +24,24 @@ with later():
     from verify_rates.theory.protocols.messages import ring_share
 
 
+_RATE = StatedRate(
+    "demo_sign",
+    {"gamma": 0.001, "beta": 0.999, "alpha": 0.2},
+    UNIT_NONCONVEX | {"d": 2, "compressor": {"Delta2": 1e-8}},
+    "mean_{j<k} E||grad f(x_j)||_1",
+    constant=1100,
+    offset=0.04,
+    floor=0.5,
+)
+_AT_THE_FLOOR = StatedRate(
+    "demo_sign",
+    {"gamma": 0.002, "beta": 0.9},
+    {"functions": "smooth", "n": 3, "d": 2, "zeta2_sup": 8, "compressor": {"Delta2": 0.1}},
+    "mean_{j<k} ||grad f(x_j)||_1",
+    constant=520,
+    offset=1.5,
+    floor=11.5,
+)
 PAPER = Paper(
     "DeMo: Decoupled Momentum Optimization",
     "arXiv 2411.19870",
@@ -33,6 +52,10 @@ PAPER = Paper(
         {"beta": 0.999, "alpha": 0.2},
         compressor="dct_topk(k=8, chunk=4096)",
         differs="The paper transforms squares of 64 by 64 entries, and ours transforms pieces of a vector.",
+        bounded=_RATE.bounded(
+            "demo.rate",
+            "The bound is for a compressor with a bounded absolute error, such as a hard threshold; top-k is not one.",
+        ),
     ),
 )
 
@@ -376,3 +399,29 @@ _FLOOR = floor_claim(
     0.18,
     "topk:1",
 )
+
+
+@claim(
+    "demo.rate",
+    "Our bound for a variant: DeMo with the sign, and a compressor with ||C(v) - v||^2 <= Delta2 for all v. A hard"
+    " threshold is such a compressor, and top-k is not. Take gamma = 0.001, beta = 0.999, alpha = 0.2 and no weight"
+    f" decay. {_RATE.text}",
+    method="demo_sign",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for the step function itself."""
+    return _RATE.found()
+
+
+@claim(
+    "demo.floor.bound",
+    "The instance of demo.floor keeps a gradient of about 0.6. In that run top-k never leaves out a squared norm above"
+    " 0.1, so the variant of demo.rate covers it. Take gamma = 0.002, beta = 0.9 and alpha = 1, as there."
+    f" {_AT_THE_FLOOR.text}",
+    method="demo_sign",
+    **OF_A_RATE,
+)
+def _at_the_floor() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_THE_FLOOR.found()

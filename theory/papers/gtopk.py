@@ -14,7 +14,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
@@ -31,7 +31,15 @@ PAPER = Paper(
     "arXiv 1901.04359",
     rows=("002-3",),
     kind="schedule (algorithm), cost model",
-    optimiser=Optimiser("gtopk", compressor="topk:0.1%", workers=32),
+    optimiser=Optimiser(
+        "gtopk",
+        compressor="topk:0.1%",
+        workers=32,
+        bounded=Bounded(
+            reason="The released put-back can lose gradient, and the companion paper's assumption on the merged "
+            "message does not hold for every input."
+        ),
+    ),
 )
 CODE: dict[str, Any] = dict(kind="identity", source=Source("released code", read=Reading.CODE))
 

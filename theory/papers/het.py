@@ -15,6 +15,8 @@ from typing import Any
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._restated import STALE_COPIES
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -28,6 +30,15 @@ with later():
     from verify_rates.theory.protocols.messages import Network, ring_all_reduce
 
 
+_MISSED = 100 + 7 * 100  # het.9
+_RATE = StatedRate(
+    STALE_COPIES,
+    {"gamma": 0.0001, "adding": 8, "reach": _MISSED},
+    {"functions": "smooth", "n": 8, "sigma2": 1},
+    "mean_{j<k} E||grad f(x_j)||^2",
+    constant=2700,
+    floor=0.007,
+)
 PAPER = Paper(
     "HET: Scaling out Huge Embedding Model Training via Cache-enabled Distributed Framework",
     "arXiv 2112.07221",
@@ -41,6 +52,11 @@ PAPER = Paper(
         chosen=("problem",),
         differs="Ours follows the released clocks, not the printed ones, with caches that hold the whole table and "
         "without a dense part.",
+        bounded=_RATE.bounded(
+            "het.rate",
+            "The bound needs bounded entries of the stochastic gradients, and it measures the table with all pending "
+            "updates added.",
+        ),
     ),
 )
 TEXT = Source("HET", "", Reading.PAPER, "the authors' copy of the VLDB paper with Appendix A, commit 47fc376")
@@ -588,3 +604,18 @@ CLAIMS = [
         printed="x_i(t+1) = x_i(t) - (eta/N)*sum_n G_i^n(x^n(t))*p_i",
     ),
 ]
+
+
+@claim(
+    "het.rate",
+    "Our bound for the released cache, if gradients are bounded: entry m of every stochastic gradient is at most b_m in"
+    " size, and the squares of the b_m add up to at most 1. Here x_j is the server's table after j steps, plus all"
+    f" pending updates. Take gamma = 0.0001 and pull = push = 100. {_RATE.text}",
+    method="het",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """x_j takes steps of SGD, and by het.9 every entry of a read lacks at most pull + (n-1)*push of its updates.
+    Prove the bound for all reads that lie so near.
+    """
+    return _RATE.found()

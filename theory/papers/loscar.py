@@ -50,9 +50,9 @@ PAPER = Paper(
         differs="The paper allows every worker its own numbers of steps, and ours has workers of two speeds.",
         bounded=Bounded(
             method="loscar",
-            hyper={"gamma": 0.001, "H": 2, "Q": 1},
+            hyper={"gamma": 0.001, "H": 8, "Q": 4},
             assumptions=UNIT_NONCONVEX | {"mask": 0.1},
-            variant="The bound is for equally fast workers, and rounds of two steps.",
+            variant="The bound is for equally fast workers.",
         ),
     ),
 )

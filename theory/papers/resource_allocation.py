@@ -19,7 +19,9 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Optimiser, Paper, claim, product, tuples
+from verify_rates.theory.claims import UNIT_CONVEX, Optimiser, Paper, claim, product, tuples
+from verify_rates.theory.protocols._restated import DUAL_ALLOCATION, share_distance
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL, Found
 from verify_rates.theory.sources import Reading, Source
 
@@ -31,6 +33,27 @@ with later():
     from verify_rates.theory.letters.numbers import exact, number
 
 
+_OF_THE_DUAL = UNIT_CONVEX | {"mixing": 0.5, "measure": share_distance}
+_SHARES = "mean_i ||x_i(k) - x_i*||^2"
+_RATE = StatedRate(
+    DUAL_ALLOCATION,
+    {"gamma": 0.05},
+    _OF_THE_DUAL | {"compressor": {"Delta2": 1e-4}},
+    _SHARES,
+    constant=None,
+    offset=12,
+    floor=0.0002,
+    factor=0.973,
+)
+_EXACT = StatedRate(
+    DUAL_ALLOCATION,
+    {"gamma": 0.05},
+    _OF_THE_DUAL | {"compressor": {"delta": 1}},
+    _SHARES,
+    constant=None,
+    offset=2,
+    factor=0.951,
+)
 PAPER = Paper(
     "Distributed delay-tolerant strategies for equality-constraint sum-preserving resource allocation",
     "SSRN 4442740",
@@ -42,6 +65,11 @@ PAPER = Paper(
         topology="ring",
         chosen=("compressor", "topology"),
         differs="Ours is the agent form without delays, as we recall it from the authors' related papers.",
+        bounded=_RATE.bounded(
+            "resource_allocation.rate",
+            "The bound is for a quantiser with a bounded absolute error, such as the uniform one, and its L and mu "
+            "belong to the conjugates of the costs.",
+        ),
     ),
 )
 QUANTISERS = ("linear", "log(d=0.2)", "log(d=1)")
@@ -494,3 +522,33 @@ def slow_clock(form: str, g: str, n: int, taubar: int, seed: int) -> Found:
             plain = np.array([float(v) for v in FORMS[form](list(plain), list(made.psi(plain)), W, eta, function)])
             wrong += not np.array_equal(x, plain)
     return Found.count(wrong, STEPS)
+
+
+_CONJUGATES = (
+    "Take gamma = 0.05, no delays, and one symmetric mixing matrix with all eigenvalues but the"
+    " largest in [-0.5, 0.5]. In this claim the f_i are the conjugates of the costs, so a cost has a curvature"
+    " between 1/L and 1/mu. zeta2_star bounds the mean squared distance of the first shares from the best ones."
+)
+
+
+@claim(
+    "resource_allocation.rate",
+    "Our bound for a variant: the agent form with a quantiser that has ||q(z) - z||^2 <= Delta2 for all z. The uniform"
+    f" quantiser is such a one, and the logarithmic one is not. {_CONJUGATES} {_RATE.text}",
+    method="resource_agent",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """The shares are the dual variables of a consensus on the marginal cost.  Prove the bound for that dual ascent."""
+    return _RATE.found()
+
+
+@claim(
+    "resource_allocation.rate.exact",
+    f"Our bound for a variant: the agent form without a quantiser. {_CONJUGATES} {_EXACT.text}",
+    method="resource_agent",
+    **OF_A_RATE,
+)
+def _exact() -> Found:
+    """Prove the bound for the same dual ascent, with exact messages."""
+    return _EXACT.found()

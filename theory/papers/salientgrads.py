@@ -7,8 +7,9 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import numpy as np
@@ -20,6 +21,23 @@ with later():
     from verify_rates.theory.protocols.messages import Network
 
 
+_RATE = StatedRate(
+    "local_sgd",
+    {"gamma": 0.01, "H": 5},
+    UNIT_NONCONVEX,
+    "mean_{j<k} E||grad f(x_j) on the mask||^2",
+    constant=30,
+    floor=0.0027,
+)
+_AT_THE_FLOOR = StatedRate(
+    "local_sgd",
+    {"gamma": 0.002, "H": 2},
+    {"functions": "smooth", "n": 3, "zeta2_sup": 8},
+    "mean_{j<k} ||grad f(x_j) on the mask||^2",
+    constant=540,
+    offset=0.0001,
+    floor=1e-5,
+)
 PAPER = Paper(
     "SalientGrads, later SSFL",
     "arXiv 2304.07488",
@@ -31,6 +49,11 @@ PAPER = Paper(
         compressor="topk:50%",
         chosen=("H",),
         differs="The paper draws a tenth of the clients for each round, and in ours all take part.",
+        bounded=Bounded(
+            theorem="local_sgd.nonconvex",
+            variant="The bound is that of local SGD on the pruned model: it measures the gradient on the mask, and "
+            "F0 is taken after pruning.",
+        ),
     ),
 )
 
@@ -198,3 +221,29 @@ _FLOOR = floor_claim(
     0.99,
     "topk:1",
 )
+
+
+@claim(
+    "salientgrads.rate",
+    "Our bound, for the gradient on the mask and given that mask. Here x_j is the mean model after j rounds, x_0 is the"
+    f" pruned start, and F0 = f(x_0) - inf f is taken after pruning. Take gamma = 0.01 and H = 5. {_RATE.text}",
+    method="salientgrads",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """The method is local SGD on the kept entries, and keeping fewer entries raises none of the constants.
+    Prove the bound for local SGD.
+    """
+    return _RATE.found()
+
+
+@claim(
+    "salientgrads.floor.bound",
+    "The instance of salientgrads.floor keeps a gradient of 1, all of it off the mask. On the mask, the argument of"
+    f" salientgrads.rate applies. Take gamma = 0.002 and H = 2, as there. {_AT_THE_FLOOR.text}",
+    method="salientgrads",
+    **OF_A_RATE,
+)
+def _at_the_floor() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_THE_FLOOR.found()

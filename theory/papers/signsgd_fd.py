@@ -12,8 +12,10 @@ from fractions import Fraction
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.claims import UNIT_NONCONVEX, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
+from verify_rates.theory.protocols._restated import UNANIMOUS_VOTE
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -27,12 +29,38 @@ with later():
     from verify_rates.theory.protocols.evidence import Found
 
 
+_RATE = StatedRate(
+    UNANIMOUS_VOTE,
+    {"gamma": 0.001, "voters": 15},
+    UNIT_NONCONVEX | {"n": 15, "d": 1},
+    "mean_{j<k} E||grad f(x_j)||_1",
+    constant=1010,
+    floor=10.6,
+)
+_AT_THE_FLOOR = StatedRate(
+    UNANIMOUS_VOTE,
+    {"gamma": 0.002, "voters": 3},
+    {"functions": "smooth", "n": 3, "d": 1, "zeta2_sup": 2},
+    "mean_{j<k} ||grad f(x_j)||_1",
+    constant=505,
+    floor=4.1,
+)
 PAPER = Paper(
     "SignSGD with Federated Defense (signSGD-FD)",
     "arXiv 2402.01340",
     rows=("002-19",),
     kind="convergence (adversarial, 1 bit)",
-    optimiser=Optimiser("signsgd_fd", {"warm": 100}, compressor="sign", workers=15),
+    optimiser=Optimiser(
+        "signsgd_fd",
+        {"warm": 100},
+        compressor="sign",
+        workers=15,
+        bounded=_RATE.bounded(
+            "signsgd_fd.rate",
+            "The bound is for honest workers, and a plain majority decides each entry whose weights have no "
+            "positive sum.",
+        ),
+    ),
 )
 PRINTED = {
     "FD": (0.0500, 0.0500, 0.0500, 0.0500),
@@ -463,3 +491,30 @@ def _locking() -> Found:
     history = simulate("signsgd_fd", problem, {"gamma": 0.01}, measures=("distance",), engine="numpy", **options)
     away = int(np.sum(history.values["distance"][:, -1] > 5**2))
     return Found.exact(away, 1, ">=", message=f"{away} of 6 runs move away")
+
+
+@claim(
+    "signsgd_fd.rate",
+    "Our bound for a variant: all workers are honest, and a plain majority decides each entry whose weights have no"
+    " positive sum. The proof uses only that this vote follows workers who agree, so it shows no gain from the weights."
+    f" Take gamma = 0.001. {_RATE.text}",
+    method="signsgd_fd",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """The vote is the sign of a vector within sqrt(n - 1) standard deviations of the mean gradient.
+    Prove the bound for every such step.
+    """
+    return _RATE.found()
+
+
+@claim(
+    "signsgd_fd.floor.bound",
+    "The instance of signsgd_fd.floor keeps a gradient of about 1. Its weights keep a positive sum, so the variant of"
+    f" signsgd_fd.rate takes the same steps. Take gamma = 0.002, as there. {_AT_THE_FLOOR.text}",
+    method="signsgd_fd",
+    **OF_A_RATE,
+)
+def _at_the_floor() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_THE_FLOOR.found()

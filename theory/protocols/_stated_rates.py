@@ -1,0 +1,73 @@
+"""A bound of ours for given parameter values, as a claim of a paper.  ``rate`` proves it again at every check."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from verify_rates.support.later import later
+from verify_rates.theory.claims import Bounded
+from verify_rates.theory.protocols.evidence import Found
+
+if TYPE_CHECKING:
+    from verify_rates.solvers.method import Method
+
+with later():
+    from verify_rates.theory.lyapunov.rate import rate
+
+OF_A_RATE: dict[str, Any] = {"kind": "table", "covers": "numbers"}  # the record of such a claim
+LETTERS = ("L", "mu", "n", "d", "sigma2", "zeta2_star", "zeta2_sup", "Delta2")  # the assumptions that the text lists
+
+
+@dataclass(frozen=True)
+class StatedRate:
+    """``left <= (constant F0 + offset)/k + floor``, or ``left <= factor^k (constant D + offset) + floor``.
+
+    Attributes
+    ----------
+    method, hyper, assumptions : the arguments of ``rate``.
+    left : what is bounded, as the claim writes it.
+    constant : None if the iterates do not depend on x_0.  The bound is then that for x_0 = x*, where D = 0.
+    """
+
+    method: str | Method
+    hyper: Mapping[str, float]
+    assumptions: Mapping[str, Any]
+    left: str
+    constant: float | None
+    offset: float = 0
+    floor: float = 0
+    factor: float = 1
+
+    @property
+    def text(self) -> str:
+        """The assumed constants and the bound, as two sentences."""
+        given = {"L": 1, **self.assumptions, **self.assumptions.get("compressor", {})}
+        values = ", ".join(f"{name} = {given[name]:g}" for name in LETTERS if name in given)
+        distance = "F0" if self.factor == 1 else "||x_0 - x*||^2"
+        terms = [f"{self.constant:g}*{distance}"] if self.constant else []
+        terms += [f"{self.offset:g}"] if self.offset else []
+        start = f"({' + '.join(terms)})" if len(terms) > 1 else terms[0]
+        right = f"{start}/k" if self.factor == 1 else f"{start}*{self.factor:g}^k"
+        right += f" + {self.floor:g}" if self.floor else ""
+        curvature = "between mu and L" if "mu" in given else "between -L and L"
+        return f"Let every f_i have a curvature {curvature}, and {values}. Then {self.left} <= {right} for all k >= 1."
+
+    def found(self) -> Found:
+        """The largest ratio of a proved number to the stated one.  A ratio above 1 refutes nothing."""
+        proved = rate(self.method, dict(self.hyper), **self.assumptions)
+        has_its_form = (proved.factor == 1) == (self.factor == 1) and proved.first_round <= 1
+        if not (proved.ok and proved.checked and has_its_form):
+            return Found(0.0, math.inf, 1.0, proves=True, message=proved.headline)
+        surplus = max(0.0, proved.offset - self.offset)  # the floor may take it over
+        pairs = [(proved.floor + surplus, self.floor), (min(proved.offset, self.offset), self.offset)]
+        pairs += [] if self.constant is None else [(proved.constant, self.constant)]
+        pairs += [] if self.factor == 1 else [(proved.factor, self.factor)]
+        share = max(number / stated if stated else math.inf for number, stated in pairs if number)
+        return Found(0.0, share, 1.0, proves=True, message=f"the checker accepts {proved.headline}")
+
+    def bounded(self, claim: str, variant: str = "") -> Bounded:
+        """As the record of a paper's optimiser."""
+        return Bounded(claim=claim, method=self.method, hyper=self.hyper, assumptions=self.assumptions, variant=variant)
