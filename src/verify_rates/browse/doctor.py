@@ -146,7 +146,7 @@ def _threads() -> str:
 
 def _warm() -> Iterator[Finding]:
     """Compile every method as ``check`` will need it."""
-    problem = get_problem("quadratic", n=2, d=2)
+    problem = get_problem("quadratic", n=3, d=2)  # the smallest ring on which a node has two neighbours
     for name, m in methods().items():
         if len(usual_sum(m)) > 1:  # sums run on arrays
             continue
