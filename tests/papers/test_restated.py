@@ -101,9 +101,9 @@ def states_of(method, problem, hyper, steps, **options):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["constant", "offset", "floor"])
 def test_a_bound_below_the_proved_one_is_undecided(monkeypatch, name):
-    assert outcome(check_formula(CLAIMS["demo.floor.bound"], {})) is Verdict.HOLDS
+    assert outcome(check_formula(CLAIMS["demo.floor_bound"], {})) is Verdict.HOLDS
     monkeypatch.setattr(demo, "_AT_THE_FLOOR", replace(demo._AT_THE_FLOOR, **{name: 0.5}))
-    assert outcome(check_formula(CLAIMS["demo.floor.bound"], {})) is Verdict.INCONCLUSIVE
+    assert outcome(check_formula(CLAIMS["demo.floor_bound"], {})) is Verdict.INCONCLUSIVE
 
 
 @pytest.mark.slow

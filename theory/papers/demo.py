@@ -415,7 +415,7 @@ def _rate() -> Found:
 
 
 @claim(
-    "demo.floor.bound",
+    "demo.floor_bound",
     "The instance of demo.floor keeps a gradient of about 0.6. In that run top-k never leaves out a squared norm above"
     " 0.1, so the variant of demo.rate covers it. Take gamma = 0.002, beta = 0.9 and alpha = 1, as there."
     f" {_AT_THE_FLOOR.text}",

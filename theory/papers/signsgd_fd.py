@@ -509,7 +509,7 @@ def _rate() -> Found:
 
 
 @claim(
-    "signsgd_fd.floor.bound",
+    "signsgd_fd.floor_bound",
     "The instance of signsgd_fd.floor keeps a gradient of about 1. Its weights keep a positive sum, so the variant of"
     f" signsgd_fd.rate takes the same steps. Take gamma = 0.002, as there. {_AT_THE_FLOOR.text}",
     method="signsgd_fd",
