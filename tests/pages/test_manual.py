@@ -106,6 +106,14 @@ def test_an_example_prints_what_its_guide_shows(command, program, shown, reader_
     assert shows(words_of(shown), words_of(printed)), printed
 
 
+@pytest.mark.exhaustive
+def test_the_first_comparison_prints_what_its_guide_shows(tmp_path):
+    command = shlex.split(COMMAND.search(PAGES["compare"])[1])
+    shown = re.search(r"```text\n(.*?)```", PAGES["compare"], re.DOTALL)[1]
+    printed = subprocess.run([*TOOL, *command], cwd=tmp_path, stdout=subprocess.PIPE, encoding="utf-8").stdout
+    assert shows(words_of(shown), words_of(printed)), printed
+
+
 @pytest.mark.parametrize(
     ("shown", "is_shown"),
     [
