@@ -1,5 +1,8 @@
 """Every bound that a paper's record declares is obtained again, and accepted by the checker."""
 
+from dataclasses import replace
+from numbers import Number
+
 import pytest
 
 import verify_rates as vr
@@ -8,6 +11,7 @@ from verify_rates.proofs_check.rates import certificate_of, check_rate
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import FOR_ALL_PARAMETERS, FOR_GIVEN_VALUES, Bounded, claims, papers
 from verify_rates.theory.lyapunov._stored import stored_theorem
+from verify_rates.theory.lyapunov.rate import rate
 
 OPTIMISERS = {slug: module.PAPER.optimiser for slug, module in papers().items() if module.PAPER.optimiser}
 BOUNDED = {slug: one.bounded for slug, one in OPTIMISERS.items() if one.bounded and one.bounded.kind}
@@ -25,7 +29,7 @@ def method_with_the_bound(slug, bounded):
         assert scope_of(claim, Source(kept_of(claim))).text.startswith(FOR_ALL_PARAMETERS)
         return claim.method
     method = get_method(bounded.method or OPTIMISERS[slug].method)
-    assert check_rate(certificate_of(vr.rate(method, dict(bounded.hyper), **bounded.assumptions)))
+    assert check_rate(certificate_of(rate(method, dict(bounded.hyper), **bounded.assumptions)))
     return method.name
 
 
@@ -34,10 +38,20 @@ def method_with_the_bound(slug, bounded):
 def test_a_declared_bound_is_proved_and_names_its_variant(slug):
     optimiser, bounded = OPTIMISERS[slug], BOUNDED[slug]
     is_the_optimiser = method_with_the_bound(slug, bounded) == optimiser.method
-    has_its_values = all(
-        name in optimiser.chosen or bounded.hyper.get(name) == value for name, value in optimiser.hyper.items()
-    )
-    assert bounded.variant or (is_the_optimiser and (has_its_values or not bounded.assumptions))
+    values = stored_theorem(bounded.theorem).hyper if bounded.theorem else {}
+    if bounded.assumptions:
+        values = get_method(bounded.method or optimiser.method).hypers(**bounded.hyper)._asdict()
+    fixed = {name: float(value) for name, value in values.items() if isinstance(value, Number)}
+    changed = {name for name, value in optimiser.hyper.items() if fixed.get(name, value) != value}
+    assert bounded.variant or (is_the_optimiser and changed <= set(optimiser.chosen)), "name the variant"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("slug", ["saef", "loscar"], ids=["other values", "another method"])
+def test_a_variant_without_its_sentence_is_found_out(monkeypatch, slug):
+    monkeypatch.setitem(BOUNDED, slug, replace(BOUNDED[slug], variant=""))
+    with pytest.raises(AssertionError, match="name the variant"):
+        test_a_declared_bound_is_proved_and_names_its_variant(slug)
 
 
 def test_a_record_has_a_bound_or_a_reason():

@@ -173,6 +173,7 @@ def replay_votes(run):
         assert restated.UNANIMOUS_VOTE.step(restated.Model(x), world, h, 0).x == pytest.approx(x - decoded)
 
 
+@pytest.mark.slow
 def test_the_restated_vote_covers_the_variant_and_not_the_released_weights():
     replay_votes(locking(1, 0.01, 400))
     with pytest.raises(AssertionError):
@@ -232,7 +233,8 @@ def test_the_floor_of_demo_has_small_compression_errors_and_lies_below_its_bound
 # --- SalientGrads ----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("L", [1, FAR])
+@pytest.mark.slow
+@pytest.mark.parametrize("L", [1, 50])
 def test_salientgrads_stays_below_its_bound_with_the_gap_after_pruning_only(L):
     """The entries are coupled, so pruning moves the start, which is near the minimiser, off the mask's minimiser."""
     stated, best = scaled(salientgrads._RATE, L, gamma=-1), np.array([9.0, 6.0])

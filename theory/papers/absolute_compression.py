@@ -33,7 +33,7 @@ PAPER = Paper(
         "ec_sgd",
         compressor="hard_threshold(lam=0.01)",
         chosen=("compressor",),
-        bounded=Bounded(hyper={"gamma": 0.01}, assumptions=UNIT_NONCONVEX | {"Delta2": 1e-4}),
+        bounded=Bounded(hyper={"gamma": 0.01}, assumptions=UNIT_NONCONVEX | {"compressor": {"Delta2": 1e-4}}),
     ),
 )
 NOISY = {"problem": {"name": "quadratic", "n": 4, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 4.0, "sigma2": 0.2}}

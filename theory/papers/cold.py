@@ -45,7 +45,7 @@ PAPER = Paper(
         "the estimate may enter elsewhere.",
         bounded=Bounded(
             hyper={"gamma": 1, "eta": 0.05},
-            assumptions=UNIT_CONVEX | {"delta": 0.9, "mixing": 0.5},
+            assumptions=UNIT_CONVEX | {"compressor": {"delta": 0.9}, "mixing": 0.5},
             variant="The bound is for a compressor that loses at most a tenth of the squared norm.",
         ),
     ),
