@@ -18,6 +18,8 @@ LONGEST_FIRST = 3200  # of that length, in steps, unless a gradient is under way
 LONGER = 4  # factor between two lengths
 GAIN = 0.97  # another step size is better if it has less than this share of the steps, or of the error
 MOST_HALVINGS = 24  # of the step size, in either direction
+LEAPS = (2, 4, 6, 8)  # halvings of the step size, which are tried before runs are given up
+PLATEAU = 1.5  # a shorter step with this many times the error is too short, so no shorter one is tried
 STALLED = 0.8  # longer runs have not helped if they keep this share of the error
 SETTLED = 10  # times the steps of exact gradient descent; after them, slowness no longer explains an error
 LEAST_PATIENCE = {True: 80_000, False: 20_000}  # steps before stalled runs are given up, with and without convexity
@@ -69,10 +71,12 @@ def searched(runner: Runner, bed: Testbed, settings: Settings, eps: float, start
     while True:
         climb = _Climb(runner, bed, settings, eps, gamma, horizon)
         best, run = climb.best(is_close=start.is_close and not levels)
+        if math.isinf(run.steps) and _has_stalled([*levels, run.level]):
+            best, run = climb.below_a_plateau(best)
         levels.append(run.level)
         if run.steps < math.inf or run.diverged:
             return Tuned(best, run, horizon, Ending.DIVERGES if run.diverged else Ending.REACHED)
-        has_stalled = _gains_nothing(levels) or (len(levels) > 2 and levels[-1] > STALLED * levels[-3])
+        has_stalled = _has_stalled(levels)
         if has_stalled and bed.convex and _has_settled(runner, bed, settings, eps, best, horizon):
             return Tuned(best, run, horizon, Ending.FLOOR)
         is_hopeless = _gains_nothing(levels) if bed.convex else has_stalled
@@ -99,6 +103,10 @@ def confirmed(runner: Runner, bed: Testbed, settings: Settings, eps: float, foun
     return Tuned(best, runs[best], horizon, Ending.REACHED if runs[best].steps < math.inf else Ending.CUT)
 
 
+def _has_stalled(levels: list[float]) -> bool:
+    return _gains_nothing(levels) or (len(levels) > 2 and levels[-1] > STALLED * levels[-3])
+
+
 def _gains_nothing(levels: list[float]) -> bool:
     """Of the errors of ever longer runs: they have fallen, but the last length has not lowered them."""
     return len(levels) > 1 and GAIN * levels[-2] < levels[-1] < UNMOVED
@@ -123,9 +131,20 @@ class _Climb:
         self.horizon = horizon
         self.runs: dict[float, Run] = {}
 
-    def best(self, is_close: bool) -> tuple[float, Run]:
+    def below_a_plateau(self, gamma: float) -> tuple[float, Run]:
+        """A clipped step does not diverge if it is far too long.  Its error is then alike over many step sizes."""
+        start = round(2 * math.log2(gamma / self.gamma)) / 2
+        known = self._run(start)
+        for place in (start - leap for leap in LEAPS):
+            run = self._run(place)
+            if run.steps < math.inf or run.level < STALLED * known.level:
+                return self.best(is_close=False, place=place)
+            if run.level > PLATEAU * known.level:
+                break
+        return gamma, known
+
+    def best(self, is_close: bool, place: float = 0.0) -> tuple[float, Run]:
         """The step size and its run.  Long runs that fail are not worth the finer stride."""
-        place = 0.0
         while self._run(place).diverged and place > -MOST_HALVINGS:
             place -= 1
         for stride in (0.5,) if is_close else (1, 0.5):
