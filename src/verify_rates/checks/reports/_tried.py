@@ -17,7 +17,7 @@ with later():
 READING = "the conditions were read as"
 ESSENTIAL = (  # how those clauses of a log begin that explain or qualify its verdict
     "the constant that runs need grows",
-    "the missing term is about",
+    "the error of these runs is about",
     "but ",
     "this is an estimate",
     "quadratics were not searched",

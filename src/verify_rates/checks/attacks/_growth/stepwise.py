@@ -77,7 +77,7 @@ def growth_on_a_ray(climb: Climb, point: Numbers, seed: int, furthest: bool = Fa
         return None
     found = f"this was found on {face.description}"
     if family["missing"]:
-        found += f"; the missing term is about {family['missing']}"
+        found += f"; the error of these runs is about {family['missing']}"
     for far in far_points:
         check, _ = confirmed(face, far, seed, TOO_LARGE)
         if check is None:

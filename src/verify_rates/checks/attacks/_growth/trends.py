@@ -37,7 +37,7 @@ def growth_in_words(probe: Probe, path: Path, has_witness: bool) -> str:
     """How the constant that runs need grows."""
     found = f"this was found on {probe.description}"
     if missing := _missing(probe, path):
-        found += f"; the missing term is about {missing}"
+        found += f"; the error of these runs is about {missing}"
     direction = direction_of(probe, path)
     if not direction:
         return f"{largest_need_in_words(has_witness)}; {found}"
