@@ -16,7 +16,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
-COMMAND = re.compile(r"^(?:    |\$ )(verify-rates .*)$", re.MULTILINE)
+COMMAND = re.compile(r"(?:^    |^\$ |\| `)(verify-rates [^`\n]*)", re.MULTILINE)
+READERS_OWN = "train.py"  # a file that the README leaves to its reader
 PROGRAM = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 RELEASED = re.compile(r"^## (\S+) \(\d{4}-\d\d-\d\d\)$", re.MULTILINE)  # a heading of the changelog with its date
 
@@ -53,7 +54,8 @@ def try_out(archive: Path, folder: Path) -> None:
     (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README)), encoding="utf-8")
     run("python", "readme.py")
     for command in COMMAND.findall(README):
-        run(*shlex.split(command, comments=True))
+        if READERS_OWN not in command:
+            run(*shlex.split(command, comments=True))
 
 
 def main() -> int:
