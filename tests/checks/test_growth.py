@@ -214,8 +214,5 @@ def test_planted_faults_are_contradicted(name):
 @exhaustive
 @pytest.mark.parametrize("name", stored_names())
 def test_no_stored_theorem_raises_an_alarm(name):
-    try:
-        law = law_of_theorem(stored_theorem(name))
-    except vr.Unsupported as reason:
-        pytest.skip(str(reason))
+    law = law_of_theorem(stored_theorem(name))
     assert examine(law.method, law, {}).outcome == "consistent"

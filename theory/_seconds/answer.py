@@ -61,6 +61,8 @@ class InSeconds(Plain):
         """Unsupported if the bound or the time line has no order in letters."""
         if not self.law.has_plain_limit:
             raise Unsupported("an order in seconds needs a bound for all step sizes up to a limit")
+        if (theorem := self.law.theorem) and (theorem.is_weighted or theorem.said.scale):
+            raise Unsupported("an order in seconds for local steps with weights, or for clipping, normalising or signs")
         return Order(self.law, self._step)
 
     @property

@@ -105,6 +105,7 @@ class Law:
         """What may be chosen besides the step size: delta, H and tau, where the method has them and they are free."""
         words = words_used(self.method, constants(self.method, self.numbers))
         has_share = "compress" in words and "Delta2" not in self._names
+        has_share |= "masked" in words and "delta" in self._names
         counts = [name for name in COUNTS if name in self.method.hyper._fields and name not in self.hyper]
         return (*["delta"] * has_share, *counts)
 

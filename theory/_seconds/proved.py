@@ -11,29 +11,38 @@ from verify_rates.theory._seconds.law import Law, renamed
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 
+# For a step of a fixed length, whose theorem allows every step size.  Longer steps promise less than the start has.
+LONGEST_MOVE = sp.sqrt(2 * symbol("F0") / symbol("L"))
+
 
 def law_of_theorem(theorem: Theorem) -> Law:
-    """Its region, and the constants that it has at numbers, become the conditions."""
-    if theorem.is_weighted:
-        raise Unsupported("a theorem in seconds whose local steps have weights")
-    if theorem.said.scale:
-        raise Unsupported("a theorem in seconds whose step clips, normalises or takes signs")
+    """Its region, and the constants that it has at numbers, become the conditions.  A mask keeps the share delta."""
+    weights = {"W": _sum_of_weights(theorem.fade)} if theorem.is_weighted else {}
     hyper = {name: value for name, value in theorem.hyper.items() if value != symbol(name) and name != STEP_SIZE}
-    if any(value.has(symbol(STEP_SIZE)) for value in hyper.values()):
+    if any(value.has(symbol(STEP_SIZE)) for value in (*hyper.values(), *weights.values())):
         raise Unsupported("a theorem in seconds for a method with another step size than gamma")
+    mask = theorem.problem.get("mask")
+    letters = weights | ({mask.name: symbol("delta")} if isinstance(mask, sp.Symbol) else {})
+    conditions = (*_ranges(theorem), *_fixed_constants(theorem))
     return Law(
         theorem.method,
-        theorem.expression,
-        theorem.limit,
+        renamed(theorem.expression, letters),
+        renamed(theorem.limit, letters) if theorem.bound.limits else LONGEST_MOVE,
         measure=theorem.measure,
         take=str(theorem.take),
-        hyper=hyper,
+        hyper={name: renamed(value, letters) for name, value in hyper.items()},
         standing=str(theorem.standing),
         has_constants=theorem.certificate is not None,
-        conditions=(*_ranges(theorem), *_fixed_constants(theorem)),
+        conditions=tuple(renamed(one, letters) for one in conditions),
         unbiased="omega" in theorem.problem,
         theorem=theorem,
     )
+
+
+def _sum_of_weights(ratio: sp.Expr) -> sp.Expr:
+    """Of the H local steps, whose weights are the powers of the ratio."""
+    H = symbol("H")
+    return sp.Piecewise((H, sp.Eq(ratio, 1)), ((1 - ratio**H) / (1 - ratio), True))
 
 
 def _plain(expression: sp.Expr) -> sp.Basic:
@@ -51,7 +60,9 @@ def _fixed_constants(theorem: Theorem) -> Iterator[sp.Rel]:
     for name, value in theorem.problem.items():
         if name == "mu" and theorem.problem["functions"] == "smooth":  # this class has no such constant
             continue
-        if isinstance(value, sp.Expr) and sp.cancel(value - symbol(name)) != 0:
+        if name == "mask":
+            yield from () if isinstance(value, sp.Symbol) else [sp.Ge(sp.Symbol("delta"), value)]
+        elif isinstance(value, sp.Expr) and sp.cancel(value - symbol(name)) != 0:
             yield sp.Eq(sp.Symbol(name), _plain(value))
         elif name == "mixing" and isinstance(value, tuple | list) and not sp.Tuple(*value).free_symbols:
             yield sp.Le(sp.Symbol("s"), min(-value[0], value[1]))

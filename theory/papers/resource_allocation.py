@@ -63,7 +63,8 @@ PAPER = Paper(
         "resource_agent",
         compressor="logarithmic(step=0.2)",
         topology="ring",
-        chosen=("compressor", "topology"),
+        problem="logistic(lam=0.01, shards=label)",
+        chosen=("compressor", "topology", "problem"),
         differs="Ours is the agent form without delays, as we recall it from the authors' related papers.",
         bounded=_RATE.bounded(
             "resource_allocation.rate",

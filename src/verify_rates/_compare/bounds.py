@@ -1,10 +1,9 @@
-"""The bound of a method: a theorem or a claim for all parameters, or else ``rate`` for given values."""
+"""The bound of a method for all parameters: a theorem or a claim."""
 
 from __future__ import annotations
 
 import math
 from contextlib import suppress
-from functools import partial
 
 import numpy as np
 import sympy as sp
@@ -14,31 +13,27 @@ from verify_rates._compare.messages import CONTRACTIVE, MASK, UNBIASED, Messages
 from verify_rates._compare.plan import Plan, Subject
 from verify_rates._compare.question import Entry
 from verify_rates._compare.result import Statement
-from verify_rates._compare.runner import MEASURES, TAKES, Promise, Runner, Settings, error_in_words, hyper_of, lag_of
+from verify_rates._compare.runner import MEASURES, TAKES, error_in_words
 from verify_rates._compare.testbeds import Testbed
 from verify_rates._compare.words import condition_in_words
-from verify_rates.errors import Unsupported, UsageError
-from verify_rates.guaranteed._laws import law_for
-from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, class_of
-from verify_rates.solvers.engine.history import Setup
+from verify_rates.errors import Unsupported
+from verify_rates.guaranteed._laws import Sizes, law_at, law_for, of_sample
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.topologies.switching import Switching
 from verify_rates.support._progress import shown
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import Law, renamed
 from verify_rates.theory._seconds.network import Network
-from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
 from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
 from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.lyapunov.rate import rate
-from verify_rates.theory.symbolic.assumptions._record import Key
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_words
+from verify_rates.theory.symbolic._scripts.script import Word
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
 UNDERSTOOD = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= -1 + 1/delta"}
 MEANS = {"mean": " over the starts of the rounds", "mean_of_steps": " over the steps"}
-TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no step size is searched
-BOUNDED_STEPS = NONLINEAR_WORDS - {"operate"}
 ROUNDING = 1e-9  # of a mixing matrix and its eigenvalues
 
 
@@ -49,6 +44,7 @@ def subject_of(entry: Entry, bed: Testbed, plan: Plan, kept: Kept) -> tuple[Subj
         law = _law_of(entry, bed, plan, kept)
         messages = messages_of(entry, bed, law)
         constants = _of_compressor(law, messages, bed) | _of_graph(law, plan.runs_of(entry).get("topology"), bed)
+        constants |= _of_sample(law, entry, plan)
         known = {*bed.values, *constants, *law.settings, *entry.method.hyper._fields}
         for letter in sorted(set(law.letters) - known):
             raise Unsupported(f"its bound needs {letter}, which has no finite value on {bed.problem.name}")
@@ -94,6 +90,13 @@ def _of_compressor(law: Law, messages: Messages | None, bed: Testbed) -> dict[st
     return {} if messages.is_sparse or delta is None else {"delta": delta}
 
 
+def _of_sample(law: Law, entry: Entry, plan: Plan) -> dict[str, int]:
+    """The letters for the number of workers that a step draws."""
+    if plan.sampled is not None and "sampled" not in law.letters:
+        raise Unsupported(f"the bound of {entry.label} says nothing about sampled workers")
+    return of_sample(law.theorem, plan.sampled)
+
+
 def _of_graph(law: Law, topology: object, bed: Testbed) -> dict[str, float]:
     """The letter s: the other eigenvalues of the mixing matrix lie in [-s, s]."""
     if topology is None:
@@ -110,24 +113,20 @@ def _law_of(entry: Entry, bed: Testbed, plan: Plan, kept: Kept) -> Law:
     """The claim about the method, or its own theorem.  Unsupported says why there is none for all parameters."""
     if bed.allocates:
         raise Unsupported("an allocation seeks no common minimiser, as a theorem assumes")
-    if "sampled" in plan.runs:
-        raise Unsupported("with sampled workers, compare takes no bound for all parameters")
-    if NONLINEAR_WORDS & entry.words and not entry.claim_on(bed):
-        raise Unsupported("compare cannot turn a theorem about a nonlinear step into seconds")
-    if "masked" in entry.words and not entry.claim_on(bed):
-        raise Unsupported("with a mask, compare takes no bound for all parameters")
     seconds = plan.formula_seconds if plan.worst_case else 0
     if "L" not in bed.values or "sigma2" not in bed.values:
         raise Unsupported(f"{bed.problem.name} has no finite L or no bound on its noise")
     kind = "strong" if bed.convex else "nonconvex"
+    sizes = Sizes(bed.problem.n, plan.sampled, bed.problem.d)
     try:
-        law = law_for(entry.method, kind, entry.fixed, claim=entry.claim_on(bed), seconds=0)
+        law = law_for(entry.method, kind, entry.fixed, claim=entry.claim_on(bed), seconds=0, sizes=sizes)
     except Unsupported:
         if entry.claim_on(bed) or seconds == 0:
             raise
-        law = _searched(entry, kind, seconds, kept)
+        _require_open_counts(entry)
+        law = _searched(entry, kind, seconds, sizes, kept)
     measure = getattr(law.measure, "__name__", law.measure)
-    if measure not in MEASURES or MEASURES[measure].first not in bed.values:
+    if not (size_of(measure) or (measure in MEASURES and MEASURES[measure].first in bed.values)):
         raise Unsupported(f"its bound is on {measure}, and compare measures a distance, a gap or a gradient")
     if law.take not in TAKES:
         raise Unsupported(
@@ -136,22 +135,30 @@ def _law_of(entry: Entry, bed: Testbed, plan: Plan, kept: Kept) -> Law:
     return law
 
 
-def _searched(entry: Entry, kind: str, seconds: float | None, kept: Kept) -> Law:
+def _require_open_counts(entry: Entry) -> None:
+    """A theorem for one H or tau would keep the runs from tuning it, while ``rate`` serves each value."""
+    words = [Word.MASKED] * ("masked" in entry.words) + [Word.OPERATE] * bool(NONLINEAR_WORDS & entry.words)
+    for name, kind in (("H", RateKind.EVERY_H), ("tau", RateKind.EVERY_TAU)):
+        if name in entry.counts and name not in entry.fixed:
+            require_words(kind, words)
+
+
+def _searched(entry: Entry, kind: str, seconds: float | None, sizes: Sizes, kept: Kept) -> Law:
     """The certificate that a search finds is kept, and checked when it is read.  A failure is kept as its reason."""
 
     @shown("compare")  # its best answer so far leaves the bar with it
     def search() -> dict[str, object] | str:
         try:
-            theorem = law_for(entry.method, kind, entry.fixed, seconds=seconds).theorem
+            theorem = law_for(entry.method, kind, entry.fixed, seconds=seconds, sizes=sizes).theorem
         except Unsupported as why:
             return str(why)
         assert theorem and theorem.certificate
         return theorem.certificate
 
-    found = kept.get(["theorem", entry.method.name, entry.fixed, kind, seconds], search)
+    found = kept.get(["theorem", entry.method.name, entry.fixed, kind, seconds, sizes], search)
     if isinstance(found, str):
         raise Unsupported(found)
-    law = law_of_theorem(theorem_of(found, entry.method)).with_hyper(entry.fixed)
+    law = law_at(theorem_of(found, entry.method), entry.fixed, sizes)
     assert law is not None  # the search has tried the same
     return law
 
@@ -204,45 +211,3 @@ def _region(law: Law, latex: bool) -> list[str]:
     texts = [_written(one, latex) if latex else condition_in_words(one) for one in conditions]
     relation = "=" if law.sets_step else r"\le" if latex else "<="
     return [rf"\gamma {relation} {limit}" if latex else f"gamma {relation} {limit}", *texts]
-
-
-def promise_of_rate(runner: Runner, bed: Testbed, settings: Settings, eps: float, at: Promise | None) -> Promise:
-    """What ``rate`` proves for the testbed's constants: at its best step size, or made for the run ``at``."""
-
-    @shown("compare")
-    def proved() -> tuple[float, float, bool]:
-        hyper = hyper_of(settings)
-        gamma = at.gamma if at else TRIAL_STEP / (bed.values.get("L", 1.0) * lag_of(settings))
-        of_run = _class_of(runner, bed, settings, gamma)
-        take = "last" if runner.take == "best" else runner.take
-        asked = partial(rate, measure=runner.measure, take=take, initial_value=of_run.start, **of_run.arguments)
-        rounds = max(1, round(at.steps / settings.get("H", 1))) if at else None
-        found = asked(runner.method, hyper | {"gamma": gamma}, rounds=rounds)
-        if Key.COPIES in found.statement:
-            raise Unsupported("copies of the model start at 0, so its D is not that of the testbed")
-        if found.ok and at is None:
-            found = asked(runner.method, hyper, target=eps)
-        if not found.ok or "D" in found.statement:
-            return math.nan, math.inf, False
-        steps = found.rounds_to(eps, of_run.start) * found.steps_per_round
-        return float(found.hyper["gamma"]), steps, not found.checked
-
-    try:
-        return Promise(*runner.kept.get(runner.key("rate", bed, settings, eps, at), proved))
-    except (Unmet, UsageError) as why:
-        raise Unsupported(str(why)) from None
-
-
-def _class_of(runner: Runner, bed: Testbed, settings: Settings, gamma: float) -> ClassOfRun:
-    topology = runner.options.get("topology")
-    setup = Setup(
-        method=runner.method,
-        hyper={**hyper_of(settings), "gamma": gamma},
-        problem=bed.problem,
-        compressor=runner.compressor(bed, settings),
-        topology=None if topology is None else get_topology(topology, bed.problem.n),
-        x0=bed.start,
-        options=dict(runner.options),
-        standard=frozenset(),
-    )
-    return class_of(setup)

@@ -39,6 +39,7 @@ from verify_rates.theory.inputs.bends import at_own_size
 from verify_rates.theory.letters import units
 
 MOST_SEEDS = 1000
+SEARCH_SECONDS = 60  # for the theorems of one method, about convex and about nonconvex functions
 
 
 @shown("compare")
@@ -100,6 +101,7 @@ def compare(
     worst_case : False leaves out the bounds and their verdict, which saves time.
     rates : also ask ``rate`` at the theorem's choice on every network.  Where it is sharper, the band ends there.
     formula_seconds : CPU seconds for the search of each theorem that is not stored; 0 skips the search.
+        By default it is 60 with one problem, and 30 with several.
     seeds, seed : the number of fresh runs that measure a time, and the number that they share.
     engine, jobs, scheduler : as for :func:`verify_rates.sweep`.  A process takes one method on one problem at a time.
 
@@ -136,7 +138,7 @@ def compare(
         seed=whole(seed, "seed", 0),
         worst_case=bool(worst_case),
         rates=bool(rates),
-        formula_seconds=formula_seconds,
+        formula_seconds=SEARCH_SECONDS / min(len(beds), 2) if formula_seconds is None else formula_seconds,
     )
     if units.seconds(compute, "compute") == 0:
         raise UsageError("compute must be above 0, or more steps would cost nothing.")

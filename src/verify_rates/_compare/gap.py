@@ -14,7 +14,7 @@ from verify_rates._compare.exponents import exponents, tuned_on_hard
 from verify_rates._compare.lattice import Choice
 from verify_rates._compare.plan import RANDOM_WORDS, Subject
 from verify_rates._compare.result import Basis, Exponent, Gap, Pending, Point, Study
-from verify_rates._compare.runner import MEASURES, Promise
+from verify_rates._compare.runner import Promise
 from verify_rates._compare.testbeds import Testbed
 from verify_rates._compare.worst_case import WorstCase
 
@@ -54,9 +54,9 @@ class _Explanation:
     def _twin(self) -> Testbed | None:
         """None if no hard function of the bound's class starts about as far away as the data."""
         bed, law = self._subject.bed, self._subject.law
-        first = MEASURES[self._subject.judge.runner.measure_name].first
+        first_error = self._subject.judge.runner.first_error
         twin = bed.twin(within={"D" if bed.convex else "F0", *(law.letters if law else ())})
-        return twin if twin.values[first] >= AS_FAR * bed.values[first] else None
+        return twin if first_error(twin) >= AS_FAR * first_error(bed) else None
 
     def hard(self, point: Point) -> float:
         return self._seconds_on(self._twin, point) if self._twin else math.nan

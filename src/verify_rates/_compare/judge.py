@@ -36,6 +36,8 @@ class Judge:
     def letters(self, values: Mapping[str, float], settings: Settings) -> dict[str, float]:
         """The values of all letters of the bound."""
         defaults = self.runner.method.hyper._field_defaults
+        if "d" in self.runner.method.hyper._fields:  # then it is not the dimension
+            values = {name: value for name, value in values.items() if name != "d"}
         return {**defaults, **self.hyper, **self.constants, **values, **settings}
 
     def complete(self, values: Mapping[str, float], settings: Settings) -> dict[str, float]:

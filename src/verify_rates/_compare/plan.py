@@ -13,11 +13,15 @@ from verify_rates._compare.kept import Kept
 from verify_rates._compare.lattice import COUNTS, Choice, CountedPaces, Lattice, Link, Paces
 from verify_rates._compare.messages import Messages
 from verify_rates._compare.question import Axis, Entry
+from verify_rates._compare.rates import suited_measure
 from verify_rates._compare.runner import Runner
 from verify_rates._compare.testbeds import Testbed
+from verify_rates.errors import whole
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory._seconds.law import Law
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory.letters import units
+from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
 
 RANDOM_WORDS = frozenset({"chance", "sample", "each"})
 GRADIENT_WORDS = frozenset({"grad", "grad_pair", "uneven_grad", "full_grad"})
@@ -48,6 +52,11 @@ class Plan:
     rates: bool = False
     formula_seconds: float | None = None
 
+    @property
+    def sampled(self) -> int | None:
+        """The workers that a step draws."""
+        return whole(self.runs["sampled"], "sampled") if "sampled" in self.runs else None
+
     def runs_of(self, entry: Entry) -> dict[str, object]:
         """The arguments that mean something to this method."""
         unused = {"topology"} if "gossip" not in entry.words else set()
@@ -73,10 +82,11 @@ class Plan:
 
 def batches_per_gradient(entry: Entry, bed: Testbed) -> float:
     """The compute time is that of one batch.  A method that takes only full gradients reads all samples for each."""
-    batch, samples = (getattr(bed.problem, name, None) for name in ("batch", "m"))
-    if batch and samples and entry.words & GRADIENT_WORDS == {"full_grad"}:
-        return max(1.0, samples / batch)
-    return 1.0
+    batch = getattr(bed.problem, "batch", None)
+    if not batch or entry.words & GRADIENT_WORDS != {"full_grad"}:
+        return 1.0
+    samples = getattr(bed.problem, "_sizes", getattr(bed.problem, "m", batch))  # of each worker
+    return max(1.0, float(np.max(samples)) / batch)
 
 
 @dataclass(frozen=True)
@@ -115,8 +125,20 @@ class Subject:
         """Its runs measure what the bound is on."""
         runner = self.runner if self.bed.convex else replace(self.runner, take="mean")
         if self.law:
-            runner = replace(runner, measure=self.law.measure, take=self.law.take)
+            runner = replace(runner, measure=self._at_threshold(self.law.measure), take=self.law.take)
+        elif self.plan.worst_case and NONLINEAR_WORDS & self.entry.words and not self.bed.convex:
+            mildest = {"H": 1, "tau": 0}
+            settings = {**{name: mildest[name] for name in self.entry.counts}, **self.entry.fixed}
+            runner = replace(runner, measure=suited_measure(runner, self.bed, settings) or runner.measure)
         return Judge(runner, self.law, self.entry.fixed, self.constants)
+
+    def _at_threshold(self, measure: str) -> str:
+        """A theorem may name the threshold of a clipped gradient by a hyper-parameter, whose value is known here."""
+        size = size_of(measure)
+        if not (size and size.threshold):
+            return measure
+        values = {**self.entry.method.hyper._field_defaults, **self.entry.fixed}
+        return f"{measure.partition('.')[0]}(c={values[size.threshold]!r})"
 
     @cached_property
     def paces(self) -> Paces:

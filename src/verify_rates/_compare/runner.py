@@ -18,6 +18,7 @@ from verify_rates._compare.curves import Curve, running_mean
 from verify_rates._compare.kept import Kept
 from verify_rates._compare.messages import Messages
 from verify_rates._compare.testbeds import Testbed
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
 from verify_rates.solvers.compressors.common import TopK
@@ -65,6 +66,13 @@ MEASURES = {
     "round_grad_norm": Error("G0", "squared gradient"),
     "gradient_spread": Error("Z0", "spread of the workers' gradients"),
 }
+SIZES = {  # the measures that suit steps of bounded length
+    "grad_l1": "l1 norm of the gradient",
+    "grad_l2": "norm of the gradient",
+    "grad_nuclear": "nuclear norm of the gradient",
+    "grad_clipped": "product of the gradient with its clipped copy",
+    "grad_clipped_entries": "product of the gradient with its clipped entries",
+}
 
 
 class Run(NamedTuple):
@@ -89,6 +97,7 @@ class Promise(NamedTuple):
     gamma: float
     steps: float
     is_unchecked: bool = False  # it is a rate that no certificate can state
+    floor: float = math.nan  # of a rate that does not reach the accuracy
 
 
 @dataclass(frozen=True)
@@ -115,7 +124,25 @@ class Runner:
 
     def eps(self, bed: Testbed) -> float:
         """The accuracy on this testbed."""
-        return bed.target * bed.values[MEASURES[self.measure_name].first]
+        return self.target(bed) * self.first_error(bed)
+
+    def target(self, bed: Testbed) -> float:
+        """The accuracy as a share of the first error.  Any size of the gradient asks for the same shrinking of it."""
+        if size := size_of(self.measure):
+            length, d = math.sqrt(bed.values["G0"]), bed.problem.d
+            return float(f"{size.largest(math.sqrt(bed.target) * length, d) / size.largest(length, d):.3g}")
+        return bed.target
+
+    def first_error(self, bed: Testbed) -> float:
+        if not size_of(self.measure):
+            return bed.values[MEASURES[self.measure_name].first]
+
+        def at_start() -> list[float]:
+            options = {"x0": bed.start, "measures": [self.measure], "engine": "numpy"}
+            (values,) = simulate("gd", bed.problem, {"gamma": PROBE}, steps=1, **options).values.values()  # type: ignore[arg-type]
+            return [values[0, 0]]
+
+        return self.kept.get(self.key("first", bed), at_start)[0]
 
     @property
     def is_mean(self) -> bool:
@@ -304,9 +331,10 @@ def _at_averages(run: Callable[..., History], steps: int, every: int) -> History
 def error_in_words(measure: str | Measure, take: str) -> str:
     """What a bound is on."""
     name = measure if isinstance(measure, str) else measure.__name__
+    words = SIZES[name.partition("(")[0].partition(".")[0]] if size_of(name) else MEASURES[name].words
     kind = "mean " if take.startswith("mean") else "least " if take == "best" else ""
     where = " of the averaged iterate" if take == "average_iterate" else ""
-    return f"the {kind}{MEASURES[name].words}{where}"
+    return f"the {kind}{words}{where}"
 
 
 def hyper_of(settings: Settings) -> dict[str, float]:

@@ -111,11 +111,11 @@ class Studying:
         subject, law, worst_case = self.subject, self.subject.law, self.worst_case
         if not subject.plan.worst_case:
             return study
-        if law is None and not worst_case.promised:
+        if law is None and not (worst_case.promised or worst_case.floors):
             return replace(study, origin=f"{origin}; {worst_case.why_no_rate}")
         self._doing("the verdict")
         verdict = verdict_on(subject, worst_case)
-        has_floor = law and not worst_case.promised and any(math.isinf(b.promise.steps) for b in self._bounds.values())
+        has_floor = not worst_case.promised and any(math.isinf(b.promise.steps) for b in self._bounds.values())
         middle = subject.paces.network(links[len(subject.plan.axes[0].values) // 2])
         is_sparse = subject.messages is None or subject.messages.is_sparse
         return replace(
@@ -149,7 +149,8 @@ class Studying:
         return {name: str(value) for name, value in fixed.items() if value != usual.get(name)}
 
     def _accuracy(self, runner: Runner) -> str:
-        return f"{error_in_words(runner.measure, runner.take)} is {percent(self.subject.bed.target)} of its start"
+        share = percent(runner.target(self.subject.bed))
+        return f"{error_in_words(runner.measure, runner.take)} is {share} of its start"
 
     # --- one axis ---
 

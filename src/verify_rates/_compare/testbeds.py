@@ -98,6 +98,7 @@ class Testbed:
         problem, constants = self.problem, self.problem.constants
         values = {
             "n": problem.n,
+            "d": problem.d,
             "L": constants.L_max,
             "sigma2": constants.sigma2_sup if problem.stochastic else 0.0,
             "zeta2_sup": constants.zeta2_sup,

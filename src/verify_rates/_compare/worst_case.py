@@ -10,10 +10,10 @@ from typing import NamedTuple
 import numpy as np
 import sympy as sp
 
-from verify_rates._compare.bounds import BOUNDED_STEPS, promise_of_rate
 from verify_rates._compare.lattice import Choice, Link
 from verify_rates._compare.plan import Subject
-from verify_rates._compare.runner import MEASURES, Promise, Settings, hyper_of
+from verify_rates._compare.rates import promise_of_rate
+from verify_rates._compare.runner import Promise, Settings, hyper_of
 from verify_rates._compare.testbeds import Testbed
 from verify_rates.errors import Unsupported
 from verify_rates.theory._seconds.answer import InSeconds
@@ -41,6 +41,7 @@ class WorstCase:
         self.eps = subject.judge.runner.eps(subject.bed)
         self.promised: dict[Choice, float] = {}
         self.forced: dict[Choice, float] = {}
+        self.floors: list[float] = []  # of the rates that do not reach the accuracy
         self.why_not_forced = ""
         self.has_unchecked_rate = False
         self._unforced: dict[Choice, str] = {}  # the reasons
@@ -63,7 +64,11 @@ class WorstCase:
         if self._subject.law:
             bound = self._of_law(link, lattice.values)
         else:
-            both = [Bound(one, self.rate(self._subject.complete(one))) for one in (tuned, lattice.mildest)]
+            bound = Bound(lattice.mildest, self.rate(self._subject.complete(lattice.mildest)))
+            if math.isfinite(bound.promise.floor):  # a harsher choice has no lower one
+                self.floors.append(bound.promise.floor)
+                return bound
+            both = [Bound(tuned, self.rate(self._subject.complete(tuned))), bound]
             bound = min(both, key=lambda one: np.nan_to_num(one.promise.steps * lattice.pace(one.choice), nan=np.inf))
         if math.isfinite(bound.promise.steps):
             self.promised[bound.choice] = bound.promise.steps
@@ -75,8 +80,6 @@ class WorstCase:
         key = str([settings, at, bed.is_hard])
         if bed.allocates:
             self._refusals[key] = "`rate` assumes one too"
-        elif bed.convex and BOUNDED_STEPS & self._subject.entry.words:
-            self._refusals[key] = "a step of bounded length has no linear rate"
         if key not in self._refusals:
             try:
                 promise = promise_of_rate(self._judge.runner, bed, settings, self._judge.runner.eps(bed), at)
@@ -89,12 +92,14 @@ class WorstCase:
     def least_promised(self, link: Link) -> float:
         """The best accuracy that the bound promises at the mildest choice, as a share of the first error."""
         subject, law = self._subject, self._subject.law
-        assert law is not None
+        first = self._judge.runner.first_error(subject.bed)
+        if law is None:
+            return min(self.floors) / first
         choices = self.choices(subject.lattice(link).values)
         letters = self._judge.letters(subject.bed.values, {name: values[0] for name, values in choices.items()})
         gammas = law.limit_at(letters) * 2.0 ** -np.arange(OCTAVES)
         least = np.min(law.bound_at(letters | {"gamma": gammas, "k": MOST_ROUNDS}))
-        return float(least / subject.bed.values[MEASURES[self._judge.runner.measure_name].first])
+        return float(least / first)
 
     def choices(self, of_runs: Mapping[str, list[float]]) -> dict[str, list[float]]:
         """The values that runs may take, or those that the bound's conditions ask for, the mildest first."""

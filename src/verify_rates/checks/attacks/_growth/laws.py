@@ -32,6 +32,8 @@ def examine(
     ``sampled`` only ask whether it is about them at all.
     """
     method = get_method(method)
+    if law.theorem and (law.theorem.said.scale or "mask" in law.theorem.problem):
+        return untested("exact runs do not follow a step that masks, clips, normalises or takes signs")
     try:
         claim = replace(law.claim, method=_NameOf(method)) if law.claim else claim_of_law(law, method)
         letters = letters_of(claim).union(claim.lets, claim.domain)
