@@ -96,6 +96,7 @@ nav:
   - Concepts:
       - concepts.md
       - soundness.md
+      - fragments.md
       - notation.md
   - Reference:
       - reference.md
