@@ -17,11 +17,11 @@ WITHOUT_THE_CAUSE = {
     "dgc.floor": {"method": "dgc_unmasked"},
     "dgc.floor.half": {"method": "dgc_unmasked"},
     "gtopk.floor": {"method": "ef_sgd"},
-    "mt_dao.floor.clipping": {"hyper": {"limit": 4}},
-    "mt_dao.floor.roots": {"hyper": {"beta_v": 0.9, "limit": 100}},
+    "mt_dao.floor.clipping": {"hyper": {"limit": 3, "eps": 1, "most": 3}},
+    "mt_dao.floor.roots": {"hyper": {"limit": 3, "eps": 3, "most": 3, "beta_v": 0}},
     "salientgrads.floor": {"compressor": "topk:2"},
     "signsgd_fd.floor": {"centres": ((1,),) * 3},
-    "tailopt.floor": {"hyper": {"H": 4, "high": 4}},
+    "tailopt.floor": {"hyper": {"H": 2, "high": 4, "eta": 1, "eps": 1, "most": 1}},
 }
 
 

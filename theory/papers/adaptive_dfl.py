@@ -12,8 +12,9 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product, tuples
+from verify_rates.theory.claims import UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.protocols._floors import LINE, floor_claim
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import networkx as nx
@@ -23,6 +24,23 @@ with later():
     from verify_rates.theory.protocols.lines import function
 
 
+_RATE = StatedRate(
+    "unequal_local_sgd",
+    {"gamma": 0.01, "H": 4, "slow": 2, "K": 2, "scaled": 0},
+    UNIT_NONCONVEX,
+    "mean_{j<k} E||grad f(x_j)||^2",
+    constant=76,
+    floor=0.275,
+)
+_UNEQUAL = {"H": 2, "slow": 2, "K": 1, "scaled": 0}
+_AT_THE_FLOOR = StatedRate(
+    "unequal_local_sgd",
+    {"gamma": 0.002, **_UNEQUAL},
+    {"functions": "smooth", "n": 3, "zeta2_sup": 2},
+    "mean_{j<k} ||grad f(x_j)||^2",
+    constant=755,
+    floor=0.255,
+)
 PAPER = Paper(
     "Adaptive Decentralized Federated Learning in Energy and Latency Constrained Wireless Networks",
     "arXiv 2403.20075",
@@ -34,6 +52,7 @@ PAPER = Paper(
         chosen=("H", "slow", "K"),
         differs="The paper derives every device's number of steps from its budgets by a formula that we lack, and "
         "ours has two fixed numbers.",
+        bounded=_RATE.bounded("adaptive_dfl.rate"),
     ),
 )
 
@@ -281,7 +300,33 @@ _FLOOR = floor_claim(
     "adaptive_dfl.floor",
     "In our reconstruction, unequal local steps reweight the workers.",
     "unequal_local_sgd",
-    {"H": 2, "slow": 2, "K": 1, "scaled": 0},
+    _UNEQUAL,
     LINE,
     0.23,
 )
+
+
+@claim(
+    "adaptive_dfl.rate",
+    "Our bound for our reconstruction: in a round, two slow workers take 2 steps, the others take 4, and then "
+    "all average. Take gamma = 0.01, and let k count rounds."
+    f" {_RATE.text}",
+    method="unequal_local_sgd",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for the step function itself."""
+    return _RATE.found()
+
+
+@claim(
+    "adaptive_dfl.floor.bound",
+    "The instance of adaptive_dfl.floor keeps a squared gradient of about 0.25, so the floor of this bound is "
+    "nearly exact. Take gamma = 0.002, H = 2, slow = 2, K = 1 and scaled = 0, as there, and let k count rounds."
+    f" {_AT_THE_FLOOR.text}",
+    method="unequal_local_sgd",
+    **OF_A_RATE,
+)
+def _at_the_floor() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_THE_FLOOR.found()

@@ -16,19 +16,38 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
+from verify_rates.theory.protocols._restated import RDA_KAPPA, ROBUST_DILOCO
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Reading, Source
 
 with later():
     import numpy as np
     import sympy as sp
 
+    from verify_rates.theory.protocols import _fragments
     from verify_rates.theory.protocols.evidence import Found, each_case
     from verify_rates.theory.protocols.lines import function
     from verify_rates.theory.protocols.messages import Network, ring_all_reduce
 
 
+_RATE = StatedRate(
+    ROBUST_DILOCO,
+    {"gamma": 0.001, "H": 4},
+    UNIT_NONCONVEX | {"n": 8},
+    "mean_{j<k} E||grad f(x_j)||^2",
+    constant=72.5,
+    floor=5,
+)
+_AT_THE_FLOOR = StatedRate(
+    ROBUST_DILOCO,
+    {"gamma": 0.002, "H": 1},
+    {"functions": "smooth", "n": 3, "zeta2_sup": 2},
+    "mean_{j<k} ||grad f(x_j)||^2",
+    constant=145,
+    floor=8.1,
+)
 PAPER = Paper(
     "Decoupled DiLoCo for Resilient Distributed Pre-training",
     "arXiv 2604.21428",
@@ -41,6 +60,11 @@ PAPER = Paper(
         chosen=("alpha", "beta"),
         differs="In ours all learners answer in time and weigh the same, and every fragment is one tensor that RDA "
         "merges.",
+        bounded=_RATE.bounded(
+            "decoupled_diloco.rate",
+            "The bound is for RDA with equal weights, SGD inside, and one fragment without delay; 24 fragments "
+            "with the plain mean have a bound that the checker does not see.",
+        ),
     ),
 )
 
@@ -487,3 +511,95 @@ _FLOOR = floor_claim(
     LINE,
     0.98,
 )
+
+
+@claim(
+    "decoupled_diloco.robust",
+    "With equal weights, the squared distance of RDA from Avg is at most 4 times the variance of the vectors. "
+    "The manual proves this (Two bounds for Decoupled DiLoCo).",
+    kind="bound",
+    grid=product(learners=(3, 8, 101), d=(1, 2), seed=0),
+    domain={"learners": (2, 200), "d": (1, 9), "seed": (0, 1000000)},
+)
+def _robust(learners: int, d: int, seed: int) -> Found:
+    """Try vectors of very unequal lengths, and a bare majority of tiny vectors against the others."""
+    rng = np.random.default_rng([seed, 5])
+    cases = rng.standard_normal((100, learners, d)) * np.exp(3 * rng.standard_normal((100, learners, 1)))
+    cases[0] = np.where(2 * np.arange(learners) + 1 < learners, 1, -1e-9)[:, None] * (
+        1 + np.arange(learners)[:, None] / 1e6
+    )
+    equal = np.ones(learners)
+    worst = max(np.sum((rda(v, equal) - v.mean(axis=0)) ** 2) / v.var(axis=0).sum() for v in cases)
+    return Found.exact(worst, RDA_KAPPA, message=f"the largest ratio is {worst:.4g}")
+
+
+@claim(
+    "decoupled_diloco.rate",
+    "Our bound for a variant: RDA with equal weights, SGD inside, and one fragment without delay. The checker "
+    "sees DiLoCo with any robust mean, which RDA is by decoupled_diloco.robust. Take gamma = 0.001, H = 4, "
+    "alpha = 0.7 and beta = 0.9, and let k count rounds."
+    f" {_RATE.text}",
+    method="decoupled_diloco",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for every mean that is as near to Avg as RDA."""
+    return _RATE.found()
+
+
+@claim(
+    "decoupled_diloco.floor.bound",
+    "The instance of decoupled_diloco.floor keeps a squared gradient of about 1, and the variant of "
+    "decoupled_diloco.rate covers it. Take gamma = 0.002 and H = 1, as there."
+    f" {_AT_THE_FLOOR.text}",
+    method="decoupled_diloco",
+    **OF_A_RATE,
+)
+def _at_the_floor() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_THE_FLOOR.found()
+
+
+_PAPERS_FRAGMENTS = {"H": 24, "parts": 24, "tau": 2, "keep": 0}
+_STATED = {"limit": 1.65e-4, "start": 1.88, "noise": 92, "lag": 171_000, "drift": 880, "spread": 43_700}
+_UNSEEN = "The manual has the proof (Two bounds for Decoupled DiLoCo), and the independent checker does not see it."
+
+
+@claim(
+    "decoupled_diloco.fragments",
+    "Our bound for a variant: the plain mean instead of RDA, and SGD inside. Take 24 fragments, H = 24, tau = "
+    "2, alpha = 0.7 and beta = 0.9. Let the f_i be L-smooth, let the workers' noises be unbiased and "
+    "independent, and let gamma*L <= {limit:g}. After T steps in whole rounds, the mean of E||grad f||^2 at the"
+    " mean model is at most {start:g}*F0/(gamma*T) + {noise:g}*gamma*L*sigma2/n + gamma^2*L^2*({lag:g}*sigma2/n"
+    " + {drift:g}*sigma2 + {spread:g}*zeta2_sup). ".format(**_STATED)
+    + _UNSEEN,
+    method="streaming_diloco",
+    kind="table",
+    covers="numbers",
+)
+def _constants_of_fragments() -> Found:
+    """Compute the theorem's constants from impulses through the step, in doubles, and compare them."""
+    found = _fragments.fragment_bound(_PAPERS_FRAGMENTS)._asdict()
+    ratios = (stated / found[name] if name == "limit" else found[name] / stated for name, stated in _STATED.items())
+    message = ", ".join(f"{name} {value:.4g}" for name, value in found.items())
+    return Found.exact(max(ratios), 1.0, message=f"the impulses give these constants: {message}")
+
+
+@claim(
+    "decoupled_diloco.fragments.runs",
+    "With the plain mean, SGD inside and independent noises, runs stay below our bound for fragments on their own "
+    f"clocks, for any number of fragments and any delay up to H. {_UNSEEN}",
+    method="streaming_diloco",
+    kind="bound",
+    grid=(
+        {"H": 24, "parts": 24, "tau": 2, "beta": 0.9, "L": 1.0, "seed": 0},
+        *product(H=6, parts=3, tau=(0, 5), beta=0.0, L=(0.01, 100.0), seed=0),
+    ),
+    when=("parts <= H", "tau <= H"),
+    domain={"H": (1, 6), "parts": (1, 6), "tau": (0, 6), "beta": (0.0, 0.9), "L": (0.01, 100.0), "seed": (0, 1000000)},
+)
+def _runs_of_fragments(H: int, parts: int, tau: int, beta: float, L: float, seed: int) -> Found:
+    """Run the step function with the longest step that the theorem allows, on functions that couple the fragments."""
+    hyper = {"H": H, "parts": parts, "tau": tau, "beta": beta, "keep": 0}
+    share = _fragments.share_reached(hyper, _fragments.fragment_bound(hyper), L, seed)
+    return Found.exact(share, 1.0, message=f"runs reach {share:.3g} of the bound")

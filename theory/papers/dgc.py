@@ -8,8 +8,9 @@ import itertools
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Optimiser, Paper, claim, product
+from verify_rates.theory.claims import UNIT_NONCONVEX, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import PLANE, floor_claim
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import numpy as np
@@ -23,6 +24,32 @@ with later():
     from verify_rates.theory.protocols.messages import ring_share
 
 
+_RATE = StatedRate(
+    "dgc_residual",
+    {"gamma": 1e-6, "beta": 0.9},
+    UNIT_NONCONVEX | {"compressor": {"delta": 0.001}},
+    "mean_{j<k} E||grad f(x_j)||^2",
+    constant=1.12e6,
+    offset=2.1,
+    floor=2.35,
+)
+_OF_THE_PLANE = {"functions": "smooth", "n": 3, "zeta2_sup": 8, "compressor": {"delta": 0.5}}
+_AT_THE_FLOOR = StatedRate(
+    "dgc_residual",
+    {"gamma": 0.002, "beta": 0.9},
+    _OF_THE_PLANE,
+    "mean_{j<k} ||grad f(x_j)||^2",
+    constant=560,
+    floor=16.5,
+)
+_AT_HALF = StatedRate(
+    "dgc_residual",
+    {"gamma": 0.002, "beta": 0.5},
+    _OF_THE_PLANE,
+    "mean_{j<k} ||grad f(x_j)||^2",
+    constant=760,
+    floor=1.02,
+)
 PAPER = Paper(
     "Deep Gradient Compression (DGC)",
     "arXiv 1712.01887",
@@ -33,6 +60,11 @@ PAPER = Paper(
         {"beta": 0.9},
         compressor="topk:0.1%",
         differs="Ours selects exactly, and has neither a warm-up of the sparsity nor local clipping.",
+        bounded=_RATE.bounded(
+            "dgc.rate",
+            "The bound is for dgc_residual, which takes the steps of dgc if the compressor sends its entries "
+            "unchanged, as top-k does.",
+        ),
     ),
 )
 
@@ -237,3 +269,43 @@ _FLOORS = [
     )
     for name, beta, least in (("dgc.floor", 0.9, 0.12), ("dgc.floor.half", 0.5, 0.04))
 ]
+
+
+@claim(
+    "dgc.rate",
+    "Our bound for DGC with momentum masking. It is proved for dgc_residual, which takes the steps of dgc if "
+    "the compressor sends its entries unchanged. Take gamma = 1e-6, beta = 0.9 and top-k with 0.1% of the "
+    "entries."
+    f" {_RATE.text}",
+    method="dgc_residual",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for the step function itself."""
+    return _RATE.found()
+
+
+@claim(
+    "dgc.floor.bound",
+    "The instance of dgc.floor keeps a squared gradient of about 0.13. Take gamma = 0.002 and beta = 0.9, as "
+    "there; top-1 in the plane has delta = 0.5."
+    f" {_AT_THE_FLOOR.text}",
+    method="dgc_residual",
+    **OF_A_RATE,
+)
+def _at_the_floor() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_THE_FLOOR.found()
+
+
+@claim(
+    "dgc.floor.half.bound",
+    "The instance of dgc.floor.half keeps a squared gradient of about 0.05. Take gamma = 0.002 and beta = 0.5, "
+    "as there; top-1 in the plane has delta = 0.5."
+    f" {_AT_HALF.text}",
+    method="dgc_residual",
+    **OF_A_RATE,
+)
+def _at_half() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_HALF.found()

@@ -10,8 +10,9 @@ from typing import Any
 
 from verify_rates.solvers.kinds import words_at
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -27,13 +28,48 @@ with later():
     from verify_rates.theory.quadratic.forms import Form
 
 
+_RATE = StatedRate(
+    "mt_dao",
+    {"gamma": 0.01, "limit": 4, "eps": 4, "most": 4, "K_x": 2, "K_1": 2, "K_v": 2},
+    UNIT_NONCONVEX | {"G2": 9, "d": 2},
+    "mean_{j<k} E sum_l min(g_l^2, 4|g_l|)",
+    constant=495,
+    floor=1.8,
+)
+_CLIPPING = {"limit": 1, "eps": 1, "most": 1}
+_LOCAL_ROOTS = {"limit": 3, "eps": 3, "most": 3, "beta_v": 0, "K_x": 2, "K_1": 2, "K_v": 2}
+_OF_THE_LINE = {"functions": "smooth", "n": 3, "d": 1, "zeta2_sup": 2, "G2": 2.5}
+_WITH_CLIPPING = StatedRate(
+    "mt_dao",
+    {"gamma": 0.002, **_CLIPPING},
+    _OF_THE_LINE,
+    "mean_{j<k} sum_l min(g_l^2, |g_l|)",
+    constant=1090,
+    offset=1.3,
+    floor=0.67,
+)
+_WITH_LOCAL_ROOTS = StatedRate(
+    "mt_dao",
+    {"gamma": 0.002, **_LOCAL_ROOTS},
+    _OF_THE_LINE,
+    "mean_{j<k} sum_l min(g_l^2, 3|g_l|)",
+    constant=1640,
+    floor=0.68,
+)
 PAPER = Paper(
     "MT-DAO: Multi-timescale Distributed Adaptive Optimizers with Local Updates",
     "arXiv 2510.05361",
     rows=("002-12",),
     kind="convergence, schedule",
     optimiser=Optimiser(
-        "mt_dao", {"beta_1": 0.999, "omega_1": 0.5, "K_x": 32, "K_1": 32, "K_2": 32, "K_v": 32}, chosen=("omega_1",)
+        "mt_dao",
+        {"beta_1": 0.999, "omega_1": 0.5, "K_x": 32, "K_1": 32, "K_2": 32, "K_v": 32},
+        chosen=("omega_1",),
+        bounded=_RATE.bounded(
+            "mt_dao.rate",
+            "The bound is for bounded gradients, rounds of 2 steps, and an eps as large as the clipping "
+            "threshold; at the usual eps we have none.",
+        ),
     ),
 )
 PSI_FULL = "4*(1-p)/p**2*((1-alpha-a) + alpha*(1-beta)*(1-q)/(1-(1-q)*beta) + a*(1-theta)*(1-u)/(1-(1-u)*theta))"
@@ -461,16 +497,57 @@ _FLOORS = [
         "mt_dao.floor.clipping",
         "With unequal workers, clipping can leave an error.",
         "mt_dao",
-        {"limit": 1},
+        _CLIPPING,
         LINE,
-        0.24,
+        0.23,
     ),
     floor_claim(
         "mt_dao.floor.roots",
         "With unequal workers, local roots can leave an error.",
         "mt_dao",
-        {"K_x": 8, "K_1": 8, "K_v": 8, "beta_v": 0.9, "limit": 100},
+        _LOCAL_ROOTS,
         LINE,
-        0.01,
+        0.0013,
     ),
 ]
+
+
+@claim(
+    "mt_dao.rate",
+    "Our bound for MT-DAO with its adaptive step, if eps is as large as the clipping threshold; at the usual "
+    "eps we have none. Take gamma = 0.01, beta_1 = 0.9, omega_1 = 0.5, limit = eps = 4, and average all fields "
+    "every 2 steps. The proof clips the root at the limit, which changes nothing. Let k count rounds, and let g"
+    " be grad f(x_j)."
+    f" {_RATE.text}",
+    method="mt_dao",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for the step function itself."""
+    return _RATE.found()
+
+
+@claim(
+    "mt_dao.floor.clipping.bound",
+    "The instance of mt_dao.floor.clipping keeps a squared gradient of about 0.24, and its run stays within G2."
+    " Take its values, with gamma = 0.002. Let g be grad f(x_j)."
+    f" {_WITH_CLIPPING.text}",
+    method="mt_dao",
+    **OF_A_RATE,
+)
+def _with_clipping() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _WITH_CLIPPING.found()
+
+
+@claim(
+    "mt_dao.floor.roots.bound",
+    "The instance of mt_dao.floor.roots keeps a squared gradient of about 0.0014, and its run stays within G2. "
+    "Take its values, with gamma = 0.002. Let k count rounds, and let g be grad f(x_j)."
+    f" {_WITH_LOCAL_ROOTS.text}",
+    method="mt_dao",
+    **OF_A_RATE,
+)
+def _with_local_roots() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _WITH_LOCAL_ROOTS.found()

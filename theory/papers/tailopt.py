@@ -9,8 +9,9 @@ import math
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -30,6 +31,25 @@ with later():
     from verify_rates.theory.timeline.traffic import traffic
 
 
+_CLIPPED_INSIDE = {"gamma": 1e-3, "H": 4, "high": 4}
+_RATE = StatedRate(
+    "tailopt",
+    {"gamma": 0.01, "H": 2, "high": 4, "eta": 0.01, "eps": 0.08, "most": 0.08},
+    UNIT_NONCONVEX | {"G2": 9},
+    "mean_{j<k} E min(||g||^2, 4||g||)",
+    constant=1010,
+    floor=1.68,
+)
+_LOW_THRESHOLD = {"H": 2, "high": 1, "eta": 1, "eps": 1, "most": 1}
+_AT_THE_FLOOR = StatedRate(
+    "tailopt",
+    {"gamma": 0.002, **_LOW_THRESHOLD},
+    {"functions": "smooth", "n": 3, "zeta2_sup": 2, "G2": 2.5},
+    "mean_{j<k} min(||g||^2, ||g||)",
+    constant=555,
+    offset=0.15,
+    floor=0.595,
+)
 PAPER = Paper(
     "TailOPT / Bi2Clip: Efficient Distributed Optimization under Heavy-Tailed Noise",
     "arXiv 2502.04164",
@@ -39,6 +59,13 @@ PAPER = Paper(
         "bi2clip",
         {"H": 4, "low": 0.001, "high": 1, "low_outer": 0.0001, "high_outer": 1},
         chosen=("H", "low", "high", "low_outer", "high_outer"),
+        bounded=Bounded(
+            claim="tailopt.2.variance",
+            hyper=_CLIPPED_INSIDE,
+            assumptions=UNIT_NONCONVEX | {"n": 8, "d": 10},
+            variant="The bound is for a finite variance and a fixed upper threshold inside; there is no lower "
+            "threshold, and the server only averages.",
+        ),
     ),
 )
 HEAVY = {"name": "one_minus_cos", "n": 1, "d": 1, "L": 1.0, "omega": 1.0, "noise": "pareto"}
@@ -191,15 +218,15 @@ def volume(method: str, d: int, H: int, n: int = 4) -> Found:
 def _finite_variance(method: str, start: float, floor: float) -> Found:
     """Prove a rate, and compare its numbers."""
     measure = "grad_clipped(c=4)" if method == "bi2clip_norm" else "grad_clipped_entries(c=4)"
-    return rate_within(method, {"gamma": 1e-3, "H": 4, "high": 4}, measure, start, floor, n=8, zeta2_sup=1, d=10)
+    return rate_within(method, _CLIPPED_INSIDE, measure, start, floor, n=8, zeta2_sup=1, d=10)
 
 
 CLAIMS = [
     Claim(
         "tailopt.2",
         "Clipped SGD on smooth functions with E||g||^a <= G^a: the mean squared gradient norm is at most "
-        "2*F0/(gamma*T) + G^(2a)*u^(-2(a-1)) + L*gamma*G^a*u^(2-a). Only runs check it: "
-        "its noise has heavy tails, and even for a = 2 its bias of clipping is no inequality in inner products.",
+        "2*F0/(gamma*T) + G^(2a)*u^(-2(a-1)) + L*gamma*G^a*u^(2-a). Only runs check it, "
+        "since its noise need not have a variance.",
         method="bi2clip_norm",
         measure="grad_norm",
         take="mean",
@@ -218,7 +245,35 @@ _FLOOR = floor_claim(
     "tailopt.floor",
     "A fixed threshold below the workers' gradients can leave an error; the paper lets its threshold grow.",
     "tailopt",
-    {"H": 4, "high": 1},
+    _LOW_THRESHOLD,
     LINE,
     0.23,
 )
+
+
+@claim(
+    "tailopt.rate",
+    "Our bound for a variant: the threshold is fixed, the variance is finite, and the root of the outer Adagrad"
+    " is clipped at most = 0.08, which is our addition. Take gamma = eta = 0.01, H = 2, high = 4 and eps = "
+    "0.08. Let k count rounds, and let g be grad f(x_j)."
+    f" {_RATE.text}",
+    method="tailopt",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for the step function itself."""
+    return _RATE.found()
+
+
+@claim(
+    "tailopt.floor.bound",
+    "The instance of tailopt.floor keeps a squared gradient of about 0.25. Its run stays within G2, and its "
+    "root never reaches the clip. Take its values, with gamma = 0.002. Let k count rounds, and let g be grad "
+    "f(x_j)."
+    f" {_AT_THE_FLOOR.text}",
+    method="tailopt",
+    **OF_A_RATE,
+)
+def _at_the_floor() -> Found:
+    """Prove the bound with the constants of the instance."""
+    return _AT_THE_FLOOR.found()

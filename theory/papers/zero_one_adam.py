@@ -7,7 +7,8 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory.claims import DESCRIBED, Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
+from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
@@ -23,6 +24,15 @@ with later():
     from verify_rates.theory.protocols.messages import pieces
 
 
+_RATE = StatedRate(
+    "zero_one_adam",
+    {"gamma": 0.01, "beta": 0.9, "eps": 1, "most": 3},
+    UNIT_NONCONVEX | {"compressor": {"delta": 0.9}},
+    "mean_{j<k} E||grad f(x_j)||^2",
+    constant=770,
+    offset=0.01,
+    floor=0.031,
+)
 PAPER = Paper(
     "0/1 Adam: Maximizing Communication Efficiency for Large-scale Training",
     "arXiv 2202.06009",
@@ -35,6 +45,11 @@ PAPER = Paper(
         chosen=("beta",),
         differs="The paper synchronises and refreshes ever more seldom, and ours does both at every step unless "
         "sync and refresh get schedules.",
+        bounded=_RATE.bounded(
+            "zero_one_adam.rate",
+            "The bound is for a clipped root, a synchronisation at every step, and a compressor that loses much"
+            " less than signs do.",
+        ),
     ),
 )
 
@@ -282,3 +297,17 @@ CLAIMS = [
         source=Source("the paper", read=Reading.MEMORY),
     ),
 ]
+
+
+@claim(
+    "zero_one_adam.rate",
+    "Our bound for a variant: the workers synchronise at every step, and the root is clipped at most = 3, which"
+    " is our addition. Both compressors must lose much less than signs do. Take gamma = 0.01, beta = 0.9 and "
+    "eps = 1."
+    f" {_RATE.text}",
+    method="zero_one_adam",
+    **OF_A_RATE,
+)
+def _rate() -> Found:
+    """Prove the bound for the step function itself."""
+    return _RATE.found()
