@@ -16,7 +16,12 @@ from verify_rates.solvers.words import (
     times,
 )
 
-NO_RATE = {"decoupled_diloco": "it needs inequalities for fragments of a vector, and for the lengths in its average"}
+NO_RATE = {
+    "decoupled_diloco": (
+        "RDA can leave an error, and a class of functions knows no fragments; the claims decoupled_diloco.rate and "
+        "decoupled_diloco.fragments bound each of the two alone"
+    ),
+}
 
 
 class Hyper(NamedTuple):

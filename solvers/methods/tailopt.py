@@ -7,7 +7,7 @@ from verify_rates.solvers.words import PerWorker, Shared, divide, grad, mean, re
 NO_RATE = {
     "tailopt": (
         "Adagrad's root grows without limit, and a fixed threshold can leave an error; there is a bound with G2, if "
-        "the root is clipped at most and eps is near that"
+        "the parameter most clips the root and eps is near it"
     ),
 }
 

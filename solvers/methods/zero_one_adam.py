@@ -6,7 +6,7 @@ from verify_rates.solvers.words import PerWorker, Shared, compress, divide, grad
 
 NO_RATE = {
     "zero_one_adam": (
-        "its root is not bounded; there is a bound if the root is clipped at most, eps is near that, and the "
+        "its root is not bounded; there is a bound if the parameter most clips it, eps is near that, and the "
         "compressor loses little"
     ),
 }

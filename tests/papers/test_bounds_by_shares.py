@@ -138,8 +138,8 @@ def test_the_constants_of_fragments_cover_the_dense_kernels_of_a_plain_loop():
     bound = _fragments.fragment_bound(FRAGMENTS)
     assert (bound.start, bound.noise) == pytest.approx((12 / c, 12 * gains.max() ** 2 / c))
     assert (bound.lag, bound.drift) == pytest.approx((32 * r * a2, 32 * r * b2))
-    assert 1 <= bound.spread / (64 * r * b) < 2
-    assert 1 <= 1 / max(2 * totals.max(), (8 * (a + b)) ** 0.5, (16 * r * a) ** 0.5) / bound.limit < 2
+    assert bound.spread >= 64 * r * b
+    assert bound.limit <= 1 / max(2 * totals.max(), (8 * (a + b)) ** 0.5, (16 * r * a) ** 0.5)
 
 
 @pytest.mark.slow

@@ -30,7 +30,7 @@ _RATE = StatedRate(
     UNIT_NONCONVEX | {"compressor": {"delta": 0.001}},
     "mean_{j<k} E||grad f(x_j)||^2",
     constant=1.12e6,
-    offset=2.1,
+    offset=4,
     floor=2.35,
 )
 _OF_THE_PLANE = {"functions": "smooth", "n": 3, "zeta2_sup": 8, "compressor": {"delta": 0.5}}

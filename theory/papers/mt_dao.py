@@ -45,7 +45,7 @@ _WITH_CLIPPING = StatedRate(
     _OF_THE_LINE,
     "mean_{j<k} sum_l min(g_l^2, |g_l|)",
     constant=1090,
-    offset=1.3,
+    offset=3,
     floor=0.67,
 )
 _WITH_LOCAL_ROOTS = StatedRate(

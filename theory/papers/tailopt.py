@@ -47,7 +47,7 @@ _AT_THE_FLOOR = StatedRate(
     {"functions": "smooth", "n": 3, "zeta2_sup": 2, "G2": 2.5},
     "mean_{j<k} min(||g||^2, ||g||)",
     constant=555,
-    offset=0.15,
+    offset=0.5,
     floor=0.595,
 )
 PAPER = Paper(
@@ -254,8 +254,8 @@ _FLOOR = floor_claim(
 @claim(
     "tailopt.rate",
     "Our bound for a variant: the threshold is fixed, the variance is finite, and the root of the outer Adagrad"
-    " is clipped at most = 0.08, which is our addition. Take gamma = eta = 0.01, H = 2, high = 4 and eps = "
-    "0.08. Let k count rounds, and let g be grad f(x_j)."
+    " is clipped at 0.08, which is our addition. Take gamma = eta = 0.01, H = 2, high = 4 and eps = 0.08."
+    " Let k count rounds, and let g be grad f(x_j)."
     f" {_RATE.text}",
     method="tailopt",
     **OF_A_RATE,

@@ -301,7 +301,7 @@ CLAIMS = [
 
 @claim(
     "zero_one_adam.rate",
-    "Our bound for a variant: the workers synchronise at every step, and the root is clipped at most = 3, which"
+    "Our bound for a variant: the workers synchronise at every step, and the root is clipped at 3, which"
     " is our addition. Both compressors must lose much less than signs do. Take gamma = 0.01, beta = 0.9 and "
     "eps = 1."
     f" {_RATE.text}",

@@ -97,6 +97,34 @@ def share_distance(s, w, h):
     return sqnorm(w, s.p - full_grad(w, optimum(w)))
 
 
+RDA_KAPPA = 4  # ``docs/fragments.md`` proves that RDA is a robust mean with this number, and with no smaller one
+
+
+class Outer(NamedTuple):
+    x: PerWorker  # (n, d) every worker's model
+    y: Shared  # (d,) the global model
+    u: Shared  # (d,) outer momentum
+
+
+class Rounds(NamedTuple):
+    gamma: float  # inner step size
+    H: int  # local steps of a round
+    alpha: float = 0.7  # outer rate
+    beta: float = 0.9  # outer momentum
+
+
+def _robust_diloco(s, w, h, t):
+    """``decoupled_diloco`` with SGD inside, one fragment and no delay.  Any robust mean stands for its RDA."""
+    x, y, u = s.x - h.gamma * grad(w, s.x), s.y, s.u
+    if (t + 1) % h.H == 0:
+        progress = robust_mean(w, spread(w, y) - x, RDA_KAPPA)
+        u = h.beta * u + progress
+        y = y - h.alpha * (h.beta * u + progress)
+        x = spread(w, y)
+    return Outer(x=x, y=y, u=u)
+
+
+ROBUST_DILOCO = Method("robust_diloco", _robust_diloco, Outer, Rounds, ("x", "y"), lambda h: h.H)
 UNANIMOUS_VOTE = Method("unanimous_vote", _unanimous_vote, Model, Voters)
 STALE_COPIES = Method("stale_copies", _stale_copies, Model, Missing)
 EXACT_COCOA = Method("exact_cocoa", _exact_cocoa, Dual, Ridge)

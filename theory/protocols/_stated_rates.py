@@ -18,7 +18,7 @@ with later():
     from verify_rates.theory.lyapunov.rate import rate
 
 OF_A_RATE: dict[str, Any] = {"kind": "table", "covers": "numbers"}  # the record of such a claim
-LETTERS = ("L", "mu", "n", "d", "sigma2", "zeta2_star", "zeta2_sup", "Delta2")  # the assumptions that the text lists
+LETTERS = ("L", "mu", "n", "d", "sigma2", "zeta2_star", "zeta2_sup", "G2", "delta", "Delta2")  # the text lists these
 
 
 @dataclass(frozen=True)
