@@ -14,7 +14,7 @@ from verify_rates.theory.lyapunov._stored import stored_theorem
 from verify_rates.theory.lyapunov.rate import rate
 
 OPTIMISERS = {slug: module.PAPER.optimiser for slug, module in papers().items() if module.PAPER.optimiser}
-BOUNDED = {slug: one.bounded for slug, one in OPTIMISERS.items() if one.bounded and one.bounded.kind}
+BOUNDED = {slug: one.bounded for slug, one in OPTIMISERS.items() if one.bounded.kind}
 
 
 def method_with_the_bound(slug, bounded):
@@ -31,6 +31,11 @@ def method_with_the_bound(slug, bounded):
     method = get_method(bounded.method or OPTIMISERS[slug].method)
     assert check_rate(certificate_of(rate(method, dict(bounded.hyper), **bounded.assumptions)))
     return method.name
+
+
+def test_27_of_the_29_optimisers_declare_a_bound_and_the_others_a_reason():
+    assert (len(OPTIMISERS), len(BOUNDED)) == (29, 27)
+    assert {slug for slug, one in OPTIMISERS.items() if one.bounded.reason} == {"ab_training", "gtopk"}
 
 
 @pytest.mark.slow
