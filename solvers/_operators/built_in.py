@@ -471,11 +471,6 @@ class Share(BuiltIn):
         yield a.u @ (a.v - a.u)
 
 
-def scaled_between(w: World, v: _Vector, one: Number, other: Number) -> _Vector:
-    """Every entry of v times any number between these two, as a proof writes it."""
-    return one * v if one == other else one * v + (other - one) * Share()(w, v)
-
-
 @dataclass(frozen=True)
 class Vote(BuiltIn):
     """``sign(mean(sign(v)))``.  It maximises the product with a median, which is the mean plus the hidden vector."""

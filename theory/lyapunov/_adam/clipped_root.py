@@ -13,12 +13,13 @@ from fractions import Fraction
 from typing import Annotated, NamedTuple, NoReturn
 
 from verify_rates.errors import Nonlinear
-from verify_rates.solvers._operators.built_in import root_above, scaled_between
+from verify_rates.solvers._operators.built_in import root_above
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.traced.graph import NUMBER, TIME, Graph, Hyper, Path, State, interpret
 from verify_rates.solvers.traced.program import Program
 from verify_rates.solvers.words import World
 from verify_rates.theory.lyapunov._adam.laws import made_of_squares
+from verify_rates.theory.symbolic._scripts._nonlinear_writer import scaled_between
 from verify_rates.theory.symbolic.vectors.algebra import ZERO, Vec, exact, literal
 
 DIVISOR = "the divisor must be clip(w, sqrt(w, v), most) + eps, with a positive eps"

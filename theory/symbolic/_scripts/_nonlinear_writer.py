@@ -5,12 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 
-from verify_rates.solvers._operators.built_in import Sign, Vote, scaled_between
+from verify_rates.solvers._operators.built_in import Share, Sign, Vote
 from verify_rates.solvers._operators.declared import BuiltIn, Operator, ThroughOperate
+from verify_rates.solvers.words import World
 from verify_rates.theory.symbolic._scripts._stating_writer import StatingWriter
 from verify_rates.theory.symbolic._scripts.script import SAMPLES, Call, Script, Word
 from verify_rates.theory.symbolic.interpreters._operator_calls import for_proofs, is_function
 from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Form, Vec, exact
+
+
+def scaled_between(w: World, v: Vec, one: Fraction, other: Fraction) -> Vec:
+    """Every entry of v times any number between these two."""
+    return one * v if one == other else one * v + (other - one) * Share()(w, v)
 
 
 class NonlinearWriter(StatingWriter, ThroughOperate):
