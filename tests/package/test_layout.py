@@ -82,8 +82,8 @@ def test_constraints_are_names_and_versions():
     assert lines and all(re.fullmatch(r"[a-z0-9.-]+==[0-9][0-9A-Za-z.]*", line) for line in lines)
     pinned = {line.split("==")[0] for line in lines}
     extras = CONFIG["project"]["optional-dependencies"]
-    for wanted in (*CONFIG["project"]["dependencies"], *extras["dev"], *extras["docs"]):
-        assert re.split(r"[^A-Za-z0-9._-]", wanted)[0].lower() in pinned
+    for wanted in (*CONFIG["project"]["dependencies"], *extras["test"], *extras["dev"], *extras["docs"]):
+        assert re.split(r"[^A-Za-z0-9._-]", wanted)[0].lower() in {*pinned, CONFIG["project"]["name"]}
 
 
 @pytest.fixture

@@ -34,7 +34,8 @@ def difference_told(bench: Bench, comparisons: Sequence[Comparison], repair: Rep
     own = next(comparison for comparison in comparisons if comparison.wrong)
     first = own.wrong[0]
     what = f"worker {first.worker}'s {'model' if first.word is Word.MODEL else 'next point'}"
-    yield f"differs from {bench.method.name} after {first.step} gradients: {what} is off by {own.errors[first]:.1e}."
+    gradients = "1 gradient" if first.step == 1 else f"{first.step} gradients"
+    yield f"differs from {bench.method.name} after {gradients}: {what} is off by {own.errors[first]:.1e}."
     yield from _run_told(own, comparisons[0])
     if has_model(bench.code):
         yield from _tensors_told(own)

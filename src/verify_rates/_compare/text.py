@@ -149,7 +149,7 @@ def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
     if known:
         named = [min(range(len(network)), key=lambda k: network[k].predicted) for network in known]
         right = sum(k in _fastest([p.tuned for p in network]) for k, network in zip(named, known, strict=True))
-        yield f"It names a fastest method on {right} of {counted(len(known), 'network')}."
+        yield f"It picks the fastest method, or one that ties with it, on {right} of {counted(len(known), 'network')}."
     if failed := sum(point.prediction_failed for point in points):
         yield (
             f"The prediction failed in {counted(failed, 'case')}, marked ! below: "
@@ -178,7 +178,7 @@ def _worst_cases(group: Sequence[Study], networks: Sequence[Sequence[Point]]) ->
         yield "The worst case favours no method, since no proved bound lies below the band of another."
         return
     named = [f"{group[a].title} beats {group[b].title} on {wins[a, b]}" for a, b in parted[:MOST_PAIRS]]
-    more = " Other bands part too." if len(parted) > MOST_PAIRS else ""
+    more = " More pairs have a winner." if len(parted) > MOST_PAIRS else ""
     yield f"In the worst case, of {counted(len(networks), 'network')}, {in_a_row(named)}.{more}"
 
 
