@@ -14,6 +14,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from verify_rates.proofs_check._checker.decreasing import check_decreasing
 from verify_rates.proofs_check._checker.formats import kind_of, migrated, opened
 from verify_rates.proofs_check._checker.long_rounds import LongRate
 from verify_rates.proofs_check._checker.rates import Rate, check_at_numbers
@@ -34,7 +35,7 @@ def accepted(certificate: object, expected: Expected = None) -> Accepted:
         _agree(fields, expected)
         if kind == "parameters":
             statement = scaled(fields)
-            check_pieces(fields, statement)
+            check_decreasing(fields, statement, check_pieces(fields, statement))
             return described(fields, statement.subject, statement)
         if kind == "shift":
             return described(fields, check_schedule(fields))

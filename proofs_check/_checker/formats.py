@@ -34,7 +34,7 @@ STATEMENT = ("format", "about", "problem", "start", "steps", "measure", "take", 
 PROOF = ("spans", "features", "functions", "multipliers")
 ROUNDS = ("coins", "choices", "first", "first coins", "one matrix")
 FIELDS = {  # of each kind: those that it must have beside the statement, and those that it may have
-    "parameters": (("parameters", "pieces"), (*ROUNDS, "summed", "scale")),
+    "parameters": (("parameters", "pieces"), (*ROUNDS, "summed", "scale", "decreasing")),
     "shift": (("shift", "bases", *PROOF), ("coins",)),
     "run": (("run", "rate", "storage", *PROOF), (*ROUNDS, "initial")),
     None: (PROOF, (*ROUNDS, "summed", "potentials", "initial", "norm of x_0", "of the move", "squares")),

@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from verify_rates.proofs_check._checker.algebra.formulas import bracketed, names_in
 from verify_rates.proofs_check._checker.algebra.region import RESERVED, Parameter
+from verify_rates.proofs_check._checker.decreasing import LATER_STEP_SIZE, Decreasing, decreasing_of
 from verify_rates.proofs_check._checker.steps.assumed import Assumed, assumed_in, in_one_phrase
 from verify_rates.proofs_check._checker.steps.every_h import EveryH
 from verify_rates.proofs_check._checker.steps.problem import ERRORS
@@ -55,6 +56,7 @@ class Accepted(NamedTuple):
     units : the power of L in the multiple of each letter.
     lemmas : the names of those in ``steps/summed.py`` and ``steps/queues.py`` that the proof may use.
     model : the place that a usual measure reads, if several start at x_0.
+    decreasing : the numbers of a second bound, for steps that decrease like 1/k.
     """
 
     method: str
@@ -85,6 +87,7 @@ class Accepted(NamedTuple):
     states_conditions: bool = False
     clauses: tuple[Assumed, ...] = ()
     model: int | None = None
+    decreasing: Decreasing | None = None
 
     @property
     def in_letters(self) -> bool:
@@ -98,7 +101,7 @@ class Accepted(NamedTuple):
         if self.in_letters:
             claim = f"for all {', '.join(_region(self))}: {claim}"
         assumptions = in_one_phrase([_restated(self, clause) for clause in self.assumptions])
-        return "; ".join([claim, *_definitions(self), f"for {assumptions}"])
+        return "; ".join([claim, *_with_decreasing_steps(self), *_definitions(self), f"for {assumptions}"])
 
 
 # --- the plain data --------------------------------------------------------------------------------------------------
@@ -142,6 +145,7 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
         scale=in_letters.scale if in_letters else None,
         operators=tuple(dict.fromkeys(map(tuple, specs))),
         states_conditions=subject.problem.states_conditions,
+        decreasing=decreasing_of(fields),
     )
 
 
@@ -284,6 +288,19 @@ def _inequality(stated: Accepted) -> str:
     if stated.lag or stated.steps != "1":
         rounds = f"the {'ends' if stated.lag else 'starts'} of {rounds}"
     return f"the mean of E {measure} over {rounds} is at most {start}/k{floor}"
+
+
+def _with_decreasing_steps(stated: Accepted) -> Iterator[str]:
+    """The second bound.  Its start has the first step size, and its floor the latest."""
+    if not stated.decreasing:
+        return
+    progress = f"(1 - {bracketed(_restated(stated, stated.factor))})"
+    steps = f"{LATER_STEP_SIZE} = gamma/(1 + k*{progress}/{stated.decreasing.slowness})"
+    start = " + ".join(_terms(stated, stated.start)) or "0"
+    floor = re.sub(r"\bgamma\b", LATER_STEP_SIZE, " + ".join(_terms(stated, stated.floor)))
+    bound = f"({LATER_STEP_SIZE}/gamma)^{stated.decreasing.power} ({start})"
+    bound += f" + {stated.decreasing.times} ({floor})" if floor else ""
+    yield f"if every round k = 0, 1, ... has {steps} in place of gamma, the bound after k rounds is {bound}"
 
 
 def _decaying(constant: str, decay: Decay) -> str:

@@ -26,6 +26,7 @@ from typing import NamedTuple
 from verify_rates.proofs_check._checker.algebra.formulas import Values, value_of
 from verify_rates.proofs_check._checker.algebra.region import (
     Parameter,
+    Piece,
     covers,
     parameters_of,
     piece_of,
@@ -170,29 +171,37 @@ def _scaling(certificate: dict, subject: Subject, names: Sequence[str]) -> Scali
 # --- the proof on one piece -------------------------------------------------------------------------------------------
 
 
-class RateOnPiece(Rate):
-    """The inequalities on one piece.  Their numbers are functions on its box."""
+class FunctionsOnPiece(Rate):
+    """The method and its Lyapunov functions on one piece.  Their numbers are functions on its box."""
 
-    def __init__(self, certificate: dict, proof: dict) -> None:
-        """Make all sums, and keep their remainders for the tests of semidefiniteness."""
-        parameters = parameters_of(certificate["parameters"])
-        self.piece = piece_of(parameters, steps_of(proof["steps"]), list(scale_of(certificate)))
-        self.variables = self.piece.values | self.piece.variables  # the statement may not use the latter
-        self.remainders: list[Remainder] = []
-        data = _at(certificate, self.piece.values)
+    def __init__(self, certificate: dict, proof: dict, piece: Piece) -> None:
+        self.piece = piece
+        self.variables = piece.values | piece.variables  # the statement may not use the latter
+        data = _at(certificate, piece.values)
         data |= {name: evaluated(proof[name], self.variables) for name in ("spans", "functions")}
         data |= {name: script_at(proof[name], self.variables) for name in _present(proof, ("features", "potentials"))}
-        super().__init__(data, self.piece.values)
-        self.settled(proof["multipliers"])
-
-    def _run(self) -> Run:
-        return DeferredRun(self.problem, self.variables, self.remainders)
+        super().__init__(data, piece.values)
 
     def _check_factors(self) -> None:
         """Refuse unless 0 <= r <= q <= 1 on the whole piece."""
         _need(len(self.factors) in (1, 2), "a proof has one function or two")
         q, r = self.factors[0], self.factors[-1]
         _need(0 <= r <= q <= 1, "the factors lie between 0 and 1, and the second is not above the first")
+
+
+class RateOnPiece(FunctionsOnPiece):
+    """The inequalities on one piece."""
+
+    def __init__(self, certificate: dict, proof: dict) -> None:
+        """Make all sums, and keep their remainders for the tests of semidefiniteness."""
+        parameters = parameters_of(certificate["parameters"])
+        piece = piece_of(parameters, steps_of(proof["steps"]), list(scale_of(certificate)))
+        super().__init__(certificate, proof, piece)
+        self.remainders: list[Remainder] = []
+        self.settled(proof["multipliers"])
+
+    def _run(self) -> Run:
+        return DeferredRun(self.problem, self.variables, self.remainders)
 
     def multiples(self, name: str, choices: Sequence[int]) -> Iterator[tuple[Scalar, Scalar, Scalar]]:
         """Proved multiples of D or of an error: in the start, in the floor, and in the first value of the bound.
@@ -252,15 +261,18 @@ def _is_above(start: Scalar, floor: Scalar, proved_start: Scalar, proved_floor: 
     return is_shown(start - proved_start) or is_shown(start + floor - proved_first)
 
 
-def check_pieces(certificate: dict, statement: Scaled) -> None:
-    """Refuse unless the pieces cover the region, and each proves the bound."""
+def check_pieces(certificate: dict, statement: Scaled) -> list[RateOnPiece]:
+    """The inequalities of all pieces.  Refused unless these cover the region, and each proves the bound."""
     fields = ("steps", *PROOF, "bases", *["potentials"] * bool(statement.subject.problem.tau))
     proofs = [_keys(piece, fields, "a piece") for piece in _list(certificate["pieces"], "pieces")]
     _need(1 <= len(proofs) <= MAX_PIECES, f"a proof has 1 to {MAX_PIECES} pieces")
     _need(covers([steps_of(proof["steps"]) for proof in proofs]), "the pieces do not cover the region")
+    rates = []
     for proof in proofs:
         rate = RateOnPiece(certificate, proof)
         if statement.scaling and rate.summed:
             _need(rate.summed.layout == statement.scaling.layout, "on a piece, a field plays another part in the round")
         _check_bound(certificate["bound"], rate)
         check_remainders(rate.remainders, proof["bases"], rate.piece)
+        rates.append(rate)
+    return rates

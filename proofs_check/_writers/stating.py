@@ -187,7 +187,7 @@ def _traced(chart: Chart) -> Data:
         problem["consensus"] = [problem["consensus"][0], "1"]
     if "d" in problem and not any(isinstance(operator, Polar) for operator, _ in scripted.operators):
         problem["d"] = "d"
-    known = {"functions", "L", "picked", "d", *OF_THE_PROBLEM, *OF_LINKS, *ERRORS}
+    known = {"functions", "others", "L", "picked", "d", *OF_THE_PROBLEM, *OF_LINKS, *ERRORS}
     if unknown := [name for name in problem if name not in known]:
         raise Unsupported(f"a certificate for all parameters with {unknown[0]}")
     if problem["n"] == "any":
@@ -338,6 +338,8 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
     limits = tuple(read(high.formula) for high in step_size.highs)
     assumed: Data = {name: int(problem[name] == name) for name in ERRORS if problem.get(name) is not None}
     assumed |= {"functions": problem["functions"], "measure": measure or about["measure"]}
+    if terms := problem.get("others"):
+        assumed["functions"] = {"f": problem["functions"]} | {term["name"]: "convex" for term in terms}
     assumed |= dict.fromkeys(problem.get("picked", ()), "any")
     if "d" in problem:
         assumed["d"] = 1 if problem["d"] == "d" else int(problem["d"])

@@ -9,10 +9,11 @@ import sympy as sp
 from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of, scale_of
 from verify_rates.proofs_check._checker.check import check_rate, unproved
+from verify_rates.proofs_check._checker.decreasing import Decreasing, check_decreasing, least_times
 from verify_rates.proofs_check._checker.formats import FORMAT, migrated
 from verify_rates.proofs_check._checker.in_formulas import Remainder, evaluated, scripts_at
 from verify_rates.proofs_check._checker.steps.units import Units
-from verify_rates.proofs_check._checker.theorems import RateOnPiece
+from verify_rates.proofs_check._checker.theorems import RateOnPiece, check_pieces, scaled
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
 from verify_rates.proofs_check._writers.stating import (
@@ -35,6 +36,7 @@ from verify_rates.theory.lyapunov._prove_theorem.scalars import Laurent, from_la
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Range, RateStatement, symbol
 
 FORMULAS = (*OF_THE_PROBLEM, *OF_LINKS)
+GROWTHS = (0, 1, 2, 4)  # powers of the ratio of two step sizes, by which V may grow
 SETTLED_BLOCKS = 2  # their columns are unknowns; those of a draw's block are an unknown and a side
 
 
@@ -48,6 +50,26 @@ def certificate_of(proof: LetterProof) -> Data:
     certificate["sha256"] = seal(certificate)
     check_rate(certificate)
     return certificate
+
+
+def with_decreasing_steps(certificate: Data) -> Data:
+    """That of a linear rate, with the bound for steps like 1/k that follows.  Refused if the checker sees none."""
+    statement = scaled(certificate)
+    rates = check_pieces(certificate, statement)
+    names = {name: symbol(name) for name in ("L", *statement.parameters, *scale_of(certificate))}
+    floor = (sp.cancel(expression(text, names)) for text in certificate["bound"]["floor"].values())
+    degree = max([1, *(int(sp.degree(sp.numer(term), symbol(STEP_SIZE))) for term in floor)])
+    times = max(map(least_times, rates))
+    refusal = Refused("no growth was tried")
+    for growth in GROWTHS:
+        own = certificate | {"decreasing": Decreasing(growth, degree, times)._asdict()}
+        try:
+            check_decreasing(own, statement, rates)
+        except Refused as why:
+            refusal = why
+            continue
+        return own | {"sha256": seal(own)}
+    raise refusal
 
 
 def is_weighted(statement: RateStatement) -> bool:

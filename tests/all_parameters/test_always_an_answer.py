@@ -45,7 +45,7 @@ def test_the_plain_theorem_stands_if_the_time_ends_while_letters_are_chosen(monk
     formula = vr.rate("sgd_momentum", {"gamma": 0.01, "beta": 0.5}, **NOISY).formula()
     assert formula.standing == "proved" and "gamma L sigma2/n" in formula.inequality
     assert "proved only for the given beta: the search had no time" in str(formula)
-    assert "for beta, try one worker (n=1); or " in str(formula)
+    assert "for beta, try more time (formula(seconds=300)); or one worker (n=1); or " in str(formula)
 
 
 def test_a_crude_theorem_stands_in_if_no_floor_is_fitted(monkeypatch):

@@ -68,7 +68,7 @@ CASES = {  # the word of the step, the problem, and the kinds that refuse it
     "sampled": ("nothing", STRONG | {"sampled": 2}, ()),
     "grad_pair": ("pair", STRONG, ("long rounds",)),
     "clip": ("clip", SMOOTH | {"d": 4}, KINDS[1:]),
-    "prox": ("prox", CONVEX | {"functions": "f: smooth_strongly_convex(mu=0.1) + h: convex"}, KINDS[1:]),
+    "prox": ("prox", CONVEX | {"functions": "f: smooth_strongly_convex(mu=0.1) + h: convex"}, KINDS[2:]),
     "operator": ("nothing", CONVEX | {"functions": "lipschitz_monotone", "mu": 0.5}, ("letters", "long rounds")),
     "any delays": (None, STRONG | {"delays": "any"}, ("schedules",)),
 }

@@ -125,7 +125,7 @@ TAMPERED = {
     "a parameter that is called like an error": ([("parameters", 0, "name", "sigma2")], "name of its own"),
     "another L": ([("problem", "L", "2*L")], "L-smooth"),
     "a number for an error": ([("problem", "sigma2", "1")], "sigma2 is 'sigma2', '0' or null"),
-    "a sum of functions": ([("problem", "others", [{"name": "h", "mu": "0", "L": None}])], "no sums"),
+    "a term with a constant": ([("problem", "others", [{"name": "h", "mu": "1", "L": None}])], "shared convex terms"),
     "the factor 1": ([("bound", "factor", "1"), ("pieces", 0, "functions", 0, "factor", "1")], "has no limit"),
     "a basis that leaves out a column": ([("pieces", 0, "bases", [[2, 0, {"columns": ["state"]}]])], "does not name"),
     "a basis that takes all time": (

@@ -14,6 +14,7 @@ from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.symbolic.vectors.records import PlainData
 
 QUANTITIES = {"distance": "||x_@ - x*||^2", "function_gap": "[f(x_@) - f*]", "grad_norm": "||grad f(x_@)||^2"}
+OF_A_SUM = {"function_gap": "[F(x_@) - F*]"}
 
 
 class Status(enum.StrEnum):

@@ -155,7 +155,7 @@ class Problem:
         mu = self._number("mu", data["mu"], 1)
         if self.in_letters:
             _need(data["functions"] in SMOOTH and data["L"] == "L", "a theorem is about L-smooth functions")
-            _need(not _present(data, NAMING_FIELDS), "a theorem has no sums")
+            _need(not _present(data, ("name", "objective")), "a theorem is about f, plus all further terms")
             _need(mu >= 0 and (self.convex or not mu), "it needs mu >= 0, and convex functions for a mu")
             own = FunctionClass(data["functions"], Fraction(1), Fraction(0))
         else:
@@ -166,6 +166,9 @@ class Problem:
         self.classes = [own, *map(_further_function, others)]
         self.curvatures = [one.curvatures for one in self.classes]
         self.of_each_worker = [True, *(str(cast(dict, other)["name"]).endswith("_i") for other in others)]
+        if self.in_letters:  # a class without constants is the same at every scale
+            are_plain = all(one.name == "strongly_convex" and not one.mu for one in self.classes[1:])
+            _need(are_plain and not any(self.of_each_worker[1:]), "a theorem adds only shared convex terms to f")
         self.objective = _objective(data, len(self.classes))
         have_minimisers = all(self.classes[k].name != "smooth" for k in (OWN, *self.objective))
         _need(have_minimisers or not others, "a sum needs convex functions")

@@ -151,9 +151,9 @@ class Running:
         differs = problem.of_each_worker
         given = next((k for k in problem.objective if differs[k]), problem.objective[0])
         is_common = problem.shares_gradients or not differs[given]
-        heterogeneity = ZERO if is_common else self.unknown(sides=(DEVIATION,))
         functions = range(len(problem.classes))
         slopes = {k: self.unknown(sides=BOTH if differs[k] else (MEAN,)) for k in functions if k != given}
+        heterogeneity = ZERO if is_common else self.unknown(sides=(DEVIATION,))
         slopes[given] = added((1, heterogeneity), *((-1, slopes[k]) for k in problem.objective if k != given))
         self.points += [Point(self.origin, slopes[k], k) for k in functions]
 

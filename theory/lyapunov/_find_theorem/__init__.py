@@ -13,6 +13,7 @@ limit is a monomial in the parameters or a minimum of such, and start and floor 
     step_sizes      a second step size, or one of another name, follows gamma
     parameters      which numbers may become letters, and sketch what follows from the step alone
     step_law        the limit; floor_law the floor and the start; sharper a minimum of limits
+    storages        a limit for each of two memories, and the floor at the longest step
     at_numbers      whether a rate at numbers has a better order; lower_floor then fits the floor again
     search          one conjecture, its proof, and the checker's verdict; constants improves its numbers
 """

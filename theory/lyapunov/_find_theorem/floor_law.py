@@ -10,6 +10,7 @@ the floor has ``gamma sigma2/n + gamma^2 sigma2/delta``.
 
 from __future__ import annotations
 
+import enum
 import itertools
 import math
 from collections.abc import Iterator, Sequence
@@ -35,10 +36,11 @@ from verify_rates.theory.lyapunov._prove_theorem.family import ROOM, Centre, Fam
 from verify_rates.theory.lyapunov._prove_theorem.linear import Role, Unknown
 from verify_rates.theory.lyapunov._prove_theorem.reading import Form
 from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, RateStatement, symbol
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, RateStatement, substituted, symbol
 from verify_rates.theory.lyapunov._prove_theorem.system import System
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory.symbolic._scripts.script import Word
 
 SPREAD = 5  # by this factor a further term must narrow the ratios of a sum to the data
 MAX_TERMS = 4
@@ -53,8 +55,16 @@ ROOMS = (2.0**8, 2.0**16)  # by which a part may grow in one stride
 HARDNESS = 2  # on the way, the parts may grow by this power of every share
 LEAST_SOLVED = 0.6  # the share of the points that a fit needs
 POWERS_OF_STEP = range(4)
-POWERS_OF_OTHERS = range(-5, 3)
+POWERS_OF_OTHERS = range(-5, 4)
 GUESS_AT_START = 4.0
+
+
+class Tour(enum.Enum):
+    """The steps at which a floor is fitted."""
+
+    ALL_STEPS = enum.auto()
+    SHORT_STEPS = enum.auto()  # far below the limit, so the terms may fail near it
+    LONGEST_STEPS = enum.auto()  # the terms are free of gamma
 
 
 class Part(NamedTuple):
@@ -105,7 +115,7 @@ def _unit(sketch: Sketch, part: Part) -> sp.Expr:
 
 def _family(sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None) -> tuple[Family, list[Part]]:
     """The parts of the bound are unknown numbers.  Those that can be 0 are left out."""
-    start = {Letter.D: START * first_term(sketch)}
+    start = {Letter.D: START * sketch.cost_of_start * first_term(sketch)}
     floor: dict[Letter, sp.Expr] = {}
     parts = _parts(sketch, law)
     shares = sp.Mul(*(one.share for one in sketch.own))
@@ -134,18 +144,21 @@ def _family(sketch: Sketch, law: StepLaw, like: Sequence[FloorTerm] | None) -> t
     return family or Family(system), [part for part in parts if part not in gone]
 
 
-def _tour(count: int, deepest: int, only_short: bool) -> Iterator[np.ndarray]:
+def _tour(count: int, deepest: int, tour: Tour) -> Iterator[np.ndarray]:
     """Depths in short steps: along the corners of a box, and back through its middle."""
     ends = [(1 + (k > 0), deepest - k % 3 // 2) for k in range(count)]
     middle = deepest // 2 + 1
-    if only_short:
+    centre = np.full(count, middle)
+    if tour is Tour.SHORT_STEPS:
         ends[0] = middle, deepest
+    if tour is Tour.LONGEST_STEPS:
+        ends[0], centre[0] = (1, 1), 1
     corners = []
     for number in range(2**count):
         gray = number ^ (number >> 1)  # neighbours differ in one bit
         corners.append(np.array([end[gray >> k & 1] for k, end in enumerate(ends)]))
     yield corners[0]
-    for first, last in itertools.pairwise([*corners, *[np.full(count, middle)] * (count > 1)]):
+    for first, last in itertools.pairwise([*corners, *[centre] * (count > 1)]):
         yield from np.linspace(first, last, 1 + math.ceil(np.abs(last - first).max() / STRIDE))[1:]
 
 
@@ -195,8 +208,10 @@ def _sums(ratios: np.ndarray) -> Iterator[tuple[float, tuple[int, ...], np.ndarr
         yield min(fits, key=lambda fit: fit[0])
 
 
-def fitted(logs: np.ndarray, values: np.ndarray, ranges: Sequence[range]) -> dict[Exponents, float]:
-    """A short sum of monomials that fits the values, and is not below them.
+def fitted(
+    logs: np.ndarray, values: np.ndarray, ranges: Sequence[range], spread: float = SPREAD
+) -> dict[Exponents, float]:
+    """A short sum of monomials that fits the values, and is not below them.  Each term must gain the ``spread``.
 
     >>> points = np.array(list(itertools.product([-1, -4, -8], repeat=2)))
     >>> sorted(fitted(points, 2.0 ** points[:, 0] + 3 * 4.0 ** (points @ [1, -1]), [range(4), range(-3, 1)]))
@@ -208,9 +223,9 @@ def fitted(logs: np.ndarray, values: np.ndarray, ranges: Sequence[range]) -> dic
     fits = []
     for fit in _sums(ratios / scales):
         fits.append(fit)
-        if fit[0] < SPREAD:
+        if fit[0] < spread:
             break
-    _, chosen, weights = min(fits, key=lambda fit: fit[0] * SPREAD ** len(fit[1]))
+    _, chosen, weights = min(fits, key=lambda fit: fit[0] * spread ** len(fit[1]))
     return {tuple(map(int, dictionary[j])): float(w / scales[j]) for j, w in zip(chosen, weights, strict=True)}
 
 
@@ -219,12 +234,9 @@ def floor_terms(
     law: StepLaw,
     like: Sequence[FloorTerm] | None = None,
     deepest: int = DEEPEST,
-    only_short: bool = False,
+    tour: Tour = Tour.ALL_STEPS,
 ) -> list[FloorTerm]:
-    """The terms of a conjecture.  The parts that are missing in ``like`` are 0.
-
-    With ``only_short``, all steps lie far below the limit, so the terms may fail near it.
-    """
+    """The terms of a conjecture.  The parts that are missing in ``like`` are 0."""
     family, parts = _family(sketch, law, like)
     if not parts:
         return []
@@ -235,9 +247,10 @@ def floor_terms(
     least = np.ones(len(parts))
     with suppress(NoProof):
         least = _least(family, parts, [fmpq(1, 2)] * family.count, near, least)
-    tour = list(_tour(family.count, deepest, only_short))
-    for depths in tour:
-        point = [dyadic(-depth) for depth in depths / [1, *powers]]
+    stops = list(_tour(family.count, deepest, tour))
+    for depths in stops:
+        beyond = (of_limit - np.array(law.powers(sketch), float)) @ depths[1:]  # each limit over that of the chart
+        point = [dyadic(log) for log in (beyond.min() - depths[0], *(-depths[1:] / powers))]
         try:
             near = family.straightened(_roomy_centre(family, parts, point, near, least))
             least = _least(family, parts, point, near, least)
@@ -247,31 +260,49 @@ def floor_terms(
         of_shares = near.logs[1:] * powers
         logs.append([math.log2(law.constant) + near.logs[0] + of_limit @ of_shares, *of_shares])
         values.append(least / 2 ** (np.array([part.hardness for part in parts]) * of_shares[: len(sketch.own)].sum()))
-    if len(values) < LEAST_SOLVED * len(tour):
+    if len(values) < LEAST_SOLVED * len(stops):
         if deepest > SHALLOWER:
-            return floor_terms(sketch, law, like, SHALLOWER, only_short)
+            return floor_terms(sketch, law, like, SHALLOWER, tour)
         raise NoProof("too few points of the region have a proof")
-    ranges = [POWERS_OF_STEP, *[POWERS_OF_OTHERS] * len(powers)]
+    ranges = [range(1) if tour is Tour.LONGEST_STEPS else POWERS_OF_STEP, *[POWERS_OF_OTHERS] * len(powers)]
     terms = []
     for part, column in zip(parts, np.transpose(values), strict=True):
         fit = fitted(np.array(logs), column, ranges)
         model = 2.0 ** (np.array(logs) @ np.transpose(list(fit))) @ list(fit.values())
         share = float((column / model)[are_short].max(initial=0.0)) or 1.0
         terms += [FloorTerm(part, exponents, guess, share * guess) for exponents, guess in fit.items()]
-    return _merged(terms, sketch, law)
+    return _with_noise_of_sgd(_merged(terms, sketch, law), sketch, law)
+
+
+def _with_noise_of_sgd(terms: list[FloorTerm], sketch: Sketch, law: StepLaw) -> list[FloorTerm]:
+    """With ``pace sigma2/n``, unless a term bounds that.  The large terms of two memories hide it on the whole tour.
+
+    For short steps every method has this term, unless it takes two gradients of one sample, or an operator.
+    """
+    of_noise = [term for term in terms if term.part[:2] == (Letter.SIGMA2, True)]
+    if not of_noise or not sketch.round.words.isdisjoint((Word.SAME_GRAD, Word.OPERATE)):
+        return terms
+    in_shares = substituted(sketch.pace, {one.name: one.value(one.symbol) for one in sketch.own})
+    size, powers = in_shares.as_coeff_Mul()[0], in_shares.as_powers_dict()
+    exponents = (1, *(powers.get(one.symbol, 0) for one in sketch.own), *[0] * sketch.scales_mu)
+    guess = GUESS_AT_START * float(size)
+    of_sgd = FloorTerm(Part(Letter.SIGMA2, True, sketch.frees_n), tuple(map(int, exponents)), guess, guess)
+    if any(is_below(of_sgd, term, sketch, law) for term in of_noise):
+        return terms
+    return [*(term for term in terms if not is_below(term, of_sgd, sketch, law)), of_sgd]
 
 
 def _on_the_box(term: FloorTerm, sketch: Sketch, law: StepLaw) -> np.ndarray:
-    """Its powers of 1/n, of the step over its limit, and of the shares."""
-    of_limit = np.array([float(law.exponents[one.name]) for one in sketch.scaled])
+    """For each limit: its powers of 1/n, of the step over that limit, and of the shares."""
     of_step, *others = term.exponents
-    return np.array([term.part.over_n, of_step, *(others + of_step * of_limit)])
+    limits = np.array(law.powers(sketch), float)
+    return np.array([[term.part.over_n, of_step, *(others + of_step * of_limit)] for of_limit in limits])
 
 
 def is_below(term: FloorTerm, other: FloorTerm, sketch: Sketch, law: StepLaw) -> bool:
     """Whether a multiple of the other bounds it in the whole region."""
     is_alike = term.part[:2] == other.part[:2]
-    return is_alike and bool((_on_the_box(term, sketch, law) >= _on_the_box(other, sketch, law)).all())
+    return is_alike and bool((_on_the_box(term, sketch, law) >= _on_the_box(other, sketch, law)).all(axis=1).any())
 
 
 def _merged(terms: list[FloorTerm], sketch: Sketch, law: StepLaw) -> list[FloorTerm]:
@@ -290,7 +321,7 @@ def _merged(terms: list[FloorTerm], sketch: Sketch, law: StepLaw) -> list[FloorT
 def conjecture(sketch: Sketch, limits: tuple[sp.Expr, ...], terms: Sequence[FloorTerm]) -> RateStatement:
     """Every term has an unknown constant."""
     constants = {"C0": GUESS_AT_START}
-    start = {Letter.D: symbol("C0") * first_term(sketch)}
+    start = {Letter.D: symbol("C0") * sketch.cost_of_start * first_term(sketch)}
     floor: dict[Letter, sp.Expr] = {}
     bases = [GAMMA, *(one.share for one in sketch.scaled)]
     for number, (part, exponents, guess, _) in enumerate(terms, 1):

@@ -19,7 +19,14 @@ from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime
 from verify_rates.theory.lyapunov._find_theorem.at_numbers import gap_of_floor
 from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
-from verify_rates.theory.lyapunov._find_theorem.floor_law import FloorTerm, Part, conjecture, floor_terms, is_below
+from verify_rates.theory.lyapunov._find_theorem.floor_law import (
+    FloorTerm,
+    Part,
+    Tour,
+    conjecture,
+    floor_terms,
+    is_below,
+)
 from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided, with_roots
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw, Steps
@@ -86,7 +93,7 @@ def _leading_powers(terms: Sequence[FloorTerm]) -> dict[Letter, int]:
 def _refitted(finding: Finding, richer: _Richer) -> Finding:
     """A shorter limit is worth only a higher power of the step size."""
     sketch, law, like = richer
-    terms = floor_terms(sketch, law, like, only_short=True)
+    terms = floor_terms(sketch, law, like, tour=Tour.SHORT_STEPS)
     if _is_within(finding.terms, terms, sketch, law):
         raise NoProof("a richer proof has no lower floor")
     measured = _StepsWithin(sketch, law, terms).law().exponents
@@ -101,6 +108,8 @@ def _refitted(finding: Finding, richer: _Richer) -> Finding:
 
 def lowered(finding: Finding, clock: Clock) -> Finding:
     """A theorem with a lower floor, if one is proved in time.  Otherwise what is given."""
+    if finding.law.minimum:
+        return finding
     own = clock.during(Stage.FLOOR).share_of_rest(SHARE_OF_TIME)
     for richer in _richer(finding) if finding.certificate and not own.stops() else ():
         own.report("searching for a lower floor")

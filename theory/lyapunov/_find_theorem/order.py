@@ -76,9 +76,9 @@ def first_sketch(question: Question, take: Take, one_matrix: bool) -> Sketch:
     return with_scales(sketch, question)
 
 
-def search(question: Question, take: Take, one_matrix: bool, clock: Clock) -> Found:
+def search(question: Question, take: Take, one_matrix: bool, clock: Clock, decreases: bool = False) -> Found:
     """Within the clock's time, which starts once the solver is loaded.  NoProof if there is not even a conjecture."""
-    sketch = first_sketch(question, take, one_matrix)
+    sketch = replace(first_sketch(question, take, one_matrix), decreases=decreases)
     load_solver()
     with one_thread():
         clock.start()

@@ -22,6 +22,7 @@ from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw, Steps
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.prover import ladder
+from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint, RateStatement
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 
@@ -87,20 +88,36 @@ def with_floor(sketch: Sketch, law: StepLaw, clock: Clock, like: Finding | None 
     """The conjecture for the steps of this law.  NoProof or OutOfTime if there is none."""
     _log.debug("%s", law)
     clock.report("fitting the floor")
-    limits = (law.limit(sketch),)
+    limits = law.limits(sketch)
     sketch = with_roots(sketch, limits)
     with clock.limit():
         terms = floor_terms(sketch, law, like.terms if like else None)
     return Finding(sketch, law, terms, conjecture(sketch, limits, terms), "")
 
 
-def finding_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Finding:
-    """With the parameters of this sketch.  NoProof or OutOfTime if there is not even a conjecture."""
+def _law_for(sketch: Sketch, like: Finding | None) -> StepLaw:
+    """The plainest V with a proof at moderate parameters may have none at extreme ones.  Then V reads all features."""
+    steps = Steps(sketch, like=like.law if like else None)
+    try:
+        return steps.law()
+    except NoProof:
+        if like or steps.family.system.form.reads == ALL_FEATURES:
+            raise
+    return Steps(sketch, like=StepLaw(sp.S.One, {}, ALL_FEATURES, is_exact=steps.is_exact)).law()
+
+
+def conjecture_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Finding:
+    """With the parameters of this sketch.  NoProof or OutOfTime if there is none."""
     _log.debug("in %s", [one.name for one in sketch.scaled])
     clock.report("searching for the longest step")
     with clock.limit():
-        law = Steps(sketch, like=like.law if like else None).law()
-    return decided(with_floor(sketch, law, clock, like), clock)
+        law = _law_for(sketch, like)
+    return with_floor(sketch, law, clock, like)
+
+
+def finding_for(sketch: Sketch, clock: Clock, like: Finding | None = None) -> Finding:
+    """That conjecture, with its proof if one is found."""
+    return decided(conjecture_for(sketch, clock, like), clock)
 
 
 def counts_weights(sketch: Sketch) -> bool:

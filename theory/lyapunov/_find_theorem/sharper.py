@@ -12,6 +12,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 import numpy as np
 import sympy as sp
@@ -113,19 +114,8 @@ def _plain(part: Part, exponents: tuple[int, ...]) -> FloorTerm:
     return FloorTerm(part, exponents, GUESS_AT_START, GUESS_AT_START)
 
 
-def sharper(finding: Finding, clock: Clock) -> Finding:
-    """A theorem on a larger region, if one is proved in time.  Otherwise the given one."""
-    helpers = _helpers(finding)
-    hard = sum(map(bool, finding.law.exponents.values()))
-    if not hard or hard + len(helpers) < 2:
-        return finding
-    clock = clock.during(Stage.STEP)
-    clock.report("searching for a longer step")
-    try:
-        with clock.limit(SHARE_OF_TIME):
-            choices = _limits(finding, helpers)
-    except (NoProof, OutOfTime, Unsupported):
-        return finding
+def _proved(finding: Finding, choices: Sequence[tuple[sp.Expr, ...]], clock: Clock) -> Finding | None:
+    """The theorem with the first of these limits that has a proof."""
     for limits in choices:
         sketch = with_roots(finding.sketch, limits)
         for terms in _choices_of_terms(finding, limits):
@@ -134,4 +124,38 @@ def sharper(finding: Finding, clock: Clock) -> Finding:
                 wider = decided(wider, clock, SHARE_OF_PROOF)
                 if wider.certificate:
                     return wider
-    return finding
+    return None
+
+
+def _with_starts(finding: Finding) -> Iterator[Finding]:
+    """A first step that fills a memory with gradients puts D into its storage, whose weight may be as large as 1/p.
+
+    The start of a linear rate counts only inside the logarithm, so a longer step is worth that factor.
+    """
+    yield finding
+    sketch = finding.sketch
+    if sketch.take is Take.LAST and sketch.own and sketch.round.first_steps:
+        cost = 1 / sp.Mul(*(one.share for one in sketch.own))
+        yield finding._replace(sketch=replace(sketch, cost_of_start=cost))
+
+
+def sharper(finding: Finding, clock: Clock) -> Finding:
+    """A theorem on a larger region, if one is proved in time.  Otherwise the given one."""
+    helpers = _helpers(finding)
+    hard = sum(map(bool, finding.law.exponents.values()))
+    if not hard or hard + len(helpers) < 2 or finding.law.minimum or finding.sketch.decreases:
+        return finding
+    clock = clock.during(Stage.STEP)
+    clock.report("searching for a longer step")
+    best = finding
+    tried: list[tuple[sp.Expr, ...]] = []
+    for own in _with_starts(finding):
+        try:
+            with clock.limit(SHARE_OF_TIME):
+                choices = _limits(own, helpers)
+        except (NoProof, OutOfTime, Unsupported):
+            continue
+        longer = itertools.takewhile(lambda limits: limits not in tried, choices)
+        best = _proved(own, list(longer), clock) or best
+        tried.extend(choices)
+    return best

@@ -60,6 +60,8 @@ class Sketch:
     of_operators: sp.Expr = sp.S.Zero  # their term of the floor
     slowed: sp.Expr = sp.S.One  # the share of the pace that a stated condition leaves
     keeps_n: bool = False
+    decreases: bool = False  # decreasing steps need one proof for all step sizes, so the limit stays one monomial
+    cost_of_start: sp.Expr = sp.S.One  # a factor of D in the bound, such as 1/p
     kept: Mapping[str, str] = field(default_factory=dict, compare=False)  # why these numbers are no parameters
 
     def with_parameter(self, parameter: Parameter, values: Values) -> Sketch:
@@ -142,8 +144,8 @@ class Sketch:
             floor = {**floor, Letter.UNIT: self.of_operators}
             start = {**start, Letter.UNIT: 2 * self.of_operators} if self.round.first_steps else start
         statement = replace(self._bare(limits), start=start, floor=floor, constants=constants or {})
-        if self.take is not Take.LAST:
-            return statement
+        if self.take is not Take.LAST:  # a term of a sum may be infinite at x_0, so its mean counts the ends of rounds
+            return replace(statement, lag=int(bool(self.question.setting.others)))
         return replace(statement, factor=1 - self.pace * MU / 2, lag=self.round.delay)
 
     @property

@@ -50,7 +50,8 @@ class StepLaw:
     """``gamma <= constant * prod u^exponent`` over the sketch's scaled parameters, with a V that ``reads`` so much.
 
     The exponents are multiples of 1/2.  ``tail`` is the logarithm of the largest constant where a share is tiny.
-    With ``is_exact``, the heterogeneity leaves no floor.
+    With ``is_exact``, the heterogeneity leaves no floor.  With a ``minimum``, the step may reach the least of these
+    longer monomials.
     """
 
     constant: sp.Rational
@@ -58,10 +59,21 @@ class StepLaw:
     reads: int = FIELDS
     tail: float = 0.0
     is_exact: bool = False
+    minimum: tuple[Mapping[str, sp.Rational], ...] = ()
 
     def limit(self, sketch: Sketch) -> sp.Expr:
         """In the parameters."""
         return self.constant * sp.Mul(*(one.share ** self.exponents[one.name] for one in sketch.scaled))
+
+    def powers(self, sketch: Sketch) -> list[list[sp.Rational]]:
+        """Those of the shares, for each monomial of the minimum."""
+        monomials = ({**self.exponents, **own} for own in self.minimum or ({},))
+        return [[monomial[one.name] for one in sketch.scaled] for monomial in monomials]
+
+    def limits(self, sketch: Sketch) -> tuple[sp.Expr, ...]:
+        """The monomials of the minimum, in the parameters."""
+        shares = [one.share for one in sketch.scaled]
+        return tuple(self.constant * sp.Mul(*map(pow, shares, powers)) for powers in self.powers(sketch))
 
 
 def first_term(sketch: Sketch) -> sp.Expr:
@@ -93,9 +105,8 @@ class Steps:
         sketch = self.sketch
         size = GENEROUS / sp.Mul(*(one.share**2 for one in sketch.own))
         varied = [letter for letter in sketch.letters if letter in HETEROGENEITY]
-        start = {Letter.D: START * first_term(sketch)} | dict.fromkeys(
-            sketch.letters_of_start, size * first_term(sketch)
-        )
+        start = {Letter.D: START * sketch.cost_of_start * first_term(sketch)}
+        start |= dict.fromkeys(sketch.letters_of_start, size * first_term(sketch))
         floor = dict.fromkeys(sketch.letters, size * floor_unit(sketch))
         if Letter.G2 in floor:
             floor[Letter.G2] = BELOW_TRIVIAL * floor_unit(sketch)
@@ -211,9 +222,12 @@ class Steps:
         constant = sp.Integer(2) ** math.floor(min(rooms.values()) - math.log2(MARGIN))
         exponents = {name: sp.Rational(half, 2) for name, half in zip(self.names, halves, strict=True)}
         tail = min((room for depths, room in rooms.items() if FAR in depths), default=top)
-        system = self.family.system
-        is_exact = system.chart.statement.floor.keys().isdisjoint(HETEROGENEITY)
-        return StepLaw(constant, exponents, system.form.reads, tail, is_exact)
+        return StepLaw(constant, exponents, self.family.system.form.reads, tail, self.is_exact)
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether the heterogeneity leaves no floor."""
+        return self.family.system.chart.statement.floor.keys().isdisjoint(HETEROGENEITY)
 
 
 def _point(depths: Sequence[int]) -> list[Fraction]:

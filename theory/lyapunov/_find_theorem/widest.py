@@ -4,7 +4,8 @@ First comes the plain theorem, which keeps all numbers but gamma, L, mu, the noi
 failure takes it away.  If it fails, a crude one stands in (``last_resort.py``).
 
 Then come sketches with ever fewer parameters, until one has a theorem.  The time that is left
-widens that again: by a conjecture that had failed, now for shorter steps, or by one more parameter.
+widens that again: by a conjecture that had failed, now with a limit for each memory (``storages.py``) or for shorter
+steps, or by one more parameter.
 
 For example, the conjecture ``gamma <= delta/tau`` may have no proof.  A theorem in delta at tau = 2 follows, and then
 perhaps one in both letters for ``gamma <= delta^2/tau``.
@@ -33,9 +34,10 @@ from verify_rates.theory.lyapunov._find_theorem.parameters import (
     numbers_of,
     with_parameters,
 )
-from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided, finding_for, with_floor
+from verify_rates.theory.lyapunov._find_theorem.search import Finding, conjecture_for, decided, with_floor
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
 from verify_rates.theory.lyapunov._find_theorem.step_law import StepLaw
+from verify_rates.theory.lyapunov._find_theorem.storages import stores_noise, with_storages
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
@@ -71,6 +73,16 @@ def _shorter(law: StepLaw) -> Iterator[StepLaw]:
     """With the next whole power of one parameter.  A root comes first, since it is often measured too small."""
     for name in sorted(law.exponents, key=lambda name: law.exponents[name].q == 1):
         yield replace(law, exponents={**law.exponents, name: sp.floor(law.exponents[name]) + 1})
+
+
+def _from_storages(guess: Finding, clock: Clock) -> Finding | None:
+    """The theorem with a limit for each memory, if it is proved."""
+    try:
+        finding = with_storages(guess, clock)
+    except (NoProof, OutOfTime, Unsupported) as why:
+        _log.debug("no storages: %r", why)
+        return None
+    return finding if finding.certificate else None
 
 
 @dataclass
@@ -110,7 +122,9 @@ class Attempts:
             if sketch in self.tried:
                 return self._known(sketch)
             self.tried.append(sketch)
-            finding = finding_for(sketch, clock)
+            guess = conjecture_for(sketch, clock)
+            stored = _from_storages(guess, clock) if stores_noise(guess) else None
+            finding = stored or decided(guess, clock)
         except OutOfTime:
             self.failures.insert(0, clock.gave_up)
             self._failed(sketch, clock.gave_up)
@@ -185,6 +199,9 @@ class Attempts:
         """A theorem with more parameters than this one, or in place of this conjecture."""
         conjecture = self.conjecture_beyond(finding) if finding.certificate else finding
         if conjecture:
+            is_untried = len(conjecture.sketch.own) > 1 and not stores_noise(conjecture)
+            if is_untried and (stored := _from_storages(conjecture, clock)):
+                return stored
             for law in _shorter(conjecture.law):
                 with suppress(NoProof, OutOfTime, Unsupported):
                     shorter = decided(with_floor(conjecture.sketch, law, clock), clock)

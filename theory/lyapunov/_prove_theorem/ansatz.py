@@ -101,6 +101,12 @@ def at_the_corner(scales: Scales) -> list[Exponents]:
     return [tuple(map(int, row)) for row in _whole(scales.slopes[0])]
 
 
+def for_short_steps(scales: Scales) -> list[Exponents]:
+    """Where the step size is the smallest variable.  Every size is then one monomial, as in a paper's proof."""
+    count = scales.depths.shape[1]
+    return [tuple(map(int, row)) for row in _whole(scales.slopes[-count])]
+
+
 def _whole(slopes: np.ndarray) -> np.ndarray:
     return np.clip(np.ceil(slopes - SLOPE_TOLERANCE), -MAX_EXPONENT, MAX_EXPONENT)
 
@@ -329,7 +335,7 @@ class Ansatz:
                     self._vector_vanishes(matrix, place, {k: c for k, c in zip(columns, vector, strict=True) if c})
             if len(self.equations) == known:
                 return program, second
-        raise NoProof("each point that was tried has a proof, but no polynomials join them")
+        raise NoProof("all values that were tried have proofs, but no single proof was found for all of them")
 
     def solve(self) -> dict[Unknown, fmpq]:
         """The exact coefficients, with nearly the least constants."""

@@ -55,7 +55,7 @@ from verify_rates.theory.symbolic._scripts.random_round import (
     RandomRound,
     product,
 )
-from verify_rates.theory.symbolic._scripts.script import FREEING, Call, Script, Word, Writer, means, substituted
+from verify_rates.theory.symbolic._scripts.script import FREEING, OWN, Call, Script, Word, Writer, means, substituted
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 from verify_rates.theory.symbolic.interpreters._operator_calls import Unknown as Wanted
 from verify_rates.theory.symbolic.interpreters._sample import SampleMap
@@ -216,6 +216,10 @@ class RoundInLetters(ScriptedRound):
     def _gives_slope(self, call: Call) -> bool:
         """A result of a fixed length counts as a gradient of 1."""
         return super()._gives_slope(call) or has_fixed_length(call.operator)
+
+    def _has_slope(self, function: int) -> bool:
+        """The progress of a theorem comes from f alone."""
+        return function == OWN
 
     @property
     def centred_spans(self) -> Spans:

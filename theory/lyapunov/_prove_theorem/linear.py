@@ -155,7 +155,7 @@ def _eliminated(equations: Iterable[Row], sizes: Mapping[Unknown, float] | None)
             continue
         candidates = [unknown for unknown in row if unknown != UNIT]
         if not candidates:
-            raise NoProof("the exact equations have no solution")
+            raise NoProof("no proof of the form that was tried covers all values at once")
         if sizes:
             pivot = max(candidates, key=lambda unknown: sizes[unknown] * abs(float(row[unknown])))
         else:

@@ -23,7 +23,13 @@ from flint import fmpq
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
-from verify_rates.theory.lyapunov._prove_theorem.ansatz import Ansatz, at_the_corner, at_the_faces, settled
+from verify_rates.theory.lyapunov._prove_theorem.ansatz import (
+    Ansatz,
+    at_the_corner,
+    at_the_faces,
+    for_short_steps,
+    settled,
+)
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.charts import PLAIN_FIELDS, Chart, Cut
 from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
@@ -226,6 +232,7 @@ def _telling_cut(scales: Scales) -> Cut | None:
 def _ansatzes(family: Family, scales: Scales) -> Iterator[Ansatz]:
     """A given bound gets higher degrees too, and the scales of a looser one."""
     readings = [settled, *[at_the_corner] * bool(family.system.chart.binding), at_the_faces]
+    readings += [for_short_steps] * (family.count > 2 and not family.system.chart.cuts)
     for orders in dict.fromkeys(tuple(reading(scales)) for reading in readings):
         yield Ansatz(family, orders, degree=1, elevation=0)
     if not family.system.chart.statement.constants:

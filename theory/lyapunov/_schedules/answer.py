@@ -6,11 +6,14 @@ import bisect
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING
 
-from verify_rates.errors import Unsupported, whole
+from verify_rates.errors import whole
+from verify_rates.support._progress import shown
 from verify_rates.support.later import later
+from verify_rates.theory.lyapunov._schedules.steps import changes_with_time
 from verify_rates.theory.lyapunov.rate_result import ROUNDING, SOURCES, Rate
+from verify_rates.theory.lyapunov.rounds._combinations import RateKind
 from verify_rates.theory.lyapunov.rounds.rounding import printed
 from verify_rates.theory.symbolic.assumptions._numbers import as_text
 from verify_rates.theory.symbolic.assumptions.statement import Statement
@@ -22,9 +25,11 @@ from verify_rates.theory.typeset.theorems import require_bound
 if TYPE_CHECKING:
     from verify_rates.theory.lyapunov._schedules.page import Term
     from verify_rates.theory.lyapunov._schedules.search import ScheduleProof
+    from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
 
 with later():
     from verify_rates.theory.lyapunov._schedules.page import page_of
+    from verify_rates.theory.lyapunov._state_theorem.answer import decreasing_formula
 
 MAX_ROUNDS = 2**62  # beyond them, a target counts as out of reach
 
@@ -93,8 +98,16 @@ class ScheduledRate(Rate):
         theorem, argument = page_of(Statement(self.statement), self.induction, terms)
         return Latex.of([theorem] if proof is False else [theorem, argument])
 
-    def formula(self, seconds: float | None = None) -> NoReturn:
-        raise Unsupported("a step that changes with t has no theorem for all parameters; give a constant step size")
+    @shown("formula")
+    def formula(self, seconds: float | None = None) -> RateFormula:
+        require_bound(self.ok, self)
+        assert self.induction is not None
+        round = self.induction.induction.round
+        if list(round.schedules) != ["gamma"] or changes_with_time(round.question, {}):
+            raise RateKind.LETTERS.refusal("a step that changes with t", "only gamma may follow a schedule")
+        if not round.question.setting.mu:
+            raise RateKind.LETTERS.refusal("a schedule without mu", "steps like 1/t need strong convexity")
+        return replace(decreasing_formula(round.question, seconds), statement=Statement(self.statement))
 
     def to_dict(self) -> PlainData:
         """Plain data; infinities are None."""

@@ -12,10 +12,11 @@ from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._checker.algebra.formulas import names_in, value_of
 from verify_rates.proofs_check._checker.check import accepted, unproved
 from verify_rates.proofs_check._checker.clauses import CLAUSES, PARTS
+from verify_rates.proofs_check._checker.decreasing import Decreasing
 from verify_rates.proofs_check._checker.sentence import Accepted
 from verify_rates.proofs_check._checker.steps.assumed import Assumed
 from verify_rates.proofs_check._writers.stating import expression, stated, statement_of
-from verify_rates.proofs_check._writers.theorems import Data, Measure, Refused, require_subject
+from verify_rates.proofs_check._writers.theorems import Data, Measure, Refused, require_subject, with_decreasing_steps
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement, symbol
 from verify_rates.theory.worst_case.question import Question
@@ -26,6 +27,7 @@ __all__ = [
     "Accepted",
     "Assumed",
     "Data",
+    "Decreasing",
     "Measure",
     "Refused",
     "checked",
@@ -33,6 +35,7 @@ __all__ = [
     "evaluate",
     "names_in",
     "read",
+    "with_decreasing_steps",
 ]
 
 

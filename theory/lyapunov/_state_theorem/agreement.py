@@ -23,7 +23,7 @@ from functools import cached_property
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov._state_theorem.accepted import CLAUSES, PARTS, Accepted, Assumed, evaluate, names_in
-from verify_rates.theory.lyapunov._state_theorem.read_back import Condition, Printed, read_theorem, value_of
+from verify_rates.theory.lyapunov._state_theorem.read_back import DECREASING, Condition, Printed, read_theorem, value_of
 from verify_rates.theory.lyapunov._state_theorem.wording import Wording
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 
@@ -86,6 +86,7 @@ class Agreement:
             self._compare_region(point, proved)
             self._compare_constants(point, proved)
             self._compare_bound(point, proved)
+            self._compare_decreasing_steps(point, proved)
 
     # --- what is bounded, and under which clauses --------------------------------------------------------------------
 
@@ -94,12 +95,22 @@ class Agreement:
         is_usual = said.is_usual_measure and printed.measure == said.measure
         _need(is_usual or not printed.measure, "the measure")
         _need(printed.steps == said.steps, "the length of a round")
-        _need(printed.take == said.take and (said.take == "last" or not said.lag), "the rounds that it bounds")
+        counts_ends = said.take != "last" and bool(said.lag)
+        _need((printed.take, printed.counts_ends) == (said.take, counts_ends), "the rounds that it bounds")
         _need(printed.says(get_class(said.problem["functions"]).meaning), "the class of functions")
         names = {clause.name for clause in said.clauses}
         for name in WITH_CONSTANTS:
             is_printed = _pattern(CLAUSES[name].text).search(printed.text)
             _need(name in names or not is_printed, f"what it assumes of {name}")
+
+    def _compare_terms(self) -> None:
+        names = [term["name"] for term in self.said.problem["others"]]
+        objective = " + ".join(["f", *names])
+        _need(self.printed.says(f"x* minimises {objective}\n"), "the objective")
+        if self.printed.measure == "function_gap":
+            _need(self.printed.says("[F(x_") and self.printed.says(f"F = {objective}\n"), "the measure")
+        for name in names:
+            _need(self.printed.says(f"\n  {name}: {get_class('convex').meaning}\n"), f"the class of {name}")
 
     def _printed_formulas(self, clause: Assumed) -> list[str]:
         """The values that the text gives to the constant of a clause.  Disagreement if it lacks the clause."""
@@ -110,6 +121,14 @@ class Agreement:
             sentence = "tau is a whole number" if is_delay else "and the number n of workers are whole numbers"
             _need(is_of_workers or printed.says(sentence), "which numbers are whole")
             return []
+        if clause.name == "minimiser":
+            self._compare_terms()
+            return []
+        if clause.name == "zeta2_star" and "others" in self.said.problem:  # shared terms cancel in it
+            are_equal = printed.says("the workers' gradients at x* are equal\n")
+            bound = "0" if are_equal else printed.says("mean ||grad f_i(x*) - grad f(x*)||^2 <= @\n")
+            _need(bound, f"the assumption that {clause.text}")
+            return [str(bound)]
         if clause.formulas == ("0",) and clause.name == "sigma2" and not printed.says("the noise of a gradient"):
             return ["0"]
         if clause.formulas == ("0",) and clause.name == "zeta2_star" and printed.says("all workers share a minimiser"):
@@ -199,6 +218,25 @@ class Agreement:
                 accepted = floor + fading * (factor ** (k - skipped) if self.said.take == "last" else 1 / k)
                 printed = float(value_of(self.printed.bound, {**point, **sources, "k": k}))
                 _need(printed >= accepted or _is_close(printed, accepted), "the bound")
+
+    def _compare_decreasing_steps(self, point: Point, proved: Point) -> None:
+        printed, numbers = DECREASING.search(self.printed.text), self.said.decreasing
+        _need(bool(printed) == bool(numbers), "what it says of decreasing steps")
+        if not (printed and numbers):
+            return
+        _need(self.printed.says(f"\n  {printed['measure']} <= {self.printed.bound}"), "the measure")
+        count = proved["gamma"] / point["gamma"]
+        progress = evaluate(f"1 - ({self.said.factor})", proved)
+        for k, name in itertools.product(ROUNDS, SOURCES):
+            sources = dict.fromkeys(SOURCES, 0.0) | {name: 1.0}
+            values = {**point, **sources, "k": k, "k0": float(value_of(printed["shift"], point))}
+            share = 1 / (1 + k * progress / numbers.slowness)
+            _need(_is_close(float(value_of(printed["step"], values)), share * point["gamma"]), "the decreasing steps")
+            start, _ = self._accepted_parts(proved, sources, count)
+            _, floor = self._accepted_parts({**proved, "gamma": share * proved["gamma"]}, sources, count)
+            accepted = share**numbers.power * start + numbers.times * floor
+            bound = float(value_of(printed["bound"], values))
+            _need(bound >= accepted or _is_close(bound, accepted), "the bound for decreasing steps")
 
     def _accepted_parts(self, proved: Point, sources: Point, count: float) -> tuple[float, float]:
         """The start and the floor of the accepted bound.  A round of local steps averages ``count`` noises."""

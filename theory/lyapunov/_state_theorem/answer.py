@@ -18,6 +18,7 @@ from verify_rates.theory.lyapunov._find_theorem.search import Data, Finding
 from verify_rates.theory.lyapunov._find_theorem.sketch import SHARE
 from verify_rates.theory.lyapunov._prove_theorem.proof import LetterProof
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
+from verify_rates.theory.lyapunov._state_theorem.accepted import Refused, with_decreasing_steps
 from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
 from verify_rates.theory.lyapunov._state_theorem.integers import laws_of
@@ -26,11 +27,13 @@ from verify_rates.theory.lyapunov._state_theorem.proof_page import proof_of_page
 from verify_rates.theory.lyapunov._state_theorem.shortcomings import about_time, what_to_try, why_empty
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory.lyapunov._state_theorem.tightness import better_orders, remarks
-from verify_rates.theory.lyapunov.proof.rate_program import Proof
+from verify_rates.theory.lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_covered, require_round
+from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.text import Latex
+from verify_rates.theory.worst_case.question import Question
 from verify_rates.theory.worst_case.solution import one_thread
 
 with later():  # they rest on this folder
@@ -39,6 +42,7 @@ with later():  # they rest on this folder
     from verify_rates.theory._seconds.network import Network
 
 MAX_SECONDS = 60.0  # of CPU time
+FILL_MEMORIES = "if a memory of gradients starts at 0, let the first step fill it, as in v = g if t == 0 else s.v"
 
 
 class FalseTheorem(RuntimeError):
@@ -247,15 +251,42 @@ def formula_from(found: Found) -> RateFormula:
 
 def rate_formula(proof: Proof, seconds: float | None = None) -> RateFormula:
     """The theorem behind a proof at numbers.  The search ends after so many seconds of CPU time."""
+    return _searched(proof.program.round, proof.program.shape.take, seconds)
+
+
+def decreasing_formula(question: Question, seconds: float | None = None) -> RateFormula:
+    """The linear rate for all constant steps, with the bound that follows for steps that decrease like 1/k."""
+    return _searched(ScriptedRound(question), Take.LAST, seconds, decreases=True)
+
+
+def _searched(round: ScriptedRound, take: Take, seconds: float | None, decreases: bool = False) -> RateFormula:
     seconds = MAX_SECONDS if seconds is None else real(seconds)
     if not seconds > 0:
         raise UsageError(f"the time for a formula must be a positive number of seconds, not {seconds:g}.")
-    round = proof.program.round
     require_covered(RateKind.LETTERS, round.question)
     require_round(RateKind.LETTERS, round)
+    if round.setting.others and round.initial:
+        raise RateKind.LETTERS.refusal("a sum whose rate counts D from the method's fixed point", FILL_MEMORIES)
     clock = Clock(seconds)
     try:
-        found = search(round.question, proof.program.shape.take, round.one_matrix, clock)
+        found = search(round.question, take, round.one_matrix, clock, decreases)
     except NoProof as why:
         return RateFormula(Standing.NONE, str(why), cut_short=tuple(clock.cut_short))
-    return replace(formula_from(found), cut_short=tuple(clock.cut_short))
+    formula = _for_decreasing_steps(found) if decreases else formula_from(found)
+    return replace(formula, cut_short=tuple(clock.cut_short))
+
+
+def _for_decreasing_steps(found: Found) -> RateFormula:
+    finding = found.finding
+    if not finding.certificate:
+        reason = finding.why.partition("; ")[2]
+        return RateFormula(Standing.NONE, f"decreasing steps need a theorem for constant steps, but {reason}")
+    try:
+        certificate = with_decreasing_steps(finding.certificate)
+    except Refused as why:
+        return RateFormula(
+            Standing.NONE,
+            f"the theorem for constant steps was not extended to decreasing ones, since {str(why).rstrip('.')}; "
+            "give a constant step size to see that theorem",
+        )
+    return formula_from(Found(finding._replace(certificate=certificate), {}, found.kept))

@@ -190,7 +190,7 @@ def bound_of(region: Region) -> LetterBound:
     (step_size,) = (parameter for parameter in said.parameters if parameter.name == STEP_SIZE)
     if region.formula(step_size.low.formula) != 0:
         raise Unsupported("a theorem is not printed for one step size alone; check-certificate states it")
-    if said.take != "last" and said.lag:
+    if said.take != "last" and said.lag and not (said.take == "mean" and "others" in said.problem):
         raise Unsupported("a theorem is not printed for a mean over the ends of rounds; check-certificate states it")
     bound = LetterBound(
         limits=[region.monomial(region.formula(high.formula)) for high in step_size.highs],

@@ -30,6 +30,8 @@ IN_LATEX = {
     "G2": ("G", 2),
     "Delta2": (r"\Delta", 2),
     "F0": ("F_0", 1),
+    "k0": ("k_0", 1),
+    "k + k0": ("k + k_0", 1),
     "eps": (r"\epsilon", 1),
 }
 PLAIN_LETTERS = frozenset("1DLWkns")  # of a theorem; no parameter of a method has these names
@@ -128,6 +130,7 @@ def _word(word: str) -> sp.Expr:
 
 
 def _rank(name: str) -> int:
+    name = "k" if name.startswith("k + ") else name
     return FIRST.index(name) - len(FIRST) if name in FIRST else 1 + LAST.index(name) if name in LAST else 0
 
 

@@ -9,7 +9,7 @@ from verify_rates.theory.lyapunov._state_theorem.wording import Wording
 from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.typeset import _page
 from verify_rates.theory.typeset.setting import Setting
-from verify_rates.theory.typeset.text import Block, Environment, Paragraph
+from verify_rates.theory.typeset.text import Block, Display, Environment, Paragraph
 
 
 def theorem_of_page(wording: Wording) -> Environment:
@@ -29,7 +29,7 @@ def theorem_of_page(wording: Wording) -> Environment:
         first_round=wording.bound.first_in_latex,
         kind="theorem" if wording.certificate else "conjecture",
     )
-    return Environment(stated.kind, [*stated.blocks, *_complexity(wording)])
+    return Environment(stated.kind, [*stated.blocks, *_complexity(wording), *_with_decreasing_steps(wording, setting)])
 
 
 def _remarks(wording: Wording) -> Iterator[str]:
@@ -38,6 +38,16 @@ def _remarks(wording: Wording) -> Iterator[str]:
         yield f"{listed(counts)} {'is a whole number' if len(counts) == 1 else 'are whole numbers'}"
     if not wording.certificate:
         yield "$c$ is small enough and $C$ large enough"
+
+
+def _with_decreasing_steps(wording: Wording, setting: Setting) -> Iterator[Block]:
+    if not (own := wording.decreasing):
+        return
+    yield Paragraph(
+        rf"Now let {wording.unit.removesuffix('s')} $k = 0, 1, \dots$ take $\gamma_k = {own.step.latex()}$ in place of "
+        rf"$\gamma$, where $k_0 = {own.shift.latex()}$. Then for all $k \ge 0$,"
+    )
+    yield Display([rf"{_page.left_side(setting)} \le {own.sum(latex=True)}."])
 
 
 def _complexity(wording: Wording) -> Iterator[Block]:

@@ -19,7 +19,7 @@ from verify_rates.theory.lyapunov._state_theorem.bound import of_local_steps
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex, monomials_of
 from verify_rates.theory.lyapunov._state_theorem.weight import candidates
 from verify_rates.theory.lyapunov._state_theorem.wording import Wording
-from verify_rates.theory.lyapunov.readable._lemmas import lemmas_of
+from verify_rates.theory.lyapunov.readable._lemmas import lemmas_of, of_decreasing_steps
 from verify_rates.theory.lyapunov.readable._lyapunov import Lyapunov
 from verify_rates.theory.lyapunov.readable._weights import NamedWeights
 from verify_rates.theory.symbolic.assumptions._sentences import listed
@@ -175,4 +175,8 @@ def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Envir
     storages = len(program.shape.factors) if program.shape.two_storages else 1
     lemmas = lemmas_of(program.round, program.shape.take, storages, is_for_every_H=bool(wording.said.every_H))
     descent, limits = _descent(wording, own, letters)
-    return _page.proof(setting, [Paragraph(opening), *lemmas, *(definition or lyapunov.outline()), *limits], descent)
+    page = _page.proof(setting, [Paragraph(opening), *lemmas, *(definition or lyapunov.outline()), *limits], descent)
+    if numbers := wording.said.decreasing:
+        more = of_decreasing_steps(numbers.slowness, numbers.growth, numbers.degree, bool(descent.faster))
+        return Environment(page.kind, [*page.blocks, more])
+    return page

@@ -25,9 +25,14 @@ RELATIONS = {"<": operator.lt, "<=": operator.le, "=": operator.eq}
 SIDE_BY_SIDE = re.compile(r"(?<=[\w)]) (?=[\w(])")  # two factors
 OUTER_COMMA = re.compile(r", (?=[^,]* (?:<=?|=) )")  # no formula in min(...) has a relation
 MEASURES = {"||x_@ - x*||^2": "distance", "[f(x_@) - f*]": "function_gap", "||grad f(x_@)||^2": "grad_norm"}
-INEQUALITY = re.compile(r"(?:mean_\{(?P<mean>[jt])<\w*k\} )?E?(?P<measure>.+?) <= (?P<bound>.+)")
+MEASURES["[F(x_@) - F*]"] = "function_gap"  # of a sum
+INEQUALITY = re.compile(r"(?:mean_\{(?:(?P<mean>[jt])<\w*k|(?P<ends>0<j<=k))\} )?E?(?P<measure>.+?) <= (?P<bound>.+)")
 COUNTING = re.compile(r"k counts (?:steps|rounds of (?P<steps>\w+) steps), from (?P<first>.+?) on;")
 LAW = re.compile(r"conjectured for every (?P<name>\w+): the bound (?P<bound>.+) if gamma <= (?P<limit>.+)")
+DECREASING = re.compile(
+    r"with decreasing steps, where \w+ k = 0, 1, \.\.\. takes gamma_k = (?P<step>.+) in place of gamma, "
+    r"and k0 = (?P<shift>.+):\n *(?P<measure>.+?) <= (?P<bound>.+)"
+)
 LEAST = {"H": 1, "tau": 0}
 
 
@@ -94,6 +99,7 @@ class Printed:
     ----------
     conditions : the last is that of the step size.
     hyper : those that are no parameters.
+    counts_ends : a mean is over the states after the rounds, and not before them.
     steps, first : the steps of a round, and the first k.
     """
 
@@ -103,6 +109,7 @@ class Printed:
     hyper: Mapping[str, str]
     measure: str
     take: str
+    counts_ends: bool
     bound: str
     steps: str
     first: str
@@ -142,7 +149,8 @@ def read_theorem(text: str, method: str) -> Printed:
         conditions=tuple(map(Condition.of, OUTER_COMMA.split(region))),
         hyper={name.removeprefix("h."): formula for name, _, formula in equations},
         measure=measure,
-        take={None: "last", "j": "mean", "t": "mean_of_steps"}[sides["mean"]],
+        take={None: "last", "j": "mean", "t": "mean_of_steps"}["j" if sides["ends"] else sides["mean"]],
+        counts_ends=bool(sides["ends"]),
         bound=sides["bound"],
         steps=counting["steps"] or "1",
         first=counting["first"],

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
-from verify_rates.theory.lyapunov._find_theorem.clock import Stage
+from verify_rates.theory.lyapunov._find_theorem.clock import GAVE_UP, Stage
 from verify_rates.theory.lyapunov._find_theorem.order import Found
+from verify_rates.theory.lyapunov._find_theorem.parameters import TOO_MANY
+from verify_rates.theory.lyapunov._find_theorem.sketch import SHARE
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 from verify_rates.theory.lyapunov.proof.rate_program import Take
@@ -58,20 +60,26 @@ def about_time(stages: Sequence[Stage]) -> str:
 
 
 def what_to_try(found: Found) -> Iterator[str]:
-    """For the method's own parameters that stay numbers.  The reason for H or tau already names the line to change."""
+    """For the parameters that stay numbers.  The reason for H or tau already names the line to change."""
     sketch = found.finding.sketch
     hypers = [name for name in sketch.question.hyper._fields if name not in ("H", "tau")]
-    kept = [name for name in hypers if name in found.kept]
+    kept = [name for name in found.kept if name not in ("H", "tau", "n", SHARE)]
     refused = [name for name in kept if any(words in found.kept[name] for words in NOT_RATIONAL)]
     if refused:
         yield f"for {listed(refused)}, try a step that uses only +, -, * and / on parameters, and compares none"
     names = [name for name in kept if name not in refused]
     if not names:
         return
+    lacked_time = any(GAVE_UP in found.kept[name] or found.kept[name] == TOO_MANY for name in names)
     rivals = [one.name for one in sketch.own if one.name in hypers]
-    options = [f"a number in the step in place of {' or '.join(rivals)}"] * bool(rivals)
-    options += ["numbers in the step in place of all but one of them"] * (len(names) > 1)
+    several = [name for name in names if name in hypers]
+    options = [str(Hint.LONGER_SEARCH)] * lacked_time
+    options += [f"a number in the step in place of {' or '.join(rivals)}"] * bool(rivals)
+    if len(several) > 1:
+        options += [f"a step in which {listed(several)} are numbers or formulas of one of them"]
     options += [str(Hint.ONE_WORKER)] * (sketch.question.setting.n != 1)
-    options += [str(Hint.NONCONVEX)] * (sketch.take is Take.LAST)
+    options += [str(Hint.NONCONVEX)] * (sketch.take is Take.LAST and not sketch.question.setting.others)
     options += ["other values, each of which may get its own theorem"]
     yield f"for {listed(names)}, try {'; or '.join(options)}"
+    if not (sketch.round.operators or sketch.question.setting.others):
+        yield "if you know which bound to expect, state it as a claim: check then searches for a proof of that bound"

@@ -73,11 +73,12 @@ class Theorem(Wording):
     @property
     def statement_text(self) -> str:
         """The theorem without its complexity, as ``check-certificate`` prints it."""
-        return self._with([])
+        return self._with(self.with_decreasing_steps)
 
     def text(self, notes: Iterable[str] = ()) -> str:
         """The theorem with its complexity.  The notes stand before the assumptions."""
-        return self._with([self.complexity_of(self.bound), self.with_long_server_step, self.with_tuned_share, *notes])
+        complexities = [self.complexity_of(self.bound), self.with_long_server_step, self.with_tuned_share]
+        return self._with([*complexities, *self.with_decreasing_steps, *notes])
 
     def _attacks(self, notes: Iterable[str]) -> list[Attack]:
         """There are none if parabolas may not meet the assumptions, or lack the measure."""
@@ -119,6 +120,7 @@ class Theorem(Wording):
             "complexity": self.complexity,
             "least accuracy": self.bound.least_accuracy() or None,
             "assumptions": self.assumptions,
+            **({"decreasing steps": self.decreasing.to_dict()} if self.decreasing else {}),
         }
 
     def latex(self, proof: bool | None = None) -> Latex:

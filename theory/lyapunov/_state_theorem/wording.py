@@ -13,16 +13,18 @@ from functools import cached_property
 
 import sympy as sp
 
+from verify_rates.errors import Unsupported
 from verify_rates.solvers._operators.built_in import Polar, RobustMean, Share
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, Data, names_in
 from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound, bound_of
+from verify_rates.theory.lyapunov._state_theorem.decreasing import SHIFT, DecreasingBound, decreasing_bound
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory.lyapunov._state_theorem.region import Interval, Region, relation
 from verify_rates.theory.lyapunov._state_theorem.tuning import Tuned, tuned
 from verify_rates.theory.lyapunov._state_theorem.weight import candidates, without_weight
-from verify_rates.theory.lyapunov.answers import QUANTITIES
+from verify_rates.theory.lyapunov.answers import OF_A_SUM, QUANTITIES
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.lyapunov.rounds.round_question import statement_of
 from verify_rates.theory.symbolic.assumptions._letters import Letters
@@ -33,6 +35,7 @@ from verify_rates.theory.worst_case.question import Question
 
 UNKNOWN_CONSTANTS = "c is some small number and C some large one; neither depends on a parameter"
 INDICES = ("j", "t", "eps")
+ENDS = "0<j<=k"  # of the rounds, in a mean
 COUNTS = ("tau", "H")
 SHOWN_STEPS = 2  # of a round, so that the update rule has both kinds of steps
 
@@ -115,7 +118,8 @@ class Wording:
         if self.said.every_H:
             question = replace(question, hyper=question.hyper._replace(H=SHOWN_STEPS))
             letters |= {"H"}
-        return Statement(statement_of(question, self.said.take) | self._of_words(), letters)
+        of_ends: dict[str, object] = {Key.MEAN_OVER: ENDS} if self.said.take == Take.MEAN and self.said.lag else {}
+        return Statement(statement_of(question, self.said.take) | self._of_words() | of_ends, letters)
 
     def _of_words(self) -> dict[str, object]:
         """What operators and stated conditions assume."""
@@ -237,7 +241,8 @@ class Wording:
     def _quantity(self, index: str) -> str:
         measure = self.statement.data["measure"]
         size = size_of(measure)
-        quantity = size.text.replace("@", "x_@") if size else QUANTITIES.get(measure, f"[{measure} at @]")
+        quantities = QUANTITIES | OF_A_SUM if self.statement.is_sum else QUANTITIES
+        quantity = size.text.replace("@", "x_@") if size else quantities.get(measure, f"[{measure} at @]")
         return "E" * bool(self.statement.draws) + quantity.replace("@", index)
 
     @property
@@ -245,10 +250,28 @@ class Wording:
         """The inequality as text, with the measure on the left."""
         left = {
             Take.LAST: self._quantity("k"),
-            Take.MEAN: f"mean_{{j<k}} {self._quantity('j')}",
+            Take.MEAN: f"mean_{{{self.statement.data.get(Key.MEAN_OVER, 'j<k')}}} {self._quantity('j')}",
             Take.MEAN_OF_STEPS: f"mean_{{t<{self.steps}k}} {self._quantity('t')}",
         }
         return f"{left[Take(self.said.take)]} <= {' + '.join(self.bound.terms())}"
+
+    @cached_property
+    def decreasing(self) -> DecreasingBound | None:
+        """The second bound, for steps that decrease like 1/k."""
+        if self.said.decreasing and SHIFT in self.hyper:
+            raise Unsupported(f"a formula uses {SHIFT} for decreasing steps; give the method's {SHIFT} another name")
+        return self.said.decreasing and decreasing_bound(self.bound, self.said.decreasing)
+
+    @property
+    def with_decreasing_steps(self) -> list[str]:
+        """The lines that state it."""
+        if not (own := self.decreasing):
+            return []
+        where = f"{self.unit.removesuffix('s')} k = 0, 1, ... takes gamma_k = {own.step.text()} in place of gamma"
+        return [
+            f"with decreasing steps, where {where}, and {SHIFT} = {own.shift.text()}:",
+            f"{self._quantity('k')} <= {own.sum()}",
+        ]
 
     def complexity_of(self, bound: LetterBound) -> str:
         """Nothing if a shorter step raises the floor."""
@@ -301,6 +324,8 @@ class Wording:
         counted = "steps" if self.steps == 1 else f"rounds of {self.steps} steps"
         initial = "D = ||x_0 - x*||^2" if statement.has_minimiser else "F0 = f(x_0) - inf f"
         yield f"k counts {counted}, from {self.bound.first} on; x is the mean of the workers' models; {initial}"
+        if statement.is_sum and statement.data["measure"] == "function_gap":
+            yield f"F = {' + '.join(statement.objective)}"
         yield from self.whole_numbers()
         yield from (assumption.text for assumption in statement.assumptions)
         if statement.draws:

@@ -84,6 +84,26 @@ def _reference(*names: str) -> str:
     return f"This is proved in the manual of verify-rates ({CHAPTER}, Lemma{'s' * (len(names) > 1)} {listed(names)})."
 
 
+def of_decreasing_steps(slowness: int, growth: int, degree: int, has_two_functions: bool) -> Block:
+    """How the bound for steps like 1/k follows from the inequalities for a constant step."""
+    functions = "$V$ and $V + U$ grow" if has_two_functions else "$V$ grows"
+    second = (
+        r", and then $\mathbb E\,V_k + \mathbb E\,U_k$ likewise with $A + A'$ and $6 \Phi(\gamma_k)$"
+        * has_two_functions
+    )
+    return NewParagraph(
+        r"For decreasing steps, let $\Phi(\gamma)$ be the terms of the first bound that do not fall with $k$, and let "
+        r"$\rho_k$ be $\rho$ at $\gamma_k$. "
+        rf"Then $R = \gamma_k/\gamma_{{k+1}} = 1 + (1 - \rho_k)/{slowness}$, "
+        rf"and so $R^{{{slowness}}} \le e^{{1 - \rho_k}}$. "
+        rf"It was checked that {functions} by at most the factor $R^{{{growth}}}$ "
+        rf"as $\gamma_{{k+1}}$ replaces $\gamma_k$, and that $\Phi(\gamma_k) \le R^{{{degree}}} \Phi(\gamma_{{k+1}})$. "
+        r"By induction, the inequalities above give "
+        rf"$\mathbb E\,V_k \le (\gamma_k/\gamma)^{{{slowness - growth}}} A + 2 \Phi(\gamma_k)${second}. "
+        + _reference("K")
+    )
+
+
 def _of_local_steps(scripted: ScriptedRound, is_inside: bool, is_for_every_H: bool) -> str:
     calls = [call for step in scripted.all_steps for call in step.calls if call.drift]
     is_weighted = any(call.drift and call.drift.loop for call in calls)

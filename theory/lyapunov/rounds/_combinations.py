@@ -16,7 +16,9 @@ from verify_rates.solvers._operators.declared import Operator
 from verify_rates.solvers.kinds import every_word
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.traced.graph import Graph
+from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory.lyapunov.answers import QUANTITIES
+from verify_rates.theory.symbolic._scripts._classes import has_outside_functions, terms_of
 from verify_rates.theory.symbolic._scripts.script import (
     COMPRESSIONS,
     GRADIENTS,
@@ -91,6 +93,13 @@ def _has_changing_coins(question: Question, _: str | None) -> bool:
     return bool(changes) and "chance" in every_word(question.method, question.hyper)
 
 
+def _has_other_sum(question: Question, _: str | None) -> bool:
+    setting = question.setting
+    own, *others = terms_of(setting)
+    are_plain = all(one.functions.name == "convex" and not of_each_worker(one.name) for one in others)
+    return bool(others) and not (are_plain and own.name == "f" and not has_outside_functions(setting))
+
+
 def _has_own_measure(question: Question, _: str | None) -> bool:
     return not (question.measure in QUANTITIES or any(question.measure is MEASURES[name] for name in QUANTITIES))
 
@@ -109,8 +118,13 @@ FEATURES = (
     ),
     Feature(
         "a sum of functions",
-        dict.fromkeys((LETTERS, SCHEDULE, LONG), "its search knows one function for each worker"),
+        dict.fromkeys((SCHEDULE, LONG), "its search knows one function for each worker"),
         lambda question, _: question.setting.others,
+    ),
+    Feature(
+        "a sum other than f plus convex terms that all workers share",
+        {LETTERS: "its only constants are the L and mu of f"},
+        _has_other_sum,
     ),
     Feature(
         "nonsmooth functions, operators and the other classes",

@@ -101,8 +101,11 @@ def _constants(record: Record, term: Mapping[str, Any], is_own: bool) -> str:
 
 def _term_in_latex(record: Record, subject: str, term: Mapping[str, Any]) -> str:
     """A convex term of a sum.  Its constants stand as numbers, since every term has its own L and mu."""
-    if record.data.get("groups") or record.letters & {"L", "mu"}:
+    if record.data.get("groups"):
         return ""
+    if record.letters & {"L", "mu"} and get_class(term["class"]).takes_L:  # in a theorem, only f has constants
+        convex = r"$\mu$-strongly convex" if "mu" in record.letters else "convex"
+        return f"{subject} is $L$-smooth and {convex}" if term["class"] == "smooth_strongly_convex" else ""
     convex = f"${as_typed(term['mu'])}$-strongly convex" if term.get("mu") else "convex"
     if term["class"] == "smooth_strongly_convex":
         return f"{subject} is ${as_typed(term['L'])}$-smooth and {convex}"

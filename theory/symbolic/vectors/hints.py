@@ -51,6 +51,7 @@ class Hint(enum.Enum):
     FULL_VALUES = ("value_bits=32 sends 32 bits", "--value-bits 32 sends 32 bits")
     TWO_WORKERS = ("n=2 takes two, with the slowest link", "--workers 2 takes two, with the slowest link")
     MORE_TIME = ("formula(seconds=...) gives it more", "--formula-seconds gives it more")
+    LONGER_SEARCH = ("more time (formula(seconds=300))", "more time (--formula-seconds 300)")
     ONE_WORKER = ("one worker (n=1)", "one worker (--workers 1)")
     NONCONVEX = ("nonconvex functions (functions='smooth')", "nonconvex functions (--functions smooth)")
     ROUND_LENGTH = ("over={'H': [...]} chooses the H", "--over H=... chooses the H")
