@@ -1,7 +1,8 @@
-"""CPU seconds of the first example of ``compare``: python benchmarks/compare.py [--theorems] [--write]
+"""CPU seconds of the first example of ``compare``: python benchmarks/compare.py [--theorems | --papers] [--write]
 
 It runs three times in one empty cache folder: with nothing compiled, with compiled code, and with kept runs too.
 With --theorems, it measures instead how far the stored theorems lie above runs on the hard function.
+With --papers [NAME ...], it times ``compare`` for each paper's optimiser, as the paper runs it.
 """
 
 import math
@@ -12,16 +13,19 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 from page import processor, write_section
 
+import verify_rates as vr
 from verify_rates._compare.judge import Judge
 from verify_rates._compare.messages import CONTRACTIVE, UNBIASED, Messages
 from verify_rates._compare.runner import Runner
 from verify_rates._compare.testbeds import HARD_TARGETS, hard_testbed
 from verify_rates.guaranteed._laws import OF_VARIANTS
 from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory.claims import papers
 from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
 
 EXAMPLE = "compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.pdf"
@@ -30,6 +34,7 @@ MOST_SECONDS = {
     "the code is compiled": 75,
     "the runs are kept": 30,
 }
+MOST_OF_A_PAPER = 120  # CPU seconds
 SETTINGS = {"H": 4, "tau": 2, "delta": 0.5}
 ERRORS = (1, 100)  # the noise and the heterogeneity, in units of the accuracy
 
@@ -94,6 +99,43 @@ def theorems_over_runs() -> list[str]:
     ]
 
 
+def of_optimiser(optimiser) -> tuple[float, list[str]]:
+    """The CPU seconds of its comparison over the default networks, and how its runs end on each problem."""
+    began = time.process_time()
+    result = vr.compare(
+        (optimiser.method, optimiser.hyper),
+        compressor=optimiser.compressor or None,
+        topology=optimiser.topology or "ring",
+        workers=optimiser.workers,
+        problem=optimiser.problem or None,
+    )
+    return time.process_time() - began, [study.shortfall or "a time" for study in result.studies]
+
+
+def time_papers(names: list[str]) -> bool:
+    """Whether all end in time.  No run is kept from before, and the cache starts without compiled code."""
+    optimisers = {slug: module.PAPER.optimiser for slug, module in papers().items() if module.PAPER.optimiser}
+    seconds = {}
+    rows = []
+    with tempfile.TemporaryDirectory() as folder:
+        os.environ["VERIFY_RATES_CACHE"] = folder
+        for slug in names or optimisers:
+            seconds[slug], endings = of_optimiser(optimisers[slug])
+            rows.append(f"| {slug} | {seconds[slug]:.0f} | {'; '.join(dict.fromkeys(endings))} |")
+            print(rows[-1], file=sys.stderr)
+    lines = [
+        "## The time of each paper's comparison",
+        "",
+        "`python benchmarks/compare.py --papers` times `compare` for each paper's optimiser alone, on the default"
+        f" networks and problems, or on its own problem. The processor is {processor()}.",
+        "",
+        "| paper | CPU seconds | the runs end with |",
+        "| --- | --- | --- |",
+    ]
+    report(lines + rows)
+    return max(seconds.values()) <= MOST_OF_A_PAPER
+
+
 def report(lines: list[str]) -> None:
     print("\n".join(lines))
     if "--write" in sys.argv:
@@ -102,6 +144,8 @@ def report(lines: list[str]) -> None:
 
 if __name__ == "__main__" and "--theorems" in sys.argv:
     report(theorems_over_runs())
+elif __name__ == "__main__" and "--papers" in sys.argv:
+    sys.exit(not time_papers([name for name in sys.argv[1:] if not name.startswith("--")]))
 elif __name__ == "__main__":
     seconds = dict(zip(MOST_SECONDS, measured(), strict=True))
     lines = [

@@ -31,7 +31,15 @@ class Hyper(NamedTuple):
     rows: int = 8  # the model is one matrix with at most this many rows
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="ab_training", title="AB-training")
+@method(
+    state=State,
+    hyper=Hyper,
+    start=("x", "y"),
+    rounds=lambda h: h.H,
+    paper="ab_training",
+    title="AB-training",
+    usual={"H": 5},  # with H <= full, the model would never be split
+)
 def ab_training(s, w, h, t):
     """AB-training with SGD: the model is split into two factors, and each group of workers trains one of them.
     A synchronisation multiplies the means of the factors over all workers ("with-stale").

@@ -124,6 +124,16 @@ def test_a_full_gradient_costs_as_much_as_all_batches():
     assert batched.points[0].tuned == pytest.approx(5 * exact.points[0].tuned) and "as much as 5 batches" in text
 
 
+def test_ab_training_is_not_tuned_into_plain_sgd():
+    study, text = study_of("ab_training", problem="hard(d=16, mu=0.5)", target=0.1)
+    assert study.points[0].tuned_settings == {"H": 5} and "H = 5" in text
+
+
+def test_a_drift_at_every_step_size_is_not_predicted_as_a_long_time():
+    study, text = study_of("aet_sgd(H=1, tau=0)", problem="hard(d=16, mu=0.5)", target=0.1)
+    assert math.isnan(study.points[0].predicted) and "drift apart at every step size" in text
+
+
 @pytest.mark.parametrize("method", ["fedavg(H=2)", "fedavg(H=2, p=0.5)"])
 def test_sampled_workers_get_their_stored_theorem(method):
     study, _ = study_of(method, problem=CONVEX, sampled=2, worst_case=True, formula_seconds=0)
@@ -136,7 +146,7 @@ def test_sampled_workers_get_their_stored_theorem(method):
     [(sign_descent, "the mean l1 norm of the gradient is 50 %"), (clipped_descent, "with its clipped copy")],
 )
 @pytest.mark.parametrize(
-    ("seconds", "basis"), [(0, Basis.RATE), pytest.param(600, Basis.THEOREM, marks=pytest.mark.exhaustive)]
+    ("seconds", "basis"), [(0, Basis.RATE), pytest.param(30, Basis.THEOREM, marks=pytest.mark.exhaustive)]
 )
 def test_signs_and_clipping_are_bounded_in_the_measure_that_suits_them(step, says, seconds, basis):
     method = Method(step.__name__, step, State, Hyper)

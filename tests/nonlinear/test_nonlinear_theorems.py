@@ -167,11 +167,17 @@ def test_the_dimension_and_the_index_of_entries_keep_their_letters():
     assert size_of("grad_clipped_entries.l").text == "[sum_e min(d_e f(@)^2, l |d_e f(@)|)]"
 
 
-def test_a_theorem_with_a_second_scale_is_not_put_into_seconds():
+def test_a_theorem_with_a_second_scale_has_seconds_but_no_order_of_them():
+    from verify_rates.theory._seconds.answer import InSeconds
+    from verify_rates.theory._seconds.network import Network
     from verify_rates.theory._seconds.proved import law_of_theorem
 
-    with pytest.raises(vr.Unsupported, match="takes signs"):
-        law_of_theorem(theorem("signum"))
+    law = law_of_theorem(theorem("signum"))
+    answer = InSeconds(law, Network(compute=1, latency=1, bandwidth=8, size=4))
+    values = dict.fromkeys(law.letters, 1.0) | {"sigma2": 0.0}
+    best = answer.best(values, 0.1)
+    assert law.bound_at(values | {"gamma": best.gamma, "k": best.rounds}) <= 0.1
+    assert best.seconds == 6 * best.rounds and not answer.has_order and "signs" in str(answer)
 
 
 def test_the_bound_without_the_weight_is_above_that_of_some_allowed_weight():

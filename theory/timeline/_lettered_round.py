@@ -30,6 +30,7 @@ BASE = {"H": 6, "tau": 3}  # the round is read here, and one further in each let
 LEAST = {"H": 1, "tau": 0}
 FAR = ({"H": 13, "tau": 17}, {"H": 60, "tau": 5})  # the pattern must hold here too
 SMALL = 3  # so many of the least values of a letter may be special
+MOST_TASKS = 500  # in a longer round, listing the cycles takes longer than finding the slowest one
 Amount = TypeVar("Amount")
 
 
@@ -92,7 +93,7 @@ class LetteredRound:
             task = self.tasks[source]
             cost = costs(task.word, task.stream, task.load, task.copies)
             times.append((sum(cost) if arrives else cost.occupies) * copies[source])
-        if self.cycles is None:
+        if len(self.tasks) > MOST_TASKS or self.cycles is None:
             numbers = np.array(np.broadcast_arrays(*times, *tokens), dtype=float)
             return np.apply_along_axis(lambda each: self._largest_ratio(*each), 0, numbers) / steps
         ratios = [sum(times[e] for e in cycle) / sum(tokens[e] for e in cycle) for cycle in self.cycles]

@@ -91,7 +91,9 @@ class Messages:
         """The compressor of the time line; None if whole vectors are sent.  Counted messages are timed like top-k."""
         if share >= 1 and (self.is_sparse or self.is_counted):
             return None
-        return TopK(k=max(1, round(share * entries))) if self.is_counted else self.at(entries, share)
+        if self.is_counted:
+            return get_compressor(f"topk:{max(1, round(share * entries))}")
+        return self.at(entries, share)
 
     def share_in_bound(self, d: int, share: float, unbiased: bool) -> float | None:
         """The delta with which a bound covers it; None if it is outside the bound's class.

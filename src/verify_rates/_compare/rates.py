@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
+import numpy as np
+
 from verify_rates._compare.runner import Promise, Runner, Settings, hyper_of, lag_of
 from verify_rates._compare.testbeds import Testbed
 from verify_rates.errors import Unsupported, UsageError
@@ -21,6 +23,7 @@ TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no st
 SHORTER, LONGER = 1 / 30, 3  # factors between the step sizes at which a floor is looked at
 MOST_TRIALS = 7  # in either direction
 FALLS = 0.9  # a floor has not fallen if it keeps this share
+FAR_AWAY = (1e5, 1e8)  # in each entry of two starts
 LONG_RUN = 1000  # times the steps of gradient descent; a bound for so many has about its lowest floor
 
 
@@ -89,12 +92,22 @@ def _with_low_floor(at_step_size: Callable[[float], Rate], first: Rate, eps: flo
     return best
 
 
+def has_bounded_steps(runner: Runner, bed: Testbed, settings: Settings) -> bool:
+    """Whether the method moves no further from a start that is much further away.
+
+    Then no factor shrinks every distance, and ``rate`` would search long for a linear rate that does not exist.
+    """
+    steps, gamma = 2 * int(lag_of(settings)), 1 / bed.values.get("L", 1.0)
+    far, further = (np.abs(runner.moves(bed, settings, gamma, steps, away)).max() for away in FAR_AWAY)
+    return bool(0 < further < 2 * far)
+
+
 def suited_measure(runner: Runner, bed: Testbed, settings: Settings) -> str | None:
     """What ``rate`` bounds by itself, as the l1 norm of the gradient for signs.  None if it refuses the method."""
     gamma = _trial_step(bed, settings)
     try:
         arguments = _class_of(runner, bed, settings, gamma).arguments
-        question, _ = checked_question(runner.method, hyper_of(settings) | {"gamma": gamma}, arguments, None, None)
+        question, _ = checked_question(runner.method, {**hyper_of(settings), "gamma": gamma}, arguments, None, None)
     except (Unmet, Unsupported, UsageError):
         return None
     return str(question.measure)

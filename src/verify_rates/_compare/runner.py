@@ -220,11 +220,15 @@ class Runner:
 
         return self.kept.get(self.key("unit", bed, settings), unit)[0]
 
-    def moves(self, bed: Testbed, settings: Settings, gamma: float, steps: int) -> np.ndarray:
-        """How far the models have come after a few steps; one row for each worker, or one for a shared model."""
-        runner = replace(self, options={**self.options, "engine": "numpy"}) if steps <= FEW_STEPS else self
-        history = runner._history(bed, settings, gamma, steps, steps, 1, self.seed)
-        return np.reshape(history.final["x"], (-1, bed.problem.d)) - bed.start
+    def moves(self, bed: Testbed, settings: Settings, gamma: float, steps: int, away: float = 0.0) -> np.ndarray:
+        """How far the models have come after a few steps; one row for each worker, or one for a shared model.
+
+        ``away`` is added to each entry of the start.
+        """
+        start = bed.start + away
+        options = {**self.options, "x0": start} | ({"engine": "numpy"} if steps <= FEW_STEPS else {})
+        history = replace(self, take="last", options=options)._history(bed, settings, gamma, steps, steps, 1, self.seed)
+        return np.reshape(history.final["x"], (-1, bed.problem.d)) - start
 
     def sent_share(self, bed: Testbed, settings: Settings, gamma: float, steps: float) -> float:
         """The share of the entries with which sparse messages are as long as those of these runs, on average."""
@@ -300,12 +304,11 @@ class Runner:
             bed.problem,
             hyper_of(settings) | {"gamma": gamma},
             compressor=self.compressor(bed, settings),
-            x0=bed.start if bed.is_nudged else None,
             seeds=seeds,
             seed=seed,
             measures=[self.measure],
             jobs=1,
-            **self.options,  # type: ignore[arg-type]
+            **{"x0": bed.start if bed.is_nudged else None, **self.options},  # type: ignore[arg-type]
         )
         if self.take == "average_iterate":
             return _at_averages(run, steps, every)

@@ -72,7 +72,7 @@ class Studying:
         subject, entry = self.subject, self.subject.entry
         of_law = self._fixed_by_law()
         usual = {**entry.method.hyper._field_defaults, **entry.fixed}
-        chosen = {"gamma", *entry.counts, *entry.hyper, *of_law}
+        chosen = {"gamma", *(set(entry.counts) - entry.fixed.keys()), *entry.hyper, *of_law}
         return Study(
             method=entry.label,
             title=entry.title,

@@ -140,7 +140,7 @@ class Testbed:
         return Testbed(problem, self.convex, self.target, is_hard=True)
 
 
-def gradient_spread(s: State, w: World, h: object) -> object:
+def gradient_spread(s: State, w: World, h: object) -> float:
     """``mean_i ||g_i - mean g||^2`` for the gradients at the workers' own vectors.  It is 0 at the best allocation."""
     g = grad(w, s.x)
     return sqnorm(w, g - spread(w, mean(w, g)))

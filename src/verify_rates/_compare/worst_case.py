@@ -12,12 +12,13 @@ import sympy as sp
 
 from verify_rates._compare.lattice import Choice, Link
 from verify_rates._compare.plan import Subject
-from verify_rates._compare.rates import promise_of_rate
+from verify_rates._compare.rates import has_bounded_steps, promise_of_rate
 from verify_rates._compare.runner import Promise, Settings, hyper_of
 from verify_rates._compare.testbeds import Testbed
 from verify_rates.errors import Unsupported
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import MOST_ROUNDS, OCTAVES
+from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
 from verify_rates.theory.quadratic._forced import Forced
 
 NO_RATE = "`rate` finds no bound that reaches the accuracy"
@@ -80,6 +81,8 @@ class WorstCase:
         key = str([settings, at, bed.is_hard])
         if bed.allocates:
             self._refusals[key] = "`rate` assumes one too"
+        elif bed.convex and self._has_bounded_steps:
+            self._refusals[key] = "a step of bounded length has no linear rate"
         if key not in self._refusals:
             try:
                 promise = promise_of_rate(self._judge.runner, bed, settings, self._judge.runner.eps(bed), at)
@@ -88,6 +91,14 @@ class WorstCase:
             except Unsupported as why:
                 self._refusals[key] = f"`rate` refuses it ({str(why).rstrip('.')})"
         return NO_PROMISE
+
+    @cached_property
+    def _has_bounded_steps(self) -> bool:
+        subject = self._subject
+        if NONLINEAR_WORDS.isdisjoint(subject.entry.words):
+            return False
+        mildest = subject.lattice(subject.plan.axes[0].links[0]).mildest
+        return has_bounded_steps(subject.runner, subject.bed, subject.complete(mildest))
 
     def least_promised(self, link: Link) -> float:
         """The best accuracy that the bound promises at the mildest choice, as a share of the first error."""

@@ -19,7 +19,7 @@ from verify_rates.solvers.oracle import Compressor
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.traced.graph import Hyper
 from verify_rates.theory.quadratic._prediction.curve import Responses, joined, needed_rounds, responses, with_channels
-from verify_rates.theory.quadratic._prediction.heterogeneity import settled_offsets
+from verify_rates.theory.quadratic._prediction.heterogeneity import GROWS, growth, settled_offsets
 from verify_rates.theory.quadratic._prediction.maps import AllMoments, Branches, Layout, Map, Part
 from verify_rates.theory.quadratic._prediction.model import QuadraticModel
 from verify_rates.theory.quadratic._prediction.modes import Modes
@@ -34,6 +34,7 @@ MOST_MOMENTS = 200  # on one node, of a step with coins
 NODES = (8, 24)  # the fewest and the most
 WORK = 10**6  # nodes times the cube of a map's size, between these two ends
 PLACES = (-24, 12)  # the step sizes are 2**place over the largest curvature
+FIRST_SUSPECT = -12  # a best place below it may be due to a drift that passes for rounding
 MOVES = (2, 1, 1 / 2, 1 / 4)  # of the place
 
 POWERS = {"distance": 0, "grad_norm": 2}  # of the curvature, as a mode's weight in the error
@@ -97,7 +98,7 @@ class Forecast:
         return self._in_whole_rounds(self._rounds(gamma, eps, math.inf))
 
     def best(self, eps: float) -> Prediction:
-        """The step size with the fewest steps, to a factor of 1.19."""
+        """The step size with the fewest steps, to a factor of 1.19.  Unsupported if the workers always drift apart."""
         unit, tried = 1 / float(self.model.curvatures[-1]), dict[float, float]()
 
         def rounds(place: float) -> float:
@@ -108,7 +109,18 @@ class Forecast:
         place = _best_place(rounds)
         if math.isinf(rounds(place)):
             return Prediction(math.nan, math.inf)
+        if place < FIRST_SUSPECT and self._hides_a_drift(unit * 2**place):
+            name = self.setup.method.name
+            raise Unsupported(f"{name} has no prediction, since its workers drift apart at every step size.")
         return Prediction(unit * 2**place, self._in_whole_rounds(rounds(place)))
+
+    def _hides_a_drift(self, gamma: float) -> bool:
+        """Whether the state grows in proportion to the step size, and this one is just too short for that to show."""
+        longer, longest = (
+            growth(self._expected_round(*self._read(self.hyper._replace(gamma=factor * gamma)))[0]) - 1
+            for factor in (2, 4)
+        )
+        return GROWS - 1 < longer < longest < 3 * longer
 
     def _in_whole_rounds(self, rounds: float) -> float:
         if math.isinf(rounds):

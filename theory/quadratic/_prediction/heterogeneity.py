@@ -21,6 +21,14 @@ RTOL = 1e-4  # of the offsets
 MOST_ITERATIONS = 60
 
 
+def growth(round_: np.ndarray) -> float:
+    """The spectral radius of a round's expected matrix, on the fields of the method."""
+    if not np.isfinite(round_).all():
+        return np.inf
+    fields = round_[..., len(CONSTANTS) : -1, len(CONSTANTS) : -1]
+    return float(np.abs(np.linalg.eigvals(fields)).max())
+
+
 def settled_offsets(modes: Modes, round_: np.ndarray, gradients: float) -> np.ndarray | None:
     """The offsets with that term, (n, d).  None if the workers drift apart without end.
 
@@ -32,8 +40,7 @@ def settled_offsets(modes: Modes, round_: np.ndarray, gradients: float) -> np.nd
         return None
     if not np.any(points[:, 1:] @ step[:, 1:]):  # all workers take their gradients at the same point
         return model.offsets
-    fields = step[..., len(CONSTANTS) :, len(CONSTANTS) :]
-    if np.abs(np.linalg.eigvals(fields)).max() > GROWS:
+    if growth(round_) > GROWS:
         return None
     identity = np.eye(step.shape[-1])
     settled = FORGOTTEN * np.linalg.solve(identity - (1 - FORGOTTEN) * step, identity[:, :1])
