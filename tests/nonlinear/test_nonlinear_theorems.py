@@ -174,7 +174,7 @@ def test_a_theorem_with_a_second_scale_has_seconds_but_no_order_of_them():
 
     law = law_of_theorem(theorem("signum"))
     answer = InSeconds(law, Network(compute=1, latency=1, bandwidth=8, size=4))
-    values = dict.fromkeys(law.letters, 1.0) | {"sigma2": 0.0}
+    values = dict.fromkeys(law.letters, 1.0) | {"sigma2": 0.0, "beta": 0.5}
     best = answer.best(values, 0.1)
     assert law.bound_at(values | {"gamma": best.gamma, "k": best.rounds}) <= 0.1
     assert best.seconds == 6 * best.rounds and not answer.has_order and "signs" in str(answer)
