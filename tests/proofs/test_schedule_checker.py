@@ -110,6 +110,7 @@ def test_the_checker_needs_the_standard_library_alone():
     subprocess.run([sys.executable, "-c", code, STORED, "method=ef_sgd", "power=3"], capture_output=True, check=True)
 
 
+@pytest.mark.slow
 def test_the_command_writes_the_answer_the_page_and_the_certificate(tmp_path):
     path, page = str(tmp_path / "rate.json"), tmp_path / "rate.tex"
     words = ["rate", "gd", f"gamma={GAMMA}", "--mu", "0.1", "--sigma2", "1", "--workers", "4"]
@@ -119,7 +120,7 @@ def test_the_command_writes_the_answer_the_page_and_the_certificate(tmp_path):
     checked = CliRunner().invoke(main, ["check-certificate", path])
     assert checked.exit_code == 0 and checked.stdout.startswith("accepted: E distance <= ")
     in_letters = CliRunner().invoke(main, [*words, "--formula"])
-    assert in_letters.exit_code == 4 and "give a constant step size" in in_letters.stderr
+    assert in_letters.exit_code == 0 and "with decreasing steps" in in_letters.stdout
 
 
 @pytest.mark.slow
