@@ -55,8 +55,8 @@ def unproved(statement: dict) -> Accepted:
         fields = migrated(statement)
         if kind_of(fields) == "parameters":
             in_letters = scaled(fields)
-            return described(fields, in_letters.subject, in_letters)
-        return described(fields, Subject(fields))
+            return described(fields, in_letters.subject, in_letters, is_proved=False)
+        return described(fields, Subject(fields), is_proved=False)
 
 
 @contextmanager

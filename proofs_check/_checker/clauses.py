@@ -57,6 +57,10 @@ CLAUSES = {
         "mean ||grad f_i(x) - grad f(x)||^2 <= @ for every x",
         rf"${AVERAGE}\|\nabla f_i(x) - \nabla f(x)\|^2 \le @$ for every $x$",
     ),
+    "zeta2_sup at x_0": Clause(
+        "mean ||grad f_i(x_0) - grad f(x_0)||^2 <= @ at the first point x_0; elsewhere it may be larger",
+        rf"${AVERAGE}\|\nabla f_i(x^0) - \nabla f(x^0)\|^2 \le @$ at the first point $x^0$; elsewhere it may be larger",
+    ),
     "zeta2_star": Clause("mean ||<gradient>||^2 <= @<which>", rf"${AVERAGE}\|<gradient>\|^2 \le @$<which>"),
     # Compressors
     "delta": Clause(

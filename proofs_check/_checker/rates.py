@@ -214,6 +214,7 @@ class Rate(Subject):
             self._add(run, state, [0] * function + [-1])
             return run.settle(multipliers, "start")
         first, x, distance = self._first_state(run)
+        run.first_point = x
         for probability, steps in self.first_outcomes:
             places: Sequence[Vector] = first
             for t in range(0, len(steps), self.period):

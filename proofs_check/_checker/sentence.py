@@ -18,8 +18,16 @@ from typing import NamedTuple
 
 from verify_rates.proofs_check._checker.algebra.formulas import bracketed, names_in
 from verify_rates.proofs_check._checker.algebra.region import RESERVED, Parameter
+from verify_rates.proofs_check._checker.clauses import CLAUSES
 from verify_rates.proofs_check._checker.decreasing import LATER_STEP_SIZE, Decreasing, decreasing_of
-from verify_rates.proofs_check._checker.steps.assumed import Assumed, assumed_in, in_one_phrase
+from verify_rates.proofs_check._checker.steps.assumed import (
+    AT_FIRST_POINT,
+    OF_CONDITIONS_ALONE,
+    Assumed,
+    assumed_in,
+    in_one_phrase,
+    needed_by_proof,
+)
 from verify_rates.proofs_check._checker.steps.every_h import EveryH
 from verify_rates.proofs_check._checker.steps.problem import ERRORS
 from verify_rates.proofs_check._checker.subject import Subject
@@ -46,7 +54,7 @@ class Accepted(NamedTuple):
     parameters : the region, beside L > 0.  Empty at numbers.
     scale : one more parameter, which may be any positive number.
     operators : the name and the numbers of each that a step or the measure calls.
-    problem : the fields that assume something.  An error that may have any value is its own name.
+    problem : the fields that assume something that is needed.  An error that may have any value is its own name.
     assumptions : the same in words, with what the steps assume.
     clauses : these with their names in ``clauses.py``, and with their formulas.
     D : in words.
@@ -95,6 +103,11 @@ class Accepted(NamedTuple):
         return self.problem["L"] == "L"
 
     @property
+    def bounds_heterogeneity_at_start(self) -> bool:
+        """Whether zeta2_sup is assumed at x_0 alone."""
+        return any(clause.template == CLAUSES[AT_FIRST_POINT].text for clause in self.clauses)
+
+    @property
     def sentence(self) -> str:
         """The region, the inequality, the method, the meaning of the letters, and the assumptions."""
         claim = f"{_inequality(self)}, for every k >= {_restated(self, self.first)}, of {_method(self)}"
@@ -107,12 +120,17 @@ class Accepted(NamedTuple):
 # --- the plain data --------------------------------------------------------------------------------------------------
 
 
-def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) -> Accepted:
-    """The statement of a certificate, from its fields and from what the checker has made of them."""
+def described(fields: dict, subject: Subject, in_letters: Scaled | None = None, is_proved: bool = True) -> Accepted:
+    """The statement of a certificate, from its fields and from what the checker has made of them.
+
+    If its proof has been checked, it assumes only what that proof has used.
+    """
     about, bound = fields["about"], fields["bound"]
     first = _first_round(fields, subject)
     start, floor = _multiples(fields)
-    clauses = assumed_in(subject.problem)
+    clauses = needed_by_proof(subject.problem, {*start, *floor}) if is_proved else assumed_in(subject.problem)
+    unused = set(OF_CONDITIONS_ALONE).difference(clause.name for clause in clauses)
+    problem = {name: value for name, value in fields["problem"].items() if value is not None and name not in unused}
     is_usual = subject.usual_measure is not None and subject.usual_measure == about["measure"]
     scripts = (*fields["steps"], *fields.get("first", ()), fields["measure"])
     specs = (call[2] for script in scripts for call in script["calls"] if call[0] == "operate")
@@ -123,7 +141,7 @@ def described(fields: dict, subject: Subject, in_letters: Scaled | None = None) 
         is_usual_measure=is_usual,
         model=subject.model if is_usual and sum(subject.start) > 1 else None,
         parameters=tuple(in_letters.parameters.values()) if in_letters else (),
-        problem={name: copy.deepcopy(value) for name, value in fields["problem"].items() if value is not None},
+        problem=copy.deepcopy(problem),
         assumptions=[clause.text for clause in clauses],
         clauses=tuple(clauses),
         D=_size_of_start(subject),

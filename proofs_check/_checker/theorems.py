@@ -273,6 +273,7 @@ def check_pieces(certificate: dict, statement: Scaled) -> list[RateOnPiece]:
         if statement.scaling and rate.summed:
             _need(rate.summed.layout == statement.scaling.layout, "on a piece, a field plays another part in the round")
         _check_bound(certificate["bound"], rate)
+        statement.subject.problem.used |= rate.problem.used
         check_remainders(rate.remainders, proof["bases"], rate.piece)
         rates.append(rate)
     return rates

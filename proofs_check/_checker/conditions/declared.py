@@ -8,6 +8,8 @@ be true for the fact to hold, and :func:`admitted` refuses a row of multipliers 
 3. The hypotheses hold: those on the class of the function, on the points, and on the order of draws.
 4. The certificate's sentence has the clauses (``clauses.py``) that the condition assumes.
 5. The multiplier is not negative, unless the fact is an equation or an entry of a matrix.
+
+It also records which clauses were used, so that the sentence can leave out a bound that no condition needed.
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from typing import NamedTuple
 
 from verify_rates.proofs_check._checker.algebra.vectors import BOTH, Form, Number, Vector
 from verify_rates.proofs_check._checker.steps.classes import FunctionClass
+from verify_rates.proofs_check._checker.steps.problem import Use
 from verify_rates.proofs_check._checker.steps.running import Running
 from verify_rates.proofs_check.checker import _index, _need
 
@@ -152,6 +155,9 @@ def admitted(declared: Condition, run: Running, numbers: Sequence[int], multipli
     for clauses in declared.assumes:
         is_stated = not run.stated_clauses.isdisjoint(clauses.split(" or "))
         _need(is_stated, f"the certificate has no {clauses}")
+    at_first_point = bool(row.points) and all(run.points[i].x == run.first_point for i in row.points)
+    for clauses in declared.assumes:
+        run.problem.used.update(Use(name, at_first_point) for name in clauses.split(" or "))
     return row
 
 

@@ -2,11 +2,13 @@
 
 A field that is null assumes nothing, but a call may.  A noisy gradient has the mean 0 and is independent of the other
 workers' even if no variance is stated, since ``running.py`` treats it so.  ``clauses.py`` has the words.
+
+Once a proof is accepted, :func:`needed_by_proof` leaves out the bounds on gradients that none of its conditions used.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple, cast
 
 from verify_rates.proofs_check._checker.algebra.formulas import bracketed
@@ -14,11 +16,13 @@ from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.clauses import CLAUSES, DUAL_NORMS, MEANINGS, PARTS, Clause
 from verify_rates.proofs_check._checker.steps.known import QUOTIENTS
 from verify_rates.proofs_check._checker.steps.operators import name_of
-from verify_rates.proofs_check._checker.steps.problem import ERRORS, SMOOTH, Problem
+from verify_rates.proofs_check._checker.steps.problem import ERRORS, SMOOTH, Problem, Use
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, MIXINGS, SAMPLES
 
 OF_COMPRESSORS = ("delta", "Delta2", "omega")
 NOISY = ("grad", "same_grad")
+OF_CONDITIONS_ALONE = ("zeta2_sup", "zeta2_star", "G2", "pl")  # unless it is 0, nothing else rests on such a constant
+AT_FIRST_POINT = "zeta2_sup at x_0"
 
 
 class Assumed(NamedTuple):
@@ -52,6 +56,25 @@ def assumed_in(problem: Problem) -> list[Assumed]:
     """The workers with their functions, and then each further assumption."""
     groups = (_of_functions, _of_compressors, _of_draws, _of_gradients, _of_mixing, _of_delays, _of_operators)
     return [clause for group in groups for clause in group(problem)] + list(_whole_numbers(problem))
+
+
+def needed_by_proof(problem: Problem, in_bound: Collection[str]) -> list[Assumed]:
+    """The clauses of an accepted proof, each as weak as its conditions allow.  Those ``in_bound`` define its letters.
+
+    A constant that is 0 stays, since it removes unknowns from the runs.
+    """
+    used = {use.clause for use in problem.used}
+    needed = []
+    for clause in assumed_in(problem):
+        may_be_weakened = clause.name in OF_CONDITIONS_ALONE and problem.constants[clause.name] != 0
+        if may_be_weakened and clause.name not in (*used, *in_bound):
+            continue
+        is_only_at_start = clause.name == "zeta2_sup" and Use(clause.name, at_first_point=False) not in problem.used
+        if may_be_weakened and is_only_at_start:
+            needed.append(_clause(clause.name, *clause.formulas, row=AT_FIRST_POINT))
+        else:
+            needed.append(clause)
+    return needed
 
 
 def in_one_phrase(clauses: Sequence[str]) -> str:

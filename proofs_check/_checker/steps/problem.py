@@ -43,6 +43,13 @@ class Assumption(NamedTuple):
     is_error: bool = False
 
 
+class Use(NamedTuple):
+    """A clause that a condition of the proof assumes, and whether all its points are x_0."""
+
+    clause: str
+    at_first_point: bool
+
+
 def _is_count(c: Fraction) -> bool:
     """Whether c is a whole number from 1 on.  A formula stands for its whole values, as the sentence says."""
     return c >= 1 and (not isinstance(c, Fraction) or c.denominator == 1)
@@ -101,6 +108,7 @@ class Problem:
     formulas : the name, the text and the unit of all that was read.
     alike : all workers have one function.
     shares_gradients : the workers' gradients of the objective are equal at x*.
+    used : the clauses that the admitted conditions assume, each with whether that condition was about x_0 alone.
     """
 
     convex: bool
@@ -114,6 +122,7 @@ class Problem:
         self.values = values
         self.in_letters = values is not None
         self.formulas: list[tuple[str, object, int]] = []
+        self.used: set[Use] = set()
         self._read_functions(data)
         self.n = None if data["n"] == "any" else self._number("n", data["n"], 0)
         _need(self.n is None or _is_count(self.n), "n must be a whole number or any")

@@ -135,6 +135,7 @@ class Running:
         self.local_gradient = ZERO  # and the one at the random step J
         self.in_flight: dict[tuple[int, ...], list[tuple[Number, Vector]]] = {}  # squares; only a descent has any
         self.initial: Form | None = None  # it defines D
+        self.first_point: Vector | None = None  # x_0, in a run that begins at the first state
 
         self.origin = self.unknown(sides=(MEAN,), maker="origin")  # x*, or any point if there is none
         self.own_minimiser = 0  # the point of which a class speaks that is defined by a minimiser

@@ -183,7 +183,7 @@ class Attack:
         yield Source.START, {"D": 1.0, "F0": float(np.mean(instance.curvatures)) / 2}, 1.0
         if noise := self._constant("E||noise||^2 <= @\n", {}):
             yield Source.NOISE, {"sigma2": 1.0}, noise
-        patterns = ("mean ||grad f_i(x*)||^2 <= @\n", "grad f(x)||^2 <= @ for every x")
+        patterns = ("mean ||grad f_i(x*)||^2 <= @\n", "grad f(x)||^2 <= @ for every x", "f(x_0)||^2 <= @ at the")
         limits = [limit for pattern in patterns if (limit := self._constant(pattern, {})) is not None]
         if len(instance.curvatures) > 1 and not printed.says("all workers share a minimiser"):
             yield Source.SLOPES, {"zeta2_sup": 1.0, "zeta2_star": 1.0}, min(limits, default=1.0)

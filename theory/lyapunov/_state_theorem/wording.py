@@ -122,7 +122,7 @@ class Wording:
         return Statement(statement_of(question, self.said.take) | self._of_words() | of_ends, letters)
 
     def _of_words(self) -> dict[str, object]:
-        """What operators and stated conditions assume."""
+        """What operators and stated conditions assume, and where the heterogeneity is bounded."""
         d = self.said.problem.get("d")
         sentences = [f"the dimension is {d}"] * bool(d)
         for name, *numbers in self.said.operators:
@@ -133,6 +133,7 @@ class Wording:
             if name == Polar.name:
                 sentences.append(Polar(int(*numbers), d=int(str(d))).assumed)
         entries = {"operators": sentences, Key.STATED: self.said.states_conditions}
+        entries[Key.ONLY_AT_START] = self.said.bounds_heterogeneity_at_start
         return {key: entry for key, entry in entries.items() if entry}
 
     # --- the region --------------------------------------------------------------------------------------------------

@@ -22,6 +22,7 @@ class Key:
     EXACT_CALLS: Final = "exact calls"
     SUBGRADIENTS: Final = "subgradients"
     STATED: Final = "stated conditions"
+    ONLY_AT_START: Final = "heterogeneity only at the start"
     OWN_SAMPLE: Final = "own sample"
     BOUNDS_X: Final = "bounds x"
     RANDOM_COMPRESSOR: Final = "random_compressor"

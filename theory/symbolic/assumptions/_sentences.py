@@ -191,9 +191,9 @@ def at_minimiser(record: Record) -> Iterator[Sentence]:
 
 
 def everywhere(record: Record) -> Iterator[Sentence]:
-    """The heterogeneity at all points."""
+    """The heterogeneity at all points, or at the first one if a proof needs no more."""
     if not record.one_worker and record.data.get("zeta2_sup") is not None:
-        yield clause("zeta2_sup")
+        yield clause("zeta2_sup at x_0" if record.data.get(Key.ONLY_AT_START) else "zeta2_sup")
 
 
 def _with_any_coins(record: Record) -> str:
