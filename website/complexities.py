@@ -8,16 +8,18 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator
+import tomllib
+from fractions import Fraction
 from pathlib import Path
 from typing import NamedTuple
 
 import verify_rates as vr
-from verify_rates.theory.lyapunov._state_theorem.monomials import in_latex
+from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 from verify_rates.theory.lyapunov._stored import CLASSES, FOLDER, stored_names, stored_theorem
 
 PAGE = Path(__file__).parent.parent / "docs" / "complexities.md"
+PUBLISHED = tomllib.loads(Path(__file__).with_name("published_orders.toml").read_text(encoding="utf-8"))
 CERTIFICATES = "../theory/lyapunov/_stored"
 OF_ADAM = ("beta_1", "beta_2", "eps", "wd")  # they have no effect with adam = 0
 
@@ -59,12 +61,19 @@ ROWS = {
     "ef21": Row("EF21", {}, CONTRACTIVE),
 }
 SECONDS = {"diloco.late_compressed.strong": 240}  # of a search that needs more than the usual ones
+COIN = factor("p")
+COMMUNICATES = {"scaffnew": COIN}  # with this probability in a step; other methods do so once in each round
+BEST_COIN = {"scaffnew.strong": (factor("mu") / factor("L")) ** Fraction(1, 2)}
 INTRODUCTION = r"""# Iteration complexities
 
-Each entry is a theorem for all values of its parameters, which [`rate --formula`](letters.md) found from the step.
-It counts the rounds to the accuracy $\epsilon$ with the best step size. A paper may have a better upper bound.
-`verify-rates check-certificate FILE` checks an entry's certificate, and prints the bound with its constants.
+Each row is a theorem for all values of its parameters, which [`rate --formula`](letters.md) found from the step.
+It counts the communications and a worker's gradient steps to the accuracy $\epsilon$, with the best step size.
+`verify-rates check-certificate FILE` checks a row's certificate, and prints its constants and assumptions.
 `make complexities` writes this page.
+
+The published order stands beside ours, in our letters. It is marked *read* if we read it in the text that is cited.
+An order that is marked *recalled* is from memory or at second hand, so look it up before you quote it.
+Another paper may have a better bound.
 
 There are $n$ workers with $L$-smooth functions. They start at one point and draw independently, and gradients have the
 variance $\sigma^2$. A compressor is contractive ($\delta$) or unbiased ($\omega$).
@@ -72,20 +81,25 @@ All steps mix by one symmetric matrix, whose other eigenvalues lie in $[-s, s]$.
 $\beta$ is a momentum, and $p$ the method's probability of a sample or a coin.
 A round has $H$ local steps, and an average is $\tau \ge 1$ rounds late.
 A sample has $m < n$ workers, and $\alpha \ge 1$ is a server's step size.
-The package holds these certificates, and checks each one before it uses it.
+A message counts as one communication, however much it is compressed.
+Scaffnew's communications are counted in expectation.
 """
 HEADINGS = {
     "nonconvex": r"""## Nonconvex functions
 
-The mean of $\mathbb E\|\nabla f\|^2$ over the rounds is at most $\epsilon$.
-$F_0$ is the first gap, and $\zeta^2$ bounds the heterogeneity everywhere.
+The mean of $\mathbb E\|\nabla f\|^2$ over the rounds is at most $\epsilon$, and $F_0$ is the first gap.
+$\zeta^2$ bounds the heterogeneity everywhere, and $\zeta_0^2$ bounds it only at the first point.
+A row that has neither assumes nothing about the heterogeneity.
 """,
     "strong": r"""## Strongly convex functions
 
 Every worker's function is $\mu$-strongly convex, and $\mathbb E\|x - x^\star\|^2$ is at most $\epsilon$.
 $D$ is its first value, and $\zeta_\star^2$ bounds the heterogeneity at $x^\star$.
+The published orders leave out logarithms.
+Where a paper bounds the gap, we ask for the gap $\mu \epsilon$, which gives this distance.
 """,
 }
+COLUMNS = ("method", "step size at most", "communications", "gradient steps", "published", "remarks", "proof")
 NAMES = [f"{row}.{kind}" for kind in CLASSES for row in ROWS]
 
 
@@ -113,24 +127,59 @@ def _remarks(name: str, theorem: Theorem) -> str:
         is_in_logarithm = theorem.bound.progress and any(term.power(theorem.server_step) for term in of_start)
         terms = f"the terms in ${in_latex(theorem.server_step)}$" + " before the logarithm" * bool(is_in_logarithm)
         remarks.append(f"{terms} drop out for ${condition}$")
+    if name in BEST_COIN:
+        remarks.append(_with_best_coin(theorem, BEST_COIN[name]))
     return "; ".join(filter(None, remarks))
 
 
-def _table(kind: str) -> Iterator[str]:
-    yield "| method | step size at most | rounds | remarks | proof |"
-    yield "| --- | --- | --- | --- | --- |"
-    for row, (title, _, _) in ROWS.items():
-        if (name := f"{row}.{kind}") in stored_names():
-            theorem = stored_theorem(name)
-            cells = [f"{title}, `{theorem.method.name}`", f"${theorem.bound.limit(latex=True)}$"]
-            cells += [f"${theorem.bound.complexity(latex=True)}$", _remarks(name, theorem)]
-            yield f"| {' | '.join(cells)} | [certificate]({CERTIFICATES}/{name}.json) |"
+def _with_best_coin(theorem: Theorem, p: Monomial) -> str:
+    """The communications without noise, up to the logarithm."""
+    terms = [COIN * term for term in theorem.bound.rounds if not term.power("sigma2")]
+    at_best = dict.fromkeys((term * (p / COIN) ** term.power("p")).latex() for term in terms)
+    order = " + ".join(at_best)
+    return rf"without noise, $p = {p.latex()}$ needs $\tilde O\bigl({order}\bigr)$ communications"
+
+
+def _counts(row: str, theorem: Theorem) -> list[str]:
+    """The communications and the gradient steps."""
+    per_round = (COMMUNICATES.get(row, ONE), factor("H") if theorem.steps == "H" else ONE)
+    communications, steps = (f"${theorem.bound.complexity(latex=True, times=count)}$" for count in per_round)
+    return [communications, "the same" if steps == communications else steps]
+
+
+def _citation(work: str, place: str = "", order: str = "", note: str = "", read: bool = False) -> str:
+    source = ", ".join(filter(None, (work, place)))
+    if not order:
+        return f"{source}: {note}"
+    stated = " ".join(filter(None, (rf"$O\Bigl({order}\Bigr)$", note)))
+    return f"{source} (*{'read' if read else 'recalled'}*): {stated}"
+
+
+def _cells(row: str, name: str) -> list[str]:
+    theorem = stored_theorem(name)
+    ours = [f"${theorem.bound.limit(latex=True)}$", *_counts(row, theorem), _remarks(name, theorem)]
+    if theorem.said.bounds_heterogeneity_at_start:
+        ours = [cell.replace(r"\zeta", r"\zeta_0") for cell in ours]
+    *orders, remarks = ours
+    method = f"{ROWS[row].title}, `{theorem.method.name}`"
+    published = "; ".join(_citation(**entry) for entry in PUBLISHED[name])
+    return [method, *orders, published, remarks, f"[certificate]({CERTIFICATES}/{name}.json)"]
+
+
+def _table(kind: str) -> str:
+    rows = [COLUMNS, ["---"] * len(COLUMNS)]
+    rows += [_cells(row, name) for row in ROWS if (name := f"{row}.{kind}") in stored_names()]
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in rows)
+
+
+def _papers() -> str:
+    return "## Papers\n\n" + "".join(f"- {work}: *{title}*\n" for work, title in PUBLISHED["works"].items())
 
 
 def page() -> str:
     """Refused if a certificate does not prove its theorem for the method that it names."""
-    tables = [heading + "\n" + "\n".join(_table(kind)) + "\n" for kind, heading in HEADINGS.items()]
-    return "\n".join([INTRODUCTION, *tables])
+    tables = [f"{heading}\n{_table(kind)}" for kind, heading in HEADINGS.items()]
+    return "\n".join([INTRODUCTION, *tables, _papers()])
 
 
 def main(arguments: list[str]) -> int:
@@ -139,7 +188,7 @@ def main(arguments: list[str]) -> int:
         return 2
     for name in arguments:
         print(f"{name}: {'stored' if search(name) else 'no theorem was proved'}")
-    PAGE.write_text(page())
+    PAGE.write_text(page(), encoding="utf-8")
     return 0
 
 

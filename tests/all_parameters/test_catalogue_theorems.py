@@ -8,23 +8,24 @@ from verify_rates.theory.lyapunov._state_theorem.monomials import factor
 
 CONTRACTIVE = {"delta": 0.5}
 MEAN = "gamma sigma2/n"
-OF_FEEDBACK = [MEAN, "gamma^2 sigma2/delta", "gamma^2 zeta2/delta^2"]
+OF_FEEDBACK = [MEAN, "gamma^2 (1 - delta) sigma2/delta", "gamma^2 (1 - delta) zeta2/delta^2"]
 CASES = {  # the method, its numbers, and the terms of the floor without L and mu
     "sgd": ("gd", {}, {}, [MEAN]),
     "ef_sgd": ("ef_sgd", {}, CONTRACTIVE, OF_FEEDBACK),
     "momentum": ("sgd_momentum", {}, {}, ["gamma sigma2/((1 - beta) n)"]),
-    "gossip": ("gossip_sgd", {}, {"mixing": 0.5}, [MEAN, "gamma^2 sigma2/(1 - s)", "gamma^2 zeta2/(1 - s)^2"]),
+    "gossip": ("gossip_sgd", {}, {"mixing": 0.5}, [MEAN, "gamma^2 s sigma2/(1 - s)", "gamma^2 s zeta2/(1 - s)^2"]),
     "diana": ("diana", {}, {"omega": 1}, ["gamma (1 + omega) sigma2/n"]),
     "ef21": ("ef21", {}, CONTRACTIVE, ["sigma2/delta^2"]),
 }
+ON_ONE_CLASS = {("ef21", "nonconvex"): ["(1 - delta) sigma2/delta^2", MEAN]}
 CLASSES = {"nonconvex": NONCONVEX, "strong": STRONG}
 
 
-def assert_has_the_terms(case, formula):
+def assert_has_the_terms(terms, formula):
     assert formula.standing == "proved", formula.why
     floor = formula.stated.bound.floor
     bare = [(term * factor("L", -term.power("L")) * factor("mu", -term.power("mu"))) ** 1 for term in floor]
-    assert [term.text().replace("_sup", "").replace("_star", "") for term in bare] == CASES[case][-1]
+    assert [term.text().replace("_sup", "").replace("_star", "") for term in bare] == terms
     assert_prints_its_certificate(formula)
 
 
@@ -37,9 +38,9 @@ def assert_has_the_terms(case, formula):
     ],
 )
 def test_the_theorem_is_found_and_proved(case, kind):
-    method, hyper, problem, _ = CASES[case]
+    method, hyper, problem, terms = CASES[case]
     formula = vr.rate(method, {"gamma": 0.005} | hyper, **CLASSES[kind], **problem).formula()
-    assert_has_the_terms(case, formula)
+    assert_has_the_terms(ON_ONE_CLASS.get((case, kind), terms), formula)
 
 
 @pytest.mark.slow
@@ -83,4 +84,4 @@ def test_gradient_tracking_has_no_heterogeneity_in_its_floor():
     formula = vr.rate("gradient_tracking", {"gamma": 0.005}, mixing=0.5, **NONCONVEX).formula()
     assert formula.standing == "proved", formula.why
     assert not any(term.power("zeta2_sup") for term in formula.stated.bound.floor)
-    assert "gamma^2 L^2 sigma2/(1 - s)^3" in formula.inequality
+    assert "gamma^2 L^2 s sigma2/(1 - s)^3" in formula.inequality

@@ -37,12 +37,12 @@ def test_error_feedback_gets_the_theorem_of_the_papers():
     assert formula.standing == "proved"
     assert formula.region == ["0 < delta <= 1", "0 < gamma <= delta/(4 L)"]
     assert without_numbers(formula.inequality) == (
-        "mean_{j<k} E||grad f(x_j)||^2 <= F0/(gamma k) + gamma L sigma2/n + gamma^2 L^2 sigma2/delta"
-        " + gamma^2 L^2 zeta2_sup/delta^2"
+        "mean_{j<k} E||grad f(x_j)||^2 <= F0/(gamma k) + gamma L sigma2/n + gamma^2 L^2 (1 - delta) sigma2/delta"
+        " + gamma^2 L^2 (1 - delta) zeta2_sup/delta^2"
     )
     assert formula.complexity == (
-        "O(L F0/(delta eps) + L sigma2 F0/(n eps^2) + L sigma2^0.5 F0/(delta^0.5 eps^1.5)"
-        " + L zeta2_sup^0.5 F0/(delta eps^1.5))"
+        "O(L F0/(delta eps) + L sigma2 F0/(n eps^2) + L (1 - delta)^0.5 sigma2^0.5 F0/(delta^0.5 eps^1.5)"
+        " + L (1 - delta)^0.5 zeta2_sup^0.5 F0/(delta eps^1.5))"
     )
     assert "||C(v) - v||^2 <= (1 - delta) ||v||^2" in str(formula)
 
@@ -72,11 +72,11 @@ def test_the_printed_bound_is_the_one_that_was_checked():
     assert_prints_its_certificate(vr.rate("gd", {"gamma": 0.1}, L=2, **STRONG).formula())
 
 
-def test_the_page_has_v_in_letters_and_fits_one_page(tmp_path):
+def test_the_page_has_v_in_letters_and_fits_two_pages(tmp_path):
     latex = error_feedback().latex()
     assert re.search(r"&V = .*\\frac\{[0-9.]+\}\{\\gamma\}\\,\(f\(z\^t\) - \\inf f\)", latex)
     latex.save(tmp_path / "page.tex")
-    assert "(1 page" in compiled((tmp_path / "page.tex").read_text(), tmp_path)
+    assert "(2 pages" in compiled((tmp_path / "page.tex").read_text(), tmp_path)
 
 
 @pytest.mark.slow

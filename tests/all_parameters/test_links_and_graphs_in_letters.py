@@ -110,7 +110,7 @@ def test_changing_graphs_get_the_theorem_of_the_papers():
     formula = changing_graphs()
     assert formula.region == ["0 < P <= 1", "0 < gamma <= P/(4 L)"]
     assert without_numbers(formula.inequality).endswith(
-        "F0/(gamma k) + gamma L sigma2/n + gamma^2 L^2 sigma2/P + gamma^2 L^2 zeta2_sup/P^2"
+        "F0/(gamma k) + gamma L sigma2/n + gamma^2 L^2 (1 - P) sigma2/P + gamma^2 L^2 (1 - P) zeta2_sup/P^2"
     )
     assert "E||W v||^2 <= (1 - P) ||v||^2" in "".join(formula.to_dict()["assumptions"])
     assert "E||W v||^2 <= (1 - P) ||v||^2 on deviations" in confirm(formula.certificate)

@@ -60,8 +60,8 @@ def floor_of(theorem):
 @pytest.mark.parametrize(
     ("name", "floor"),
     [
-        ("gradient_tracking.nonconvex", {"gamma L sigma2/n", "gamma^2 L^2 sigma2/(1 - s)^3"}),
-        ("gradient_tracking.strong", {"gamma sigma2/(mu n)", "gamma^2 L sigma2/((1 - s)^3 mu)"}),
+        ("gradient_tracking.nonconvex", {"gamma L sigma2/n", "gamma^2 L^2 s sigma2/(1 - s)^3"}),
+        ("gradient_tracking.strong", {"gamma sigma2/(mu n)", "gamma^2 L s sigma2/((1 - s)^3 mu)"}),
         ("scaffnew.nonconvex", {"gamma L sigma2/n", "gamma^2 L^2 sigma2/p^2"}),
     ],
 )

@@ -43,7 +43,7 @@ def test_the_theorem_speaks_of_the_drawn_workers():
     formula = sampled_sgd()
     assert formula.standing == "proved", formula.why
     assert formula.region == ["1 <= m <= n", "0 < gamma <= 1/L"]
-    assert without_numbers(formula.inequality).endswith("F0/(gamma k) + gamma L sigma2/m + gamma L zeta2_sup/m")
+    assert without_numbers(formula.inequality).endswith("gamma L sigma2/m + gamma L (1 - m/n) zeta2_sup/m")
     assumptions = "\n".join(formula.to_dict()["assumptions"])
     assert "at m = n all take part, and n may be 1" in assumptions
     assert "any number of workers" in assumptions and "every step draws m of the workers" in assumptions
@@ -106,10 +106,10 @@ def test_another_sample_is_refused(changes, reason):
 def test_the_bound_on_the_mean_is_no_identity():
     certificate = sampled_sgd().certificate
     with pytest.raises(Refused, match="denominator"):
-        check_rate(forged(certificate, "sample bound", "sample mean"))
+        check_rate(forged(certificate, "sample absent", "sample mean"))
     changed = json.loads(json.dumps(certificate))
     (descent,) = changed["pieces"][0]["multipliers"]["descent"]
-    (row,) = (row for row in descent if row[0] == "sample bound")
+    (row,) = (row for row in descent if row[0] == "sample absent")
     row[-1] = f"-({row[-1]})"
     with pytest.raises(Refused, match="semidefinite"):
         check_rate(sealed(changed))

@@ -26,7 +26,10 @@ pytestmark = pytest.mark.slow
             "for alpha >= max(n^0.5, zeta2_sup^0.5/(L^0.5 F0^0.5)), that is O(L F0/eps + L sigma2 F0/(H n eps^2))\n",
         ),
         ("scaffold.strong", "for alpha >= n^0.5, that is O((L/mu + sigma2/(H mu^2 n eps)) log("),
-        ("fedavg.nonconvex", "for alpha >= m^0.5, that is O(L F0/eps + L sigma2 F0/(H m eps^2) + L zeta2_sup F0/(m "),
+        (
+            "fedavg.nonconvex",
+            "for alpha >= m^0.5, that is O(L F0/eps + L sigma2 F0/(H m eps^2) + L (1 - m/n) zeta2_sup F0/(m ",
+        ),
     ],
 )
 def test_a_long_server_step_removes_the_drift(name, line):

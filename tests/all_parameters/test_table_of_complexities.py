@@ -17,7 +17,7 @@ TABLE = runpy.run_path(str(Path(__file__).parents[2] / "website" / "complexities
 @pytest.mark.slow
 def test_the_page_is_that_of_the_checked_certificates():
     assert set(stored_names()) <= set(TABLE["NAMES"])
-    assert TABLE["PAGE"].read_text() == TABLE["page"]()
+    assert TABLE["PAGE"].read_text(encoding="utf-8") == TABLE["page"]()
 
 
 def test_the_theorem_of_error_feedback():
@@ -52,3 +52,16 @@ def test_a_stored_theorem_sets_no_switch_that_was_not_asked_for():
     for hyper in (late, {}):
         with pytest.raises(vr.Unsupported, match="no theorem for all parameters is stored"):
             law_for("diloco", "nonconvex", hyper, seconds=0)
+
+
+def test_every_row_cites_a_listed_paper():
+    published = TABLE["PUBLISHED"]
+    cited = {entry["work"] for name in stored_names() for entry in published[name]}
+    assert cited == published["works"].keys()
+
+
+@pytest.mark.slow
+def test_the_communications_of_scaffnew_show_the_square_root():
+    _, _, communications, steps, _, remarks, _ = TABLE["_cells"]("scaffnew", "scaffnew.strong")
+    assert r"\frac{L p}{\mu} + \frac{1}{p} " in communications and r"\frac{L}{\mu} + \frac{1}{p^{2}} " in steps
+    assert r"\tilde O\bigl(\frac{L^{1/2}}{\mu^{1/2}}\bigr)" in remarks

@@ -60,7 +60,10 @@ def test_no_delay_hides_the_latencies_of_a_ring():
 @pytest.mark.slow
 @pytest.mark.parametrize(("method", "least", "most"), [("gd", 1, 24), ("co2", 1, 100), ("dd_ef_sgd", 1, 400)])
 def test_the_order_stays_within_a_constant_of_the_search(method, least, most):
-    """The seconds span many decades.  The factors come from the constants of each theorem."""
+    """The seconds span many decades.  The factors come from the constants of each theorem.
+
+    The order is that for delta <= 1/2, since terms vanish at delta = 1.
+    """
     law = law_for(method, "nonconvex", {"beta": 0.5} if method == "co2" else {})
     rng = np.random.default_rng(1)
     network = Network(**LINK | {"n": 2})
@@ -73,7 +76,7 @@ def test_the_order_stays_within_a_constant_of_the_search(method, least, most):
         order = max(term.at(letters) for term in seconds.order.terms)
         powers = [2**power for power in range(16)]
         searched.append(
-            seconds.best(values, 0.1, {"H": powers, "tau": powers, "delta": [1 / x for x in powers]}).seconds
+            seconds.best(values, 0.1, {"H": powers, "tau": powers, "delta": [0.5 / x for x in powers]}).seconds
         )
         ratios.append(searched[-1] / order)
     assert max(searched) > 1000 * min(searched)
@@ -133,6 +136,12 @@ def test_a_method_with_coins_has_numbers_and_no_order():
     seconds = InSeconds(law_for("scaffnew", "strong"), Network(**LINK), CONSTANTS | {"p": 0.25}, 0.1)
     assert "no formula in seconds" in str(seconds)
     assert seconds.to_dict()["best"]["seconds_per_step"] == pytest.approx(0.01 + 0.25 * 0.14)
+
+
+@pytest.mark.slow
+def test_the_order_says_that_terms_vanish_without_compression():
+    assert "with delta = 1 some terms" in str(InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK)))
+    assert "delta = 1" not in str(InSeconds(law_for("gd", "nonconvex"), Network(**LINK)))
 
 
 @pytest.mark.slow

@@ -45,6 +45,11 @@ class Order:
         """Whether the order leaves one out."""
         return bool(self._decays)
 
+    @property
+    def has_cost_of_compression(self) -> bool:
+        """Whether terms have the factor 1 - delta.  It counts as 1, so the order is the best for delta <= 1/2."""
+        return "delta" in self.law.settings and self.law.bound.has(1 - symbol("delta"))
+
     @cached_property
     def unit(self) -> Monomial:
         """The steps of gradient descent, by which all terms are divided."""

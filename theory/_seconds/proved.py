@@ -24,6 +24,7 @@ def law_of_theorem(theorem: Theorem) -> Law:
     mask = theorem.problem.get("mask")
     letters = weights | ({mask.name: symbol("delta")} if isinstance(mask, sp.Symbol) else {})
     conditions = (*_ranges(theorem), *_fixed_constants(theorem))
+    plain_letters = {name: _plain(value) for name, value in letters.items()}  # of a positive letter, 0 < delta is True
     return Law(
         theorem.method,
         renamed(theorem.expression, letters),
@@ -33,7 +34,7 @@ def law_of_theorem(theorem: Theorem) -> Law:
         hyper={name: renamed(value, letters) for name, value in hyper.items()},
         standing=str(theorem.standing),
         has_constants=theorem.certificate is not None,
-        conditions=tuple(renamed(one, letters) for one in conditions),
+        conditions=tuple(renamed(one, plain_letters, others=sp.Symbol) for one in conditions),
         unbiased="omega" in theorem.problem,
         theorem=theorem,
     )

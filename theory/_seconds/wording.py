@@ -152,6 +152,9 @@ class Wording:
             terms = (term for terms in Wording(self.plain, None)._regimes.values() for term in terms)
             others = listed([math(_written(term, latex)) for term in terms])
             yield f"with {math('H = 1')}, which may be far faster, the terms are {others}"
+        if self.order.has_cost_of_compression:
+            uncompressed = math(f"{_written(factor('delta'), latex)} = 1")
+            yield f"with {uncompressed} some terms of the bound vanish, so that may be faster than this order"
 
     def _chosen(self, latex: bool) -> str:
         texts = {name: _written(factor(name), latex) for name in ("gamma", *self.order.law.settings)}

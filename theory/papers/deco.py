@@ -381,7 +381,8 @@ def time_to_accuracy_repaired(tau: int, steps: int = 20, **letters: int) -> Foun
 @claim(
     "deco.15",
     "DeCo's rule, tau = ceil(lat/T_comp) + 1 and delta = min(1, bw*T_comp/size), has the best order of seconds that"
-    " our theorem for every tau and delta allows, on all networks and for all constants.",
+    " our theorem allows with any tau and any delta <= 1/2, on all networks and for all constants. At delta = 1 two"
+    " terms of that theorem vanish, so no compression at all may be faster.",
     method="dd_ef_sgd",
     kind="property",
     grid=product(theorem=("dd_ef_sgd.nonconvex", "dd_ef_sgd.strong")),

@@ -192,3 +192,21 @@ def sample_bound(run: Running, first: int, second: int) -> Fact:
     u, Zu, v, Zv, p = _sampled(run, first, second)
     variance = p / cast(Fraction, run.problem.n)
     return Fact([Product(1, Zu, Zv, (MEAN,)), Product(-variance, u, v, (DEVIATION,))])
+
+
+@condition(
+    "sample absent",
+    SAMPLING,
+    SAMPLING,
+    needs=[OF_ONE_SAMPLE, IS_FIXED_AND_LATER],
+    assumes=["sampled"],
+    matrix=lambda row: ("sample absent", row.run.sample_of[row.calls[0]].draw),
+)
+def sample_absent(run: Running, first: int, second: int) -> Fact:
+    """The same with 2 p (1 - p)/n, which is 0 if no worker is absent.
+
+    For n >= 2 this is at least p (1 - p)/(n - 1).  The only other whole n is 1, and then p = 1 and Z = 0.
+    """
+    u, Zu, v, Zv, p = _sampled(run, first, second)
+    variance = 2 * p * (1 - p) / cast(Fraction, run.problem.n)
+    return Fact([Product(1, Zu, Zv, (MEAN,)), Product(-variance, u, v, (DEVIATION,))])

@@ -16,4 +16,5 @@ limit is a monomial in the parameters or a minimum of such, and start and floor 
     storages        a limit for each of two memories, and the floor at the longest step
     at_numbers      whether a rate at numbers has a better order; lower_floor then fits the floor again
     search          one conjecture, its proof, and the checker's verdict; constants improves its numbers
+    vanishing       factors such as 1 - delta, with which a term vanishes where its cause does
 """

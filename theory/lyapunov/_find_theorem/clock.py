@@ -29,6 +29,7 @@ class Stage(enum.StrEnum):
     SEVERAL = "theorems at other values of H or tau"
     SERVER_STEP = "a theorem for every step size of the server"
     CONSTANTS = "better constants"
+    VANISHING = "the terms that vanish without compression, gossip or sampling"
 
 
 class Clock:

@@ -45,10 +45,9 @@ class _Better(NamedTuple):
 
 def _statement(proof: LetterProof, progress: int, limit: int | sp.Rational) -> RateStatement:
     """With these multiples of the progress and of the limits.  The proof's constants are the guesses."""
-    first = proof.with_unknowns.with_constants({name: c for name, c in proof.constants.items() if not c})
-    guesses = {name: float(c) for name, c in proof.constants.items() if c}
+    first = proof.with_guesses
     limits = tuple(limit * one for one in first.limits)
-    return replace(first, limits=limits, factor=1 - progress * (1 - first.factor), constants=guesses)
+    return replace(first, limits=limits, factor=1 - progress * (1 - first.factor))
 
 
 def _better(first: Finding, progress: int, limit: int | sp.Rational, rounds: float = 1.0) -> _Better | None:

@@ -5,7 +5,8 @@
 3. The floor gets a lower order (``lower_floor.py``), and the limit becomes a minimum of several (``sharper.py``).
 4. If H or tau has stayed a number, the same theorem at other values of it.
 5. With the time that is left, a server step becomes a letter (``server_step.py``).
-6. Last come the full progress of a linear rate, and a better constant in the limit (``constants.py``).
+6. Then come the full progress of a linear rate, and a better constant in the limit (``constants.py``).
+7. Last, terms get factors such as 1 - delta, so that they vanish with their cause (``vanishing.py``).
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from verify_rates.theory.lyapunov._find_theorem.search import Finding
 from verify_rates.theory.lyapunov._find_theorem.server_step import with_server_step
 from verify_rates.theory.lyapunov._find_theorem.sharper import sharper
 from verify_rates.theory.lyapunov._find_theorem.sketch import Sketch
+from verify_rates.theory.lyapunov._find_theorem.vanishing import with_vanishing_terms
 from verify_rates.theory.lyapunov._find_theorem.widest import Attempts
 from verify_rates.theory.lyapunov._prove_theorem.barrier import load_solver
 from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
@@ -83,7 +85,8 @@ def search(question: Question, take: Take, one_matrix: bool, clock: Clock, decre
     with one_thread():
         clock.start()
         found = _for_server_steps(_best(sketch, clock), clock)
-        return found._replace(finding=with_better_numbers(found.finding, clock))
+        theorem = with_better_numbers(found.finding, clock)
+        return found._replace(finding=with_vanishing_terms(theorem, clock))
 
 
 def _for_server_steps(found: Found, clock: Clock) -> Found:

@@ -147,13 +147,24 @@ class _Program(NamedTuple):
 
 
 class Ansatz:
-    """The polynomials have this degree, and their matrices are written in a degree that is ``elevation`` higher."""
+    """The polynomials have this degree, and their matrices are written in a degree that is ``elevation`` higher.
 
-    def __init__(self, family: Family, orders: Sequence[Exponents], degree: int, elevation: int) -> None:
+    They also have the ``further`` monomials.
+    """
+
+    def __init__(
+        self,
+        family: Family,
+        orders: Sequence[Exponents],
+        degree: int,
+        elevation: int,
+        further: Sequence[Exponents] = (),
+    ) -> None:
         self.family = family
         self.elevation = elevation
         self.orders = dict(zip(family.unknowns, orders, strict=False))
         extras = [e for e in indices([degree] * family.count) if sum(e) <= max(degree, 2)]
+        extras += [e for e in further if e not in extras]
         self.polynomials: dict[Unknown, Linear] = {}
         for unknown, order in self.orders.items():
             terms = [(unknown._replace(power=e), plus(order, e)) for e in extras]

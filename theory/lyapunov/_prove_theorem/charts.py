@@ -28,7 +28,7 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.traced.graph import Graph, Path
 from verify_rates.solvers.traced.measure import TracedMeasure, _exact_paths
 from verify_rates.theory.lyapunov._prove_theorem.linear import divides
-from verify_rates.theory.lyapunov._prove_theorem.sample import SampleInLetters
+from verify_rates.theory.lyapunov._prove_theorem.sample import SampleInLetters, SampleWithAbsentWorkers
 from verify_rates.theory.lyapunov._prove_theorem.scalars import (
     Exponents,
     Scalar,
@@ -81,6 +81,7 @@ class WorldInLetters(RandomRound):
     """
 
     strong: Fraction = ZERO
+    sample_type: type[SampleInLetters] = SampleInLetters
 
     def _new_gradient(self, at: Vec, function: int) -> Vec:
         return self.unknown(at, deviation=bool(at.dev) or not self._is_common(function))
@@ -120,7 +121,7 @@ class WorldInLetters(RandomRound):
         next(self.unknowns)
         n = self.setting.n
         if self.setting.sampled and isinstance(n, Sym):
-            return SampleInLetters(self.past, p, n, lambda like, has_mean: self.unknown(like, mean=has_mean))
+            return self.sample_type(self.past, p, n, lambda like, has_mean: self.unknown(like, mean=has_mean))
         return super()._new_sample(p)
 
     def _sampled(self, call: int, v: Vec) -> Vec:
@@ -162,6 +163,7 @@ class RoundInLetters(ScriptedRound):
 
     strong: Fraction = ZERO
     lasting: bool = False
+    sample_type: type[SampleInLetters] = SampleInLetters
 
     def _candidate_features(self) -> Script:
         script = super()._candidate_features()
@@ -174,6 +176,7 @@ class RoundInLetters(ScriptedRound):
     def world(self) -> RandomRound:
         world = WorldInLetters(self.setting, self.one_matrix)
         world.strong = self.strong
+        world.sample_type = self.sample_type
         return world
 
     @property
@@ -399,7 +402,10 @@ class Chart:
         statement = self.statement
         question = self.question.assuming(mu=ZERO)
         mu = self.question.setting.mu
-        return RoundInLetters(question, statement.ahead, statement.one_matrix, True, strong=mu, lasting=self.lasting)
+        sample = SampleWithAbsentWorkers if statement.counts_absent_workers else SampleInLetters
+        return RoundInLetters(
+            question, statement.ahead, statement.one_matrix, True, strong=mu, lasting=self.lasting, sample_type=sample
+        )
 
     @cached_property
     def _programs(self) -> dict[Shape, RateProgram]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import ROUND_CEILING, Context
 from fractions import Fraction
 from typing import NamedTuple, cast
@@ -121,6 +121,12 @@ class LetterProof:
     def constants(self) -> dict[str, Fraction]:
         """The values that these have got."""
         return _largest(self.charts)
+
+    @property
+    def with_guesses(self) -> RateStatement:
+        """The statement in which these are unknown again, with their values as guesses.  Those that are 0 stay so."""
+        statement = self.with_unknowns.with_constants({name: c for name, c in self.constants.items() if not c})
+        return replace(statement, constants={name: float(c) for name, c in self.constants.items() if c})
 
 
 def _largest(charts: Sequence[ChartProof]) -> dict[str, Fraction]:

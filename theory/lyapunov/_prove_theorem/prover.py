@@ -19,6 +19,7 @@ from dataclasses import replace
 from functools import cache, partial
 
 import numpy as np
+import sympy as sp
 from flint import fmpq
 
 from verify_rates.errors import Unsupported
@@ -35,7 +36,8 @@ from verify_rates.theory.lyapunov._prove_theorem.charts import PLAIN_FIELDS, Cha
 from verify_rates.theory.lyapunov._prove_theorem.family import BEYOND, ROOM, Family, Scales
 from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, LetterProof, joined
 from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, FIELDS, GRADIENTS_AT_MINIMISER, Form
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint, RateStatement
+from verify_rates.theory.lyapunov._prove_theorem.scalars import Exponents, order_of
+from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, NoProofAtPoint, RateStatement, substituted
 from verify_rates.theory.lyapunov._prove_theorem.system import System
 from verify_rates.theory.lyapunov._prove_theorem.tidying import tidied
 from verify_rates.theory.lyapunov.proof.rate_program import Take
@@ -229,12 +231,26 @@ def _telling_cut(scales: Scales) -> Cut | None:
     return (i, j) if totals[i, j] else None
 
 
+def _between_terms(family: Family) -> list[Exponents]:
+    """The quotients of the floor's terms.  Where the variance of a sample vanishes, a smaller term is left."""
+    chart = family.system.chart
+    if not chart.statement.counts_absent_workers:
+        return []
+    ones = dict.fromkeys(chart.statement.constants, 1)
+    quotients = []
+    for total in chart.statement.floor.values():
+        terms = (chart.scalar(substituted(term, ones)) for term in sp.Add.make_args(total))
+        for first, second in itertools.permutations(terms, 2):
+            quotients.append(order_of(first / second, chart.count)[: family.count])
+    return [one for one in dict.fromkeys(quotients) if min(one) >= 0]
+
+
 def _ansatzes(family: Family, scales: Scales) -> Iterator[Ansatz]:
     """A given bound gets higher degrees too, and the scales of a looser one."""
     readings = [settled, *[at_the_corner] * bool(family.system.chart.binding), at_the_faces]
     readings += [for_short_steps] * (family.count > 2 and not family.system.chart.cuts)
     for orders in dict.fromkeys(tuple(reading(scales)) for reading in readings):
-        yield Ansatz(family, orders, degree=1, elevation=0)
+        yield Ansatz(family, orders, degree=1, elevation=0, further=_between_terms(family))
     if not family.system.chart.statement.constants:
         yield Ansatz(family, settled(scales), degree=2, elevation=1)
         roomy = Family(family.system, ROOM)

@@ -15,6 +15,8 @@ class SampleInLetters(SampleMap):
     That is no less, since ``1 - p <= 1 - 1/n``.  So the identities of the means become one matrix inequality.
     """
 
+    condition = "sample bound"
+
     def _of_deviations(self, n: int) -> Fraction:
         return self.p / n
 
@@ -28,4 +30,13 @@ class SampleInLetters(SampleMap):
                 continue
             entry = calls.index(first), calls.index(second)
             both = (1 if first == second else 2) * form
-            yield Condition(("sample bound", first, second), both, None, None, False, entry, ("sample", self.draw))
+            yield Condition((self.condition, first, second), both, None, None, False, entry, ("sample", self.draw))
+
+
+class SampleWithAbsentWorkers(SampleInLetters):
+    """``2 p (1 - p)/n`` stands for that factor.  It is up to twice as large, but it is 0 if all workers take part."""
+
+    condition = "sample absent"
+
+    def _of_deviations(self, n: int) -> Fraction:
+        return 2 * self.p * (1 - self.p) / n

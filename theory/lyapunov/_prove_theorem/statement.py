@@ -83,6 +83,7 @@ class RateStatement:
     one_matrix : all rounds have the same mixing matrix.
     ahead : as for :func:`verify_rates.rate`.  It concerns the proof alone.
     scale : a second scale, which is 1 as L is: the name of the method's threshold, or of a free weight.
+    counts_absent_workers : the proof bounds the variance of a sample by a multiple of 1 - m/n (``sample.py``).
     """
 
     question: Question
@@ -98,6 +99,7 @@ class RateStatement:
     one_matrix: bool = False
     ahead: int = 0
     scale: str | None = None
+    counts_absent_workers: bool = False
 
     def with_constants(self, numbers: Mapping[str, Fraction]) -> RateStatement:
         """The statement in which the unknown constants are these."""

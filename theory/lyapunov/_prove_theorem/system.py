@@ -67,8 +67,11 @@ class System(Reading):
         if unknown.is_number:
             return (0,) * len(self.plain)
         reads_values = self.form.reads == ALL_FEATURES or bool(self.program.round.measure.forms[0].f)
-        of_noise = any(unknown in own for (_, letter), own in self.charged.items() if letter is Letter.SIGMA2)
-        degrees = {"mu": reads_values and "pair" in unknown.key, "n": self.form.depends_on_n or of_noise}
+        letters = {letter for (_, letter), own in self.charged.items() if unknown in own}
+        depends_on_n = self.form.depends_on_n or Letter.SIGMA2 in letters
+        if self.chart.statement.counts_absent_workers:  # the others would take up room that is gone at m = n
+            depends_on_n = bool(letters - {Letter.D}) and "drift" not in unknown.key
+        degrees = {"mu": reads_values and "pair" in unknown.key, "n": depends_on_n}
         return tuple(degrees[field] * (1 + self.chart.plain[field].root) for field in self.plain)
 
     def _at_least_zero(self, combination: Combination) -> None:

@@ -180,7 +180,10 @@ class Attack:
     def _sources(self, instance: Instance) -> Iterator[tuple[Source, dict[str, float], float]]:
         """Each with the letters that say its size, and the factor of its squares."""
         printed = self.printed
-        yield Source.START, {"D": 1.0, "F0": float(np.mean(instance.curvatures)) / 2}, 1.0
+        of_start = {"D": 1.0, "F0": float(np.mean(instance.curvatures)) / 2}
+        if printed.says("at the first point x_0"):  # there the gradients are the curvatures
+            of_start["zeta2_sup"] = float(np.var(instance.curvatures))
+        yield Source.START, of_start, 1.0
         if noise := self._constant("E||noise||^2 <= @\n", {}):
             yield Source.NOISE, {"sigma2": 1.0}, noise
         patterns = ("mean ||grad f_i(x*)||^2 <= @\n", "grad f(x)||^2 <= @ for every x", "f(x_0)||^2 <= @ at the")

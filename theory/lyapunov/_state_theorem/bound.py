@@ -116,10 +116,13 @@ class LetterBound:
             terms += [_at(need, step) for step in (steps if need.power(STEP_SIZE) < 0 else steps[:1])]
         return [term for k, term in enumerate(terms) if term not in terms[:k]]
 
-    def complexity(self, latex: bool = False, large: str = "") -> str:
-        """The rounds to the accuracy eps, as O(...).  The terms in a letter that is ``large`` enough are left out."""
+    def complexity(self, latex: bool = False, large: str = "", times: Monomial = ONE) -> str:
+        """The rounds to the accuracy eps, as O(...).  The terms in a letter that is ``large`` enough are left out.
+
+        ``times`` is the count of something else in a round, such as its H gradient steps.
+        """
         written: Writer = Monomial.latex if latex else Monomial.text
-        rounds = [term for term in self.rounds if not term.power(large)]
+        rounds = [times * term for term in self.rounds if not term.power(large)]
         total = " + ".join(written(term, False) for term in rounds)
         if not total:
             return ""
@@ -184,7 +187,7 @@ def bound_of(region: Region) -> LetterBound:
         for letter, multiple in multiples.items():
             name = "F0" if letter == "D" and said.problem["functions"] == "smooth" else letter
             size = {"1": ONE, "sigma2^2": factor("sigma2", 2)}.get(name, factor(name))
-            own += [(term * size).rounded_up() for term in region.terms(region.formula(multiple))]
+            own += [(term * size).rounded_up() for term in region.terms_of_bound(region.formula(multiple))]
         return sorted(own, key=_order)
 
     (step_size,) = (parameter for parameter in said.parameters if parameter.name == STEP_SIZE)

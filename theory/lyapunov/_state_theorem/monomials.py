@@ -124,9 +124,10 @@ def factor(name: str, power: Power = 1) -> Monomial:
 
 
 def _word(word: str) -> sp.Expr:
-    """1, a name, or a name times or over L."""
-    name, *signs = re.split(r"([*/])L\b", word)
-    return (sp.S.One if name == "1" else symbol(name)) * symbol("L") ** (signs.count("*") - signs.count("/"))
+    """1, a name, or a name times or over others, as in ``eta*L`` and ``m/n``."""
+    name, *others = re.split(r"(?=[*/])", word)
+    factors = (symbol(other[1:]) ** (1 if other[0] == "*" else -1) for other in others)
+    return math.prod(factors, start=sp.S.One if name == "1" else symbol(name))
 
 
 def _rank(name: str) -> int:
@@ -189,6 +190,23 @@ def monomials_of(
         parts = (bases.get(s.name, factor(s.name)) ** _fraction(power) for s, power in powers.items())
         monomials.append(math.prod(parts, start=Monomial(size=_fraction(size))))
     return [monomial for monomial in monomials if monomial.size]
+
+
+def with_complement(terms: Sequence[Monomial], shares: tuple[Monomial, Monomial]) -> list[Monomial]:
+    """Each pair ``t - t u`` becomes one term.  ``shares`` has u and 1 - u.
+
+    >>> terms = [factor("delta", -2), Monomial({"delta": -1}, Fraction(-1))]
+    >>> [term.text() for term in with_complement(terms, (factor("delta"), factor("1 - delta")))]
+    ['(1 - delta)/delta^2']
+    """
+    share, complement = shares
+    joined = list(terms)
+    for negative in (term for term in terms if term.size < 0):
+        positive = Monomial((negative / share).powers, -negative.size)
+        if positive in joined:
+            joined.remove(negative)
+            joined[joined.index(positive)] = positive * complement
+    return joined
 
 
 def _fraction(number: sp.Expr) -> Fraction:

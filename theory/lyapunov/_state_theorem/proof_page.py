@@ -17,6 +17,7 @@ from verify_rates.theory.lyapunov._prove_theorem.scalars import Scalar, Sym, exp
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, substituted, symbol
 from verify_rates.theory.lyapunov._state_theorem.bound import of_local_steps
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex, monomials_of
+from verify_rates.theory.lyapunov._state_theorem.multipliers_page import Notation, details_of_proof
 from verify_rates.theory.lyapunov._state_theorem.weight import candidates
 from verify_rates.theory.lyapunov._state_theorem.wording import Wording
 from verify_rates.theory.lyapunov.readable._lemmas import lemmas_of, of_decreasing_steps
@@ -83,10 +84,13 @@ class _Letters:
 
     def rows(self, more: Sequence[int]) -> list[str]:
         """Those that define the weights, the ratios that these read, and some more ratios."""
-        used = sorted({*self.named.used, *more})
+        return [*self.named.rows, *filter(None, [self.definitions(sorted({*self.named.used, *more}))])]
+
+    def definitions(self, used: Sequence[int]) -> str:
+        """The row that defines these ratios, or nothing."""
         variables = (monomial(tuple(int(j == k) for j in range(self.chart.count))) for k in used)
         ratios = [f"{self.ratios[k]} = {self.exactly(one)}" for k, one in zip(used, variables, strict=True)]
-        return [*self.named.rows, *["&" + r", \qquad ".join(ratios)] * bool(ratios)]
+        return "&" + r", \qquad ".join(ratios) if ratios else ""
 
     def of_place(self, value: Scalar, place: int) -> str:
         """The proof counts some fields in multiples of H."""
@@ -175,7 +179,10 @@ def proof_of_page(wording: Wording, proof: LetterProof, sketch: Sketch) -> Envir
     storages = len(program.shape.factors) if program.shape.two_storages else 1
     lemmas = lemmas_of(program.round, program.shape.take, storages, is_for_every_H=bool(wording.said.every_H))
     descent, limits = _descent(wording, own, letters)
-    page = _page.proof(setting, [Paragraph(opening), *lemmas, *(definition or lyapunov.outline()), *limits], descent)
+    notation = Notation(letters.exactly, letters.of_place, letters.ratios, letters.definitions)
+    details = details_of_proof(setting, own, notation) if definition and not wording.said.decreasing else []
+    blocks = [Paragraph(opening), *lemmas, *(definition or lyapunov.outline()), *limits]
+    page = _page.proof(setting, blocks, descent, details)
     if numbers := wording.said.decreasing:
         more = of_decreasing_steps(numbers.slowness, numbers.growth, numbers.degree, bool(descent.faster))
         return Environment(page.kind, [*page.blocks, more])

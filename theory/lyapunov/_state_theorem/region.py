@@ -9,7 +9,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, reduce
 from typing import NamedTuple
 
 import sympy as sp
@@ -17,7 +17,14 @@ import sympy as sp
 from verify_rates.errors import Unsupported
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, substituted, symbol
 from verify_rates.theory.lyapunov._state_theorem.accepted import Accepted, read
-from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, ZERO, Monomial, factor, monomials_of
+from verify_rates.theory.lyapunov._state_theorem.monomials import (
+    ONE,
+    ZERO,
+    Monomial,
+    factor,
+    monomials_of,
+    with_complement,
+)
 from verify_rates.theory.symbolic.assumptions._letters import Range
 
 L = symbol("L")
@@ -175,6 +182,27 @@ class Region:
 
     def terms(self, value: sp.Expr) -> list[Monomial]:
         """The shortest sum of monomials.  These have powers of each letter, or of a sum such as 1 - s."""
+        return min(self._sums(value), key=len)
+
+    def terms_of_bound(self, value: sp.Expr) -> list[Monomial]:
+        """The same with factors that vanish at the end of a range, such as 1 - delta in ``(1 - delta)/delta^2``."""
+        sums = [reduce(with_complement, self._complements, terms) for terms in self._sums(value)]
+        return min(sums, key=len)
+
+    @property
+    def _complements(self) -> Iterator[tuple[Monomial, Monomial]]:
+        """Pairs of a share u and 1 - u."""
+        for (name, unit, *_), ranges, _ in self._letters:
+            if unit == 0 and Range.SHARE in ranges:
+                yield factor(name), factor(f"1 - {name}")
+                yield factor(f"1 - {name}"), factor(name)
+            if unit == 0 and Range.ODDS in ranges:
+                yield factor(f"1 + {name}", -1), factor(name) / factor(f"1 + {name}")
+        if self.size:
+            yield factor(self.size) / factor("n"), factor(f"1 - {self.size}/n")
+
+    def _sums(self, value: sp.Expr) -> list[list[Monomial]]:
+        """The ways to write a formula as a sum of monomials.  Unsupported if there is none."""
         units = {letter.interval.name: letter.interval.unit for letter in self._letters}
         used = {one.name for one in value.free_symbols}
         options = [
@@ -190,7 +218,7 @@ class Region:
                 continue
         if not sums:
             raise Unsupported(f"a theorem is not printed with the formula {value}; check-certificate states it")
-        return min(sums, key=len)
+        return sums
 
     def monomial(self, value: sp.Expr) -> Monomial:
         """The one term of a formula.  Unsupported if it has several."""

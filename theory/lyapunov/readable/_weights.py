@@ -39,9 +39,17 @@ class NamedWeights:
         """A new one."""
         self._count += 1
         name = f"w_{{{self._count}}}"
-        terms = [self._term(exponents, polynomial[exponents]) for exponents in sorted(polynomial, key=_by_degree)]
-        self.rows += equation(name, terms)
+        self.rows += equation(name, self.terms(polynomial))
         return name
+
+    def terms(self, polynomial: Polynomial) -> list[str]:
+        """Its terms in LaTeX, by rising degree."""
+        return [self._term(exponents, polynomial[exponents]) for exponents in sorted(polynomial, key=_by_degree)]
+
+    @property
+    def coefficients(self) -> int:
+        """How many have been written."""
+        return len(self._numbers)
 
 
 def _by_degree(exponents: tuple[int, ...]) -> tuple[int, tuple[int, ...]]:
