@@ -87,6 +87,19 @@ def test_what_only_looks_like_a_clipped_root_is_refused(wrong, reason):
         rate_with(**wrong)
 
 
+def test_squares_that_are_averaged_over_a_sample_are_refused():
+    """The factors then follow the sample.  A run keeps a squared gradient of 0.85; if they did not, 0.005 would do."""
+
+    def step(s, w, h, t):
+        g = vr.grad(w, s.x)
+        v = vr.mean(w, vr.times(w, g, g))
+        u = vr.divide(w, g, vr.spread(w, clipped_root(w, v, t)))
+        return State(x=s.x - h.gamma * (vr.consensus(w, g) + 10 * (vr.mean(w, u) - vr.consensus(w, u))), v=v)
+
+    with pytest.raises(vr.Unsupported, match="averaged over a sample"):
+        rate_of(step, gamma=1e-4, functions="smooth", zeta2_sup=1, n=4, sampled=1)
+
+
 @pytest.mark.parametrize(("method", "hyper"), [("adam", {}), ("zero_one_adam", {"beta": 0.9, "most": 1})])
 def test_a_measure_of_the_squares_is_refused(method, hyper):
     with pytest.raises(vr.Unsupported, match="reads v, which holds squares"):
@@ -142,9 +155,10 @@ def test_the_page_and_the_checker_state_the_lemma():
 
     changed = copy.deepcopy(certificate)
     (call,) = (call for call in changed["steps"][0]["calls"] if call[0] == "operate")
+    assert check_rate(changed | {"sha256": seal(changed)})
     call[2] = ["normalise"]
     with pytest.raises(Refused):
-        check_rate(seal(changed))
+        check_rate(changed | {"sha256": seal(changed)})
 
 
 # --- plain loops against the bounds ----------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ import numbers
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from typing import Annotated, NamedTuple, NoReturn
+from typing import Annotated, NamedTuple, NoReturn, cast
 
 from verify_rates.errors import Nonlinear
 from verify_rates.solvers._operators.built_in import root_above
@@ -20,6 +20,7 @@ from verify_rates.solvers.traced.program import Program
 from verify_rates.solvers.words import World
 from verify_rates.theory.lyapunov._adam.laws import made_of_squares
 from verify_rates.theory.symbolic._scripts._nonlinear_writer import scaled_between
+from verify_rates.theory.symbolic._scripts.script import Writer
 from verify_rates.theory.symbolic.vectors.algebra import ZERO, Vec, exact, literal
 
 DIVISOR = "the divisor must be clip(w, sqrt(w, v), most) + eps, with a positive eps"
@@ -93,8 +94,13 @@ class _Reading:
         return _Range(min(v.low, most), most if v.high is None else min(v.high, most))
 
     def mean(self, v: object) -> object:
-        """The mean over a sample has weights that may add up to more or less than 1, so the range is forgotten."""
-        return _Range() if isinstance(v, _Range) else self.world.mean(v)
+        """A script would not show that squares read the sample, so it would take later quotients to precede it."""
+        if not isinstance(v, _Range):
+            return self.world.mean(v)
+        setting = cast(Writer, self.world).setting
+        if setting.sampled and setting.sampled_means:
+            _refuse("the squares must not be averaged over a sample of the workers; square the mean instead")
+        return _Range()
 
     def spread(self, v: object) -> object:
         return v if isinstance(v, _Range) else self.world.spread(v)
