@@ -8,6 +8,7 @@ import pytest
 import verify_rates as vr
 from verify_rates.checks.base.verdicts import Verdict, outcome
 from verify_rates.checks.by_runs.formula import check_formula
+from verify_rates.cli import main
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.words import World
 from verify_rates.theory.claims import claims
@@ -122,8 +123,21 @@ def test_a_linear_rate_is_undecided_with_a_smaller_factor_or_without_a_proof(mon
 def test_a_stated_rate_lists_its_constants():
     assert demo._RATE.text == (
         "Let every f_i have a curvature between -L and L, and L = 1, n = 4, d = 2, sigma2 = 1, zeta2_sup = 1, "
-        "Delta2 = 1e-08. Then mean_{j<k} E||grad f(x_j)||_1 <= (1100*F0 + 0.04)/k + 0.5 for all k >= 1."
+        "Delta2 = 1e-08. Let the noise of the gradients have mean 0, and be independent across workers and steps. "
+        "Then mean_{j<k} E||grad f(x_j)||_1 <= (1100*F0 + 0.04)/k + 0.5 for all k >= 1."
     )
+
+
+def test_a_stated_rate_without_noise_says_so():
+    """With a noise of variance 1, the shares keep a squared distance of 0.009, while the bound falls to 0."""
+    assert "Let all gradients be exact." in CLAIMS["resource_allocation.rate.exact"].statement
+
+
+def test_a_claim_with_a_check_of_its_own_shows_no_setting_that_it_does_not_have(capsys):
+    with pytest.raises(SystemExit, match="0"):
+        main(["show", "het.rate"])
+    shown = capsys.readouterr().out
+    assert "sigma2 = 1" in shown and "noise=False" not in shown and "strongly_convex" not in shown
 
 
 def run_of_the_floor(paper):

@@ -567,7 +567,8 @@ _UNSEEN = "The manual has the proof (Two bounds for Decoupled DiLoCo), and the i
 
 @claim(
     "decoupled_diloco.fragments",
-    "Our bound for a variant: the plain mean instead of RDA, and SGD inside. Take 24 fragments, H = 24, tau = "
+    "Our bound for a variant: the plain mean instead of RDA, SGD inside, and workers of equal weight who all answer in "
+    "time. They overwrite a fragment when it arrives (keep = 0). Take 24 fragments, H = 24, tau = "
     "2, alpha = 0.7 and beta = 0.9. Let the f_i be L-smooth, let the workers' noises be unbiased and "
     "independent, and let gamma*L <= {limit:g}. After T steps in whole rounds, the mean of E||grad f||^2 at the"
     " mean model is at most {start:g}*F0/(gamma*T) + {noise:g}*gamma*L*sigma2/n + gamma^2*L^2*({lag:g}*sigma2/n"

@@ -273,9 +273,9 @@ _FLOORS = [
 
 @claim(
     "dgc.rate",
-    "Our bound for DGC with momentum masking. It is proved for dgc_residual, which takes the steps of dgc if "
-    "the compressor sends its entries unchanged. Take gamma = 1e-6, beta = 0.9 and top-k with 0.1% of the "
-    "entries."
+    "Our bound for DGC with momentum masking, and without Nesterov's step. It is proved for dgc_residual, which takes "
+    "the steps of dgc if the compressor sends its entries unchanged. Take gamma = 1e-6, beta = 0.9 and top-k with "
+    "0.1% of the entries."
     f" {_RATE.text}",
     method="dgc_residual",
     **OF_A_RATE,

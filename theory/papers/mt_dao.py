@@ -515,9 +515,9 @@ _FLOORS = [
 @claim(
     "mt_dao.rate",
     "Our bound for MT-DAO with its adaptive step, if eps is as large as the clipping threshold; at the usual "
-    "eps we have none. Take gamma = 0.01, beta_1 = 0.9, omega_1 = 0.5, limit = eps = 4, and average all fields "
-    "every 2 steps. The proof clips the root at the limit, which changes nothing. Let k count rounds, and let g"
-    " be grad f(x_j)."
+    "eps we have none. Take one momentum, gamma = 0.01, beta_1 = 0.9, omega_1 = 0.5, limit = eps = 4, and average "
+    "all fields every 2 steps. The proof clips the root at the limit, which changes nothing. Let k count rounds, and "
+    "let g be grad f at the mean model x_j."
     f" {_RATE.text}",
     method="mt_dao",
     **OF_A_RATE,
@@ -543,7 +543,7 @@ def _with_clipping() -> Found:
 @claim(
     "mt_dao.floor.roots.bound",
     "The instance of mt_dao.floor.roots keeps a squared gradient of about 0.0014, and its run stays within G2. "
-    "Take its values, with gamma = 0.002. Let k count rounds, and let g be grad f(x_j)."
+    "Take its values, with gamma = 0.002. Let k count rounds, and let g be grad f at the mean model x_j."
     f" {_WITH_LOCAL_ROOTS.text}",
     method="mt_dao",
     **OF_A_RATE,

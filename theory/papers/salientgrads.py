@@ -240,7 +240,8 @@ def _rate() -> Found:
 @claim(
     "salientgrads.floor_bound",
     "The instance of salientgrads.floor keeps a gradient of 1, all of it off the mask. On the mask, the argument of"
-    f" salientgrads.rate applies. Take gamma = 0.002 and H = 2, as there. {_AT_THE_FLOOR.text}",
+    " salientgrads.rate applies, with its x_j and its F0 after pruning. Take gamma = 0.002 and H = 2, as in the"
+    f" instance. {_AT_THE_FLOOR.text}",
     method="salientgrads",
     **OF_A_RATE,
 )

@@ -47,8 +47,8 @@ PAPER = Paper(
         "sync and refresh get schedules.",
         bounded=_RATE.bounded(
             "zero_one_adam.rate",
-            "The bound is for a clipped root, a synchronisation at every step, and a compressor that loses much"
-            " less than signs do.",
+            "The bound is for a clipped root with an eps of a third of the clip, a synchronisation at every step, "
+            "and a compressor that loses much less than signs do.",
         ),
     ),
 )
@@ -302,8 +302,9 @@ CLAIMS = [
 @claim(
     "zero_one_adam.rate",
     "Our bound for a variant: the workers synchronise at every step, and the root is clipped at 3, which"
-    " is our addition. Both compressors must lose much less than signs do. Take gamma = 0.01, beta = 0.9 and "
-    "eps = 1."
+    " is our addition. A step uses the momentum after its update, as in the released code (new = 1); with the printed"
+    " order, this variant never moves. Both compressors must lose much less than signs do. Take gamma = 0.01,"
+    " beta = 0.9 and eps = 1."
     f" {_RATE.text}",
     method="zero_one_adam",
     **OF_A_RATE,

@@ -19,6 +19,8 @@ with later():
 
 OF_A_RATE: dict[str, Any] = {"kind": "table", "covers": "numbers"}  # the record of such a claim
 LETTERS = ("L", "mu", "n", "d", "sigma2", "zeta2_star", "zeta2_sup", "G2", "delta", "Delta2")  # the text lists these
+NOISY = "Let the noise of the gradients have mean 0, and be independent across workers and steps."
+EXACT = "Let all gradients be exact."
 
 
 @dataclass(frozen=True)
@@ -43,7 +45,7 @@ class StatedRate:
 
     @property
     def text(self) -> str:
-        """The assumed constants and the bound, as two sentences."""
+        """The assumed constants, what is assumed of the noise, and the bound."""
         given = {"L": 1, **self.assumptions, **self.assumptions.get("compressor", {})}
         values = ", ".join(f"{name} = {given[name]:g}" for name in LETTERS if name in given)
         distance = "F0" if self.factor == 1 else "||x_0 - x*||^2"
@@ -53,7 +55,9 @@ class StatedRate:
         right = f"{start}/k" if self.factor == 1 else f"{start}*{self.factor:g}^k"
         right += f" + {self.floor:g}" if self.floor else ""
         curvature = "between mu and L" if "mu" in given else "between -L and L"
-        return f"Let every f_i have a curvature {curvature}, and {values}. Then {self.left} <= {right} for all k >= 1."
+        noise = NOISY if "sigma2" in given else EXACT
+        assumed = f"Let every f_i have a curvature {curvature}, and {values}. {noise}"
+        return f"{assumed} Then {self.left} <= {right} for all k >= 1."
 
     def found(self) -> Found:
         """The largest ratio of a proved number to the stated one.  A ratio above 1 refutes nothing."""

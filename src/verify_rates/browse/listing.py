@@ -337,6 +337,13 @@ def _show_method(m: Method, extra: Iterable[ModuleType]) -> Entry:
     return Entry("method", m.name, m.doc, facts_of_method(m), readings(m), _about(m.name, extra), source_of(m.step))
 
 
+def _setting_of(c: Claim) -> str:
+    """A claim with a check of its own need not give a setting.  The default one may then contradict its statement."""
+    if c.check and c.setting == type(c.setting)():
+        return "as the statement says"
+    return ", ".join(f"{f.name}={getattr(c.setting, f.name)}" for f in dataclasses.fields(c.setting))
+
+
 def _show_claim(c: Claim) -> Entry:
     measure = c.measure if isinstance(c.measure, str) else c.measure.__name__
     facts = {
@@ -346,7 +353,7 @@ def _show_claim(c: Claim) -> Entry:
         else (f"check {c.check}" if c.check else "-"),
         "where": "; ".join(f"{k} = {v}" for k, v in c.lets.items()) or "-",
         "conditions": " and ".join(c.when) or "-",
-        "setting": ", ".join(f"{f.name}={getattr(c.setting, f.name)}" for f in dataclasses.fields(c.setting)),
+        "setting": _setting_of(c),
         "checked at": f"not checkable: {c.not_checkable}"
         if c.not_checkable
         else f"{len(c.grid)} worst-case points, {len(c.runs)} runs",
