@@ -204,6 +204,20 @@ def test_a_corner_is_said_to_give_one_subgradient():
 
 
 @vr.method(state=Model, hyper=StepSize)
+def asks_at_the_minimiser(s, w, h, t):
+    """The subgradient method, if the second call gives 0."""
+    return Model(x=s.x - h.gamma * vr.mean(w, vr.grad(w, s.x) + 100 * vr.grad(w, vr.optimum(w))))
+
+
+@pytest.mark.slow
+def test_a_corner_at_the_minimiser_is_said_to_give_an_optimal_subgradient():
+    """On |x| from 0, the subgradient 1 at 0 gives a mean gap of 44.7, and the bound is 0.05."""
+    answer, plain = (vr.rate(m, {"gamma": 0.1}, functions="convex", G2=1, n=1) for m in (asks_at_the_minimiser, "gd"))
+    said = "asks at the minimiser gets the subgradients that show it to be optimal"
+    assert said in str(answer) and said in answer.latex() and said not in str(plain)
+
+
+@vr.method(state=Model, hyper=StepSize)
 def any_descent(s, w, h, t):
     """It compares values, and asks for no gradient."""
     y = vr.free(w, s.x)

@@ -89,5 +89,7 @@ def statement_of(question: Question, take: str) -> dict[str, object]:
     statement |= told_by_words(question.setting, words)
     if has_corners(question.setting.functions.name) and any("grad" in word for word in words):
         statement[Key.SUBGRADIENTS] = True
+        if "optimum" in words:
+            statement[Key.READS_OPTIMUM] = True
     steps = question.steps if question.setting.summed is None else question.hyper._asdict()["H"]
     return statement | {"take": str(take), Key.STEPS_PER_ROUND: steps}

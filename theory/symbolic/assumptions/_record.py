@@ -21,6 +21,7 @@ class Key:
     COPIES: Final = "copies that start at 0"
     EXACT_CALLS: Final = "exact calls"
     SUBGRADIENTS: Final = "subgradients"
+    READS_OPTIMUM: Final = "reads optimum"
     STATED: Final = "stated conditions"
     ONLY_AT_START: Final = "heterogeneity only at the start"
     OWN_SAMPLE: Final = "own sample"

@@ -309,6 +309,12 @@ def one_subgradient(record: Record) -> Iterator[Sentence]:
         yield clause("one subgradient")
 
 
+def optimal_subgradients(record: Record) -> Iterator[Sentence]:
+    """A step that knows x* may ask there, and a corner has other subgradients too."""
+    if record.data.get(Key.READS_OPTIMUM):
+        yield Sentence("a step that asks at the minimiser gets the subgradients that show it to be optimal")
+
+
 def sample(record: Record) -> Iterator[Sentence]:
     """Who sees the drawn workers."""
     if not record.data.get("sampled"):

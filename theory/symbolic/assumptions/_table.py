@@ -334,6 +334,7 @@ TABLE = (
     Declared("laws", says=say.independence),
     Declared(Key.EXACT_CALLS, says=say.exact_calls),
     Declared(Key.SUBGRADIENTS, says=say.one_subgradient),
+    Declared(Key.READS_OPTIMUM, says=say.optimal_subgradients),
     Declared(Key.STATED, says=say.stated_conditions),
     Declared(
         "G2",
