@@ -162,6 +162,31 @@ def test_a_mask_gets_a_theorem_in_its_share():
     assert study.basis is Basis.THEOREM and "delta" in study.statement.bound and not study.objections
 
 
+class TwoModels(NamedTuple):
+    x: vr.PerWorker
+    y: vr.Shared
+
+
+class Pull(NamedTuple):
+    gamma: float
+    H: int = 1
+    r: float = 0.5
+
+
+def pulled(s, w, h, t):
+    x = s.x - h.gamma * vr.grad(w, s.x) - h.r * (s.x - vr.spread(w, s.y))
+    return TwoModels(x, s.y) if (t + 1) % h.H else TwoModels(vr.spread(w, vr.mean(w, x)), vr.mean(w, x))
+
+
+@pytest.mark.exhaustive
+def test_local_steps_with_weights_get_their_theorem():
+    method = Method("pulled", pulled, TwoModels, Pull, start=("x", "y"), rounds=lambda h: h.H)
+    study, _ = study_of((method, {"r": 0.5}), problem=NONCONVEX, target=0.25, worst_case=True, formula_seconds=30)
+    point = study.points[0]
+    assert study.basis is Basis.THEOREM and "**H" in study.statement.bound
+    assert study.is_tested and not study.objections and point.data <= point.bound < math.inf
+
+
 def test_a_floor_that_stays_is_named_without_tuning(monkeypatch):
     targets = []
     rate = rates.rate
