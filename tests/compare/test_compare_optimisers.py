@@ -8,6 +8,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._compare import rates
+from verify_rates._compare.question import entries_of
 from verify_rates._compare.result import Basis
 from verify_rates._compare.study import Studying
 from verify_rates.solvers.method import Method
@@ -125,8 +126,8 @@ def test_a_full_gradient_costs_as_much_as_all_batches():
 
 
 def test_ab_training_is_not_tuned_into_plain_sgd():
-    study, text = study_of("ab_training", problem="hard(d=16, mu=0.5)", target=0.1)
-    assert study.points[0].tuned_settings == {"H": 5} and "H = 5" in text
+    (entry,) = entries_of("ab_training", [])
+    assert entry.fixed["H"] > entry.fixed["full"]
 
 
 def test_a_drift_at_every_step_size_is_not_predicted_as_a_long_time():
