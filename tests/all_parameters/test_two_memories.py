@@ -35,7 +35,7 @@ def ef21_momentum():
 def test_ef21_with_momentum_has_a_limit_for_each_memory():
     bound = ef21_momentum().stated.bound
     assert orders(bound.limits) == {"eta/L", "delta/L", "delta^2/(L eta)"}
-    assert orders(bound.floor) == {"eta sigma2/n", "eta^2 sigma2/delta", "eta^3 sigma2/delta^2"}
+    assert orders(bound.floor) == {"eta sigma2/n", "(1 - delta) eta^2 sigma2/delta", "(1 - delta) eta^3 sigma2/delta^2"}
 
 
 @pytest.mark.parametrize("eta", [1, 0.2, 0.01])

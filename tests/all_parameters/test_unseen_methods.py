@@ -27,7 +27,7 @@ def test_an_invented_method_gets_a_theorem(name):
 def test_bounded_gradients_get_a_floor_that_falls_with_the_step_size():
     formula = vr.rate("ef_sgd", {"gamma": 0.01}, functions="smooth", sigma2=1, n=4, G2=1, delta=0.5).formula()
     assert formula.standing == "proved"
-    assert "gamma^2 L^2 G2/delta^2" in formula.inequality
+    assert "gamma^2 L^2 (1 - delta) G2/delta^2" in formula.inequality
 
 
 def point_of(formula, generator, **fixed):

@@ -53,6 +53,13 @@ def _terms(bound: Bound, statement: RateStatement) -> Iterator[tuple[str, Letter
                 yield name, letter, multiple
 
 
+def _grows_with(multiple: sp.Expr, cause: Parameter) -> bool:
+    """Whether it has a negative power of the cause's share, as 1/delta has."""
+    share = sp.Dummy(positive=True)
+    in_share = sp.factor(substituted(multiple, {cause.name: cause.value(share)}))
+    return bool(in_share.as_powers_dict()[share] < 0)
+
+
 def _caused_by(cause: Parameter, sketch: Sketch, statement: RateStatement) -> list[tuple[str, ...]]:
     """The constants of the terms that may vanish with it: all of them, and then those of the floor alone.
 
@@ -62,14 +69,14 @@ def _caused_by(cause: Parameter, sketch: Sketch, statement: RateStatement) -> li
     of_floor = []
     for name, letter, multiple in _terms(statement.floor, statement):
         power = multiple.as_coeff_exponent(GAMMA)[1]
-        has_cause = multiple.has(sketch.workers.symbol if cause.name == SHARE else cause.symbol)
+        has_cause = multiple.has(sketch.workers.symbol) if cause.name == SHARE else _grows_with(multiple, cause)
         has_other_cause = has_local_steps if power > 1 else letter is Letter.SIGMA2 and power == 1
         if has_cause and not has_other_cause:
             of_floor.append(name)
     of_start = [
         name
         for name, letter, multiple in _terms(statement.start, statement)
-        if letter in HETEROGENEITY and multiple.has(cause.symbol) and not has_local_steps
+        if letter in HETEROGENEITY and _grows_with(multiple, cause) and not has_local_steps
     ]
     groups = dict.fromkeys([(*of_floor, *of_start), tuple(of_floor)])
     return list(filter(None, groups))

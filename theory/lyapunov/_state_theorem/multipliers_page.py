@@ -40,8 +40,8 @@ OPENING = (
     "and a superscript $+$ marks the state after the round. The round is"
 )
 KNOWN = (
-    "Each of the following is at least $0$, by the assumptions@lemma. Those of two points are the interpolation "
-    "inequalities of Taylor, Hendrickx and Glineur (2017)."
+    "Each of the following is at least $0$ wherever it is used below, by the assumptions@lemma. "
+    "Those of two points are the interpolation inequalities of Taylor, Hendrickx and Glineur (2017)."
 )
 CLOSING = (
     "In each of (1) to (3), take the larger side less the smaller one, and subtract these multiples. "
