@@ -218,6 +218,24 @@ def test_a_corner_at_the_minimiser_is_said_to_give_an_optimal_subgradient():
 
 
 @vr.method(state=Model, hyper=StepSize)
+def asks_after_a_proximal_step(s, w, h, t):
+    """The proximal point method, if the call gives the subgradient of that step."""
+    start = vr.spread(w, s.x)
+    y = vr.prox(w, start, h.gamma)
+    return Model(x=vr.mean(w, y + 100 * (h.gamma * vr.grad(w, y) + y - start)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", [{"n": 1}, {"n": 2, "apart": True}])
+@pytest.mark.parametrize("method", [asks_twice, asks_at_the_minimiser, asks_after_a_proximal_step, "gd"])
+def test_a_worst_case_says_when_it_reuses_a_subgradient(method, workers):
+    """On |x| from 0, other subgradients give each of the first three a gap of 10 or more, and the answer is 0.8."""
+    answer = vr.worst_case(method, {"gamma": 0.1}, steps=2, functions="convex", G2=1, **workers)
+    for text in (str(answer), answer.latex()):
+        assert ("a call at that point gets the same one" in text) == (method != "gd")
+
+
+@vr.method(state=Model, hyper=StepSize)
 def any_descent(s, w, h, t):
     """It compares values, and asks for no gradient."""
     y = vr.free(w, s.x)

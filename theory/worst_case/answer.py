@@ -7,7 +7,9 @@ import math
 from verify_rates.solvers.sums import unused_terms
 from verify_rates.theory.sdp.backends import version
 from verify_rates.theory.sdp.strategy import MAX_PRECISE_UNKNOWNS
+from verify_rates.theory.symbolic._scripts._classes import has_corners
 from verify_rates.theory.symbolic.assumptions._of_operators import told_of
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions.setting import Setting
 from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
@@ -55,12 +57,20 @@ def answer_of(ends: Ends) -> WorstCase:
         solver_version=version(question.solver),
         seconds=0.0,
         size=_size(bounding.program),
-        statement=question.statement | told_of(bounding.world.operator_calls.operators, question.setting.d),
+        statement=_statement(question, bounding.world),
         multipliers=_multipliers(bounding) if is_solved else {},
         instance=instances[-1] if instances else None,
         message=bounding.message if is_solved else " ".join(_without_value(ends)),
         growing=() if is_solved else instances,
     )
+
+
+def _statement(question: Question, world: PepWorld) -> PlainData:
+    """The question, and what the calls of its run have assumed."""
+    statement = question.statement | told_of(world.operator_calls.operators, question.setting.d)
+    if any(part.asked_again and has_corners(part.functions.name) for part in world.parts.values()):
+        statement[Key.ASKS_AGAIN] = True
+    return statement
 
 
 def _size(program: Program) -> PlainData:

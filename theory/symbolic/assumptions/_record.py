@@ -22,6 +22,7 @@ class Key:
     EXACT_CALLS: Final = "exact calls"
     SUBGRADIENTS: Final = "subgradients"
     READS_OPTIMUM: Final = "reads optimum"
+    ASKS_AGAIN: Final = "asks again"
     STATED: Final = "stated conditions"
     ONLY_AT_START: Final = "heterogeneity only at the start"
     OWN_SAMPLE: Final = "own sample"

@@ -315,6 +315,15 @@ def optimal_subgradients(record: Record) -> Iterator[Sentence]:
         yield Sentence("a step that asks at the minimiser gets the subgradients that show it to be optimal")
 
 
+def known_subgradients(record: Record) -> Iterator[Sentence]:
+    """A worst case keeps one subgradient for each point."""
+    if record.data.get(Key.ASKS_AGAIN):
+        yield Sentence(
+            "if an earlier call, an implicit step or the optimality of the minimiser has given a subgradient at a "
+            "point, a call at that point gets the same one"
+        )
+
+
 def sample(record: Record) -> Iterator[Sentence]:
     """Who sees the drawn workers."""
     if not record.data.get("sampled"):

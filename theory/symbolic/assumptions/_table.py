@@ -335,6 +335,7 @@ TABLE = (
     Declared(Key.EXACT_CALLS, says=say.exact_calls),
     Declared(Key.SUBGRADIENTS, says=say.one_subgradient),
     Declared(Key.READS_OPTIMUM, says=say.optimal_subgradients),
+    Declared(Key.ASKS_AGAIN, says=say.known_subgradients),
     Declared(Key.STATED, says=say.stated_conditions),
     Declared(
         "G2",

@@ -107,9 +107,12 @@ class ApartWorld(PepWorld):
             return max(map(super().size, v.each))
         return super().size(v)
 
+    def _places(self, x: Vec | Apart) -> list[Vec]:
+        return x.each if isinstance(x, Apart) else [x] * self.count
+
     def _evaluated(self, x: Vec | Apart) -> list[Point]:
         """Every worker's function at its own point, or at a shared one."""
-        places = x.each if isinstance(x, Apart) else [x] * self.count
+        places = self._places(x)
         points = [self._evaluate(v, part) for v, part in zip(places, self.parts.values(), strict=True)]
         return self._met.setdefault(tuple(v.key for v in places), points)
 
@@ -135,6 +138,8 @@ class ApartWorld(PepWorld):
     # --- words -------------------------------------------------------------------------------------------------------
 
     def grad(self, x):
+        for v, part in zip(self._places(x), self.parts.values(), strict=True):
+            part.note_call(v)
         return gradients_at(self._evaluated(x))
 
     full_grad = grad

@@ -159,6 +159,8 @@ class Oracles(Unknowns):
 
     def _value(self, x: Vec, part: Part) -> Form:
         """The value at x.  A point of a set needs no unknown normal vector until a step asks for it."""
+        if x.key not in part.known:
+            part.valued.add(x.key)
         if not part.functions.indicator:
             return self._evaluate(x, part).f
         if x.key in part.known:
@@ -174,12 +176,15 @@ class Oracles(Unknowns):
     # --- gradients ---------------------------------------------------------------------------------------------------
 
     def grad(self, x: Vec) -> Vec:
+        self.own.note_call(x)
         return self._evaluate(x).g
 
     full_grad = grad
 
     def grad_of(self, x: Vec, of: str) -> Vec:
-        g = self._evaluate(x, self._part(of)).g
+        part = self._part(of)
+        part.note_call(x)
+        g = self._evaluate(x, part).g
         return self.mean(g) if x.shared and not of_each_worker(of) else g
 
     def epsilon_subgradient(self, x: Vec, of: str) -> tuple[Vec, Form]:

@@ -53,6 +53,8 @@ class Part:
     known: dict[Hashable, int] = field(default_factory=dict)  # the number of a point, by its key
     members: set[int] = field(default_factory=set)  # points of a set whose normal vector nobody has asked for
     unasked: set[int] = field(default_factory=set)  # the same for per-worker points, which get a normal vector at once
+    valued: set[Hashable] = field(default_factory=set)  # the keys of points of which only the value was read
+    asked_again: bool = False  # a call got a gradient that an earlier call, an implicit step or x* had fixed
     minorants: list[Minorant] = field(default_factory=list)
     images: list[tuple[Vec, Vec]] = field(default_factory=list)  # vectors, each with its image under a linear map
     adjoints: list[tuple[Vec, Vec]] = field(default_factory=list)  # the same under its adjoint
@@ -66,6 +68,12 @@ class Part:
         """Add a point."""
         self.known[point.x.key] = len(self.points)
         self.points.append(point)
+
+    def note_call(self, x: Vec) -> None:
+        """A step or a measure is about to ask for the gradient at x."""
+        if x.key in self.known and x.key not in self.valued:
+            self.asked_again = True
+        self.valued.discard(x.key)
 
 
 class Search(NamedTuple):
