@@ -210,7 +210,7 @@ class _Details:
             case "infimum":
                 return "B", r"f(p) - \inf f - \tfrac12 \|\nabla f(p)\|^2"
             case "pl":
-                return "P", r"\|\nabla f(p)\|^2 - " + times(written(2 * setting.pl), r"(f(p) - \inf f)")
+                return "P", r"\|\nabla f(p)\|^2 - " + times(written(2 * cast(Fraction, setting.pl)), r"(f(p) - \inf f)")
         raise _Unnamed
 
     def _of_call(self, kind: str, number: int) -> tuple[str, str]:
@@ -221,7 +221,7 @@ class _Details:
         if kind in ("noise", "local noise"):
             return f"N_{{{k}}}", rf"{variance} - \|\xi_{{{k}}}\|^2"
         if kind == "compressor":
-            share = written(1 - setting.delta if setting.omega is None else setting.omega)
+            share = written(1 - cast(Fraction, setting.delta) if setting.omega is None else setting.omega)
             argument = total(self.names.terms(call.argument))
             return f"C_{{{k}}}", times(share, rf"\|{argument}\|^2") + rf" - \|\varepsilon_{{{k}}}\|^2"
         if kind != "drift" or not call.drift:
