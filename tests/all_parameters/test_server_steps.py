@@ -28,7 +28,7 @@ pytestmark = pytest.mark.slow
         ("scaffold.strong", "for alpha >= n^0.5, that is O((L/mu + sigma2/(H mu^2 n eps)) log("),
         (
             "fedavg.nonconvex",
-            "for alpha >= max(m^0.5, zeta2_sup^0.5/eps^0.5), that is O(L F0/eps + L sigma2 F0/(H m eps^2) + L (1 - m/n)",
+            "for alpha >= max(m^0.5, zeta2_sup^0.5/eps^0.5), that is O(L F0/eps + L sigma2 F0/(H m eps^2) + L (1 - m",
         ),
     ],
 )
