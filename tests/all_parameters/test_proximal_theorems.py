@@ -58,6 +58,12 @@ def test_the_text_and_the_page_state_the_sum():
     assert r"\sum_{0<j \le k}" in formula(CONVEX).latex() and "$h$ is closed and convex" in formula(CONVEX).latex()
 
 
+def test_the_descent_on_the_page_has_the_gap_after_the_step():
+    """Before the step, h may be infinite."""
+    (descent,) = (row for row in str(formula(CONVEX).latex()).splitlines() if r"\text{(1)}" in row)
+    assert r"F(x^{k+1}) - F^\star" in descent
+
+
 @pytest.mark.parametrize(
     ("right", "wrong"),
     [

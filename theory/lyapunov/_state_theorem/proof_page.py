@@ -121,7 +121,7 @@ def _descent(wording: Wording, own: ChartProof, letters: _Letters) -> tuple[_pag
     start, floor = (_at_unit_smoothness(terms, said.scale) for terms in (bound.start, bound.floor))
     has_slack = _charges_above(own)
     if bound.progress is None:
-        descent = _page.Descent(start, floor, first=said.first_rounds)
+        descent = _page.Descent(start, floor, lag=said.lag, first=said.first_rounds)
         if not has_slack:
             return descent, []
         return descent._replace(start="A", slack="B_0"), _not_negative([rf"A + B_0 \le {start}"])
