@@ -19,7 +19,7 @@ from typing import NamedTuple
 from verify_rates.proofs_check._checker.algebra.formulas import bracketed, names_in
 from verify_rates.proofs_check._checker.algebra.region import RESERVED, Parameter
 from verify_rates.proofs_check._checker.clauses import CLAUSES
-from verify_rates.proofs_check._checker.decreasing import LATER_STEP_SIZE, Decreasing, decreasing_of
+from verify_rates.proofs_check._checker.decreasing import LATER_STEP_SIZE, STEP_SIZE, Decreasing, decreasing_of
 from verify_rates.proofs_check._checker.steps.assumed import (
     AT_FIRST_POINT,
     OF_CONDITIONS_ALONE,
@@ -106,6 +106,12 @@ class Accepted(NamedTuple):
     def bounds_heterogeneity_at_start(self) -> bool:
         """Whether zeta2_sup is assumed at x_0 alone."""
         return any(clause.template == CLAUSES[AT_FIRST_POINT].text for clause in self.clauses)
+
+    @property
+    def tied_to_step_size(self) -> list[str]:
+        """The other hyper-parameters that are formulas in gamma.  They change with it if the steps decrease."""
+        tied = (name for name, formula in self.hyper.items() if STEP_SIZE in names_in(formula))
+        return [name for name in tied if (name, self.hyper[name]) != (STEP_SIZE, STEP_SIZE)]
 
     @property
     def sentence(self) -> str:
@@ -318,7 +324,8 @@ def _with_decreasing_steps(stated: Accepted) -> Iterator[str]:
     floor = re.sub(r"\bgamma\b", LATER_STEP_SIZE, " + ".join(_terms(stated, stated.floor)))
     bound = f"({LATER_STEP_SIZE}/gamma)^{stated.decreasing.power} ({start})"
     bound += f" + {stated.decreasing.times} ({floor})" if floor else ""
-    yield f"if every round k = 0, 1, ... has {steps} in place of gamma, the bound after k rounds is {bound}"
+    ties = "".join(f", also in the formula of the method's {name}" for name in stated.tied_to_step_size)
+    yield f"if every round k = 0, 1, ... has {steps} in place of gamma{ties}, the bound after k rounds is {bound}"
 
 
 def _decaying(constant: str, decay: Decay) -> str:

@@ -2,10 +2,11 @@
 
 import copy
 from functools import cache
+from typing import NamedTuple
 
 import numpy as np
 import pytest
-from published import schedule_free_sgd
+from published import published, schedule_free_sgd
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
@@ -105,6 +106,47 @@ def test_a_misprint_is_found(right, wrong):
     assert right in theorem.statement_text
     with pytest.raises(Disagreement):
         require_agreement(theorem.statement_text.replace(right, wrong), theorem)
+
+
+class Models(NamedTuple):
+    x: vr.PerWorker
+
+
+@published(Models, rho=1.0)
+def penalised_sgd(s, w, h, t):
+    return Models(x=s.x - h.gamma * (vr.grad(w, s.x) + h.rho * (s.x - vr.spread(w, vr.mean(w, s.x)))))
+
+
+@cache
+def with_penalty():
+    return vr.rate(penalised_sgd, {"gamma": "2/(mu*(40 + t))", "rho": 1}, **NOISY).formula(600)
+
+
+def test_every_text_says_that_a_tied_penalty_changes_too():
+    formula = with_penalty()
+    assert "in place of gamma, so that rho = 1/(2 gamma_k), and k0" in str(formula)
+    assert r"It thus has $\mathtt{rho} = \frac{1}{2 \gamma_k}$." in formula.latex()
+    assert "in place of gamma, also in the formula of the method's rho," in check_rate(formula.certificate)
+
+
+@pytest.mark.parametrize("changes", [True, False])
+def test_the_bound_holds_only_if_that_penalty_changes(changes):
+    random = np.random.default_rng(0)
+    x = np.zeros(20_000)
+    steps, bounds = steps_and_bounds(with_penalty().stated, D=0, sigma2=1, n=len(x))
+    errors = []
+    for step in steps:
+        errors.append(x.mean() ** 2)
+        rho = 1 / (2 * (step if changes else steps[0]))
+        x -= step * (np.where(x > 0, L, MU) * x + random.standard_normal(len(x)) + rho * (x - x.mean()))
+    assert (errors <= bounds).all() == changes
+
+
+@pytest.mark.parametrize("wrong", ["", ", so that rho = 1/(2 gamma)"])
+def test_a_text_in_which_that_penalty_stays_is_refused(wrong):
+    theorem = with_penalty().stated
+    with pytest.raises(Disagreement):
+        require_agreement(theorem.statement_text.replace(", so that rho = 1/(2 gamma_k)", wrong), theorem)
 
 
 def test_a_delay_gets_the_reason_and_no_theorem():

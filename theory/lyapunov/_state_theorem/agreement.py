@@ -225,6 +225,9 @@ class Agreement:
         if not (printed and numbers):
             return
         _need(self.printed.says(f"\n  {printed['measure']} <= {self.printed.bound}"), "the measure")
+        equations = (tie.removeprefix("h.").partition(" = ") for tie in printed["ties"].split(", so that ")[1:])
+        ties = {name: formula for name, _, formula in equations}
+        _need(list(ties) == self.said.tied_to_step_size, "the hyper-parameters that change with the step size")
         count = proved["gamma"] / point["gamma"]
         progress = evaluate(f"1 - ({self.said.factor})", proved)
         for k, name in itertools.product(ROUNDS, SOURCES):
@@ -232,6 +235,9 @@ class Agreement:
             values = {**point, **sources, "k": k, "k0": float(value_of(printed["shift"], point))}
             share = 1 / (1 + k * progress / numbers.slowness)
             _need(_is_close(float(value_of(printed["step"], values)), share * point["gamma"]), "the decreasing steps")
+            for tied, formula in ties.items():
+                own = evaluate(self.said.hyper[tied], {**proved, "gamma": share * point["gamma"]})
+                _need(_is_close(float(value_of(formula, {**point, "gamma_k": share * point["gamma"]})), own), tied)
             start, _ = self._accepted_parts(proved, sources, count)
             _, floor = self._accepted_parts({**proved, "gamma": share * proved["gamma"]}, sources, count)
             accepted = share**numbers.power * start + numbers.times * floor

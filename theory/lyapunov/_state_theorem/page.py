@@ -43,9 +43,11 @@ def _remarks(wording: Wording) -> Iterator[str]:
 def _with_decreasing_steps(wording: Wording, setting: Setting) -> Iterator[Block]:
     if not (own := wording.decreasing):
         return
+    ties = [f"${in_latex(name)} = {formula}$" for name, formula in wording.decreasing_ties(latex=True).items()]
+    of_ties = f" It thus has {listed(ties)}." if ties else ""
     yield Paragraph(
         rf"Now let {wording.unit.removesuffix('s')} $k = 0, 1, \dots$ take $\gamma_k = {own.step.latex()}$ in place of "
-        rf"$\gamma$, where $k_0 = {own.shift.latex()}$. Then for all $k \ge 0$,"
+        rf"$\gamma$, where $k_0 = {own.shift.latex()}$.{of_ties} Then for all $k \ge 0$,"
     )
     yield Display([rf"{_page.left_side(setting)} \le {own.sum(latex=True)}."])
 

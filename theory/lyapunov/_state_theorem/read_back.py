@@ -30,8 +30,8 @@ INEQUALITY = re.compile(r"(?:mean_\{(?:(?P<mean>[jt])<\w*k|(?P<ends>0<j<=k))\} )
 COUNTING = re.compile(r"k counts (?:steps|rounds of (?P<steps>\w+) steps), from (?P<first>.+?) on;")
 LAW = re.compile(r"conjectured for every (?P<name>\w+): the bound (?P<bound>.+) if gamma <= (?P<limit>.+)")
 DECREASING = re.compile(
-    r"with decreasing steps, where \w+ k = 0, 1, \.\.\. takes gamma_k = (?P<step>.+) in place of gamma, "
-    r"and k0 = (?P<shift>.+):\n *(?P<measure>.+?) <= (?P<bound>.+)"
+    r"with decreasing steps, where \w+ k = 0, 1, \.\.\. takes gamma_k = (?P<step>.+) in place of gamma"
+    r"(?P<ties>.*), and k0 = (?P<shift>.+):\n *(?P<measure>.+?) <= (?P<bound>.+)"
 )
 LEAST = {"H": 1, "tau": 0}
 

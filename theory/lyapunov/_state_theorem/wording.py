@@ -6,6 +6,7 @@ Everything follows from what the checker accepted.  The table of assumptions has
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
@@ -263,12 +264,19 @@ class Wording:
             raise Unsupported(f"a formula uses {SHIFT} for decreasing steps; give the method's {SHIFT} another name")
         return self.said.decreasing and decreasing_bound(self.bound, self.said.decreasing)
 
+    def decreasing_ties(self, latex: bool = False) -> dict[str, str]:
+        """The hyper-parameters that change with the step size, each with its value in round k."""
+        formulas = {name: self.written(self.hyper[name], latex) for name in self.said.tied_to_step_size}
+        return {name: re.sub(rf"\b{STEP_SIZE}\b", f"{STEP_SIZE}_k", text) for name, text in formulas.items()}
+
     @property
     def with_decreasing_steps(self) -> list[str]:
         """The lines that state it."""
         if not (own := self.decreasing):
             return []
         where = f"{self.unit.removesuffix('s')} k = 0, 1, ... takes gamma_k = {own.step.text()} in place of gamma"
+        for name, formula in self.decreasing_ties().items():
+            where += f", so that {self._hyper_name(name)} = {formula}"
         return [
             f"with decreasing steps, where {where}, and {SHIFT} = {own.shift.text()}:",
             f"{self._quantity('k')} <= {own.sum()}",
@@ -307,7 +315,10 @@ class Wording:
         """Those that are no parameters, with their values.  One with a letter of the theorem is written as h.W."""
         fixed = {name: _number(value) for name, value in self.hyper.items() if not value.free_symbols}
         fixed |= {name: self.written(tie) for name, tie in self.ties().items()}
-        return ", ".join(f"{'h.' * (name in self._letters)}{name} = {text}" for name, text in fixed.items())
+        return ", ".join(f"{self._hyper_name(name)} = {text}" for name, text in fixed.items())
+
+    def _hyper_name(self, name: str) -> str:
+        return f"h.{name}" if name in self._letters else name
 
     @property
     def _letters(self) -> set[str]:
