@@ -141,7 +141,7 @@ def test_a_long_report_keeps_the_constant_of_each_claim():
 
 def test_our_letters_stand_only_in_the_code_and_in_the_list_of_letters(tmp_path):
     page = page_of(CONSISTENT, tmp_path).partition("</style>")[2].partition("<script>")[0]
-    without = re.sub(r"(?s)<pre.*?</pre>|<dt>Letters</dt>.*?</dd>", "", page)
+    without = re.sub(r"(?s)<pre.*?</pre>|<dt>Notation</dt>.*?</dd>", "", page)
     assert not OURS.findall(re.sub("<.*?>", " ", without))
 
 

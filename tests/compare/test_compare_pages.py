@@ -9,15 +9,18 @@ import pytest
 
 from verify_rates._compare.comparison import Comparison
 from verify_rates.browse.listing import paper_modules
-from verify_rates.pages._compared import kept_comparison, section
+from verify_rates.pages._stored import PAGE, questions_of, stored
 
 DOCS = Path(__file__).resolve().parents[2] / "docs" / "papers"
-COMPARED = {slug: module for slug, module in paper_modules().items() if hasattr(module, "COMPARED")}
+
+
+def on_the_page(slug):
+    return stored(slug, questions_of(paper_modules()[slug]))[PAGE]
 
 
 @pytest.fixture(scope="module")
 def lupa():
-    return kept_comparison("lupa", COMPARED["lupa"])
+    return on_the_page("lupa")
 
 
 def test_a_result_is_the_same_after_json(lupa):
@@ -43,9 +46,9 @@ def test_data_without_predictions_open_with_their_verdict_and_their_gap():
     data = json.loads((DOCS.parents[1] / "tests" / "data" / "comparison_without_predictions.json").read_text())
     result = Comparison.from_dict(data)
     assert result.verdict == data["verdict"] == "consistent"
-    for study, stored in zip(result.to_dict()["studies"], data["studies"], strict=True):
-        assert (study["gap"], study["exponents"]) == (stored["gap"], stored["exponents"])
-        assert all(point.items() >= old.items() for point, old in zip(study["points"], stored["points"], strict=True))
+    for study, before in zip(result.to_dict()["studies"], data["studies"], strict=True):
+        assert (study["gap"], study["exponents"]) == (before["gap"], before["exponents"])
+        assert all(point.items() >= old.items() for point, old in zip(study["points"], before["points"], strict=True))
     assert "measured" in str(result) and "short step" in result.details()
     assert result.plot().get_figwidth() == result.plot_gap().get_figwidth() == 6.75
 
@@ -53,14 +56,7 @@ def test_data_without_predictions_open_with_their_verdict_and_their_gap():
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="pdflatex is not installed")
 def test_the_theorems_compile_and_fit_the_page(tmp_path):
-    kept_comparison("deco", COMPARED["deco"]).latex().save(tmp_path / "theorems.tex")
+    on_the_page("deco").latex().save(tmp_path / "theorems.tex")
     command = ["pdflatex", "-interaction=nonstopmode", "theorems.tex"]
     log = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
     assert "Overfull" not in log
-
-
-def test_eight_papers_show_their_comparison():
-    assert len(COMPARED) >= 8 and {"deco", "co2", "slowmo", "lupa"} <= set(COMPARED)
-    for slug, module in COMPARED.items():
-        assert kept_comparison(slug, module).ok
-        assert section(slug, module) in (DOCS / f"{slug}.md").read_text(encoding="utf-8"), "run make docs"

@@ -61,7 +61,8 @@ def test_a_page_has_every_claim_once(slug):
     assert Counter(anchors(text)) == Counter(c.id for c in collect(PAPERS[slug]))
     assert PAPERS[slug].PAPER.title.split(":")[0] in text.replace("\\", "")
     assert not re.search(r"^## .*\n+(?=## |\Z)", text, re.MULTILINE), "a section is empty"
-    assert not re.search(r"\d\.\d{8,}", text), "a number with more digits than anybody reads"
+    outside_theorems = re.sub(r"(?s)```text.*?```", "", text)  # a proved bound keeps the digits that were checked
+    assert not re.search(r"\d\.\d{8,}", outside_theorems), "a number with more digits than anybody reads"
 
 
 @pytest.mark.parametrize("slug", EMPTY)
@@ -306,7 +307,7 @@ def test_every_link_resolves():
 def test_the_index_has_every_paper_once_and_every_refuted_claim():
     text = INDEX.read_text()
     assert sorted(re.findall(r"^\| \[.*\]\(papers/(\w+)\.md\) \|", text, re.MULTILINE)) == sorted(PAPERS)
-    false = text.partition("## Published statements that are false")[2].partition("## Repaired")[0]
+    false = re.sub(r"(?s)## Repaired.*?\n## ", "", text.partition("## Published statements that are false")[2])
     told = re.findall(r"^- \[`([^`]+)`\]", false, re.MULTILINE)
     assert sorted(told) == sorted(c.id for c in claims().values() if c.expect == "fails")
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from verify_rates.errors import nearest
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, LOGISTIC, RUNS_ALONE, SHUFFLED, against
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
 
@@ -42,6 +43,12 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "AB-training sends less by writing a weight matrix as a product of two thin factors. One group of workers trains "
+    "the first factor and another group the second, and the groups meet only now and then."
+)
+COMPARED = against(PAPER, ["gd"], BANDWIDTH, SHUFFLED | {"problem": LOGISTIC}) | RUNS_ALONE
+REMARK = "A rank cut drops small singular values, while the accuracy here is that of the whole model."
 SYNCHRONISATIONS = (
     ("full", "A0*B0 + (dA*B0 + A0*dB)/2"),
     ("with_stale", "A0*B0 + (dA*B0 + A0*dB)/2 + dA*dB/4"),

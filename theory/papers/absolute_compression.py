@@ -1,5 +1,5 @@
 """Absolute compression with error compensation (arXiv 2203.02383); all statements are our own.
-In our letters Delta^2 is Delta2.
+In our notation Delta^2 is Delta2.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from typing import Any
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, BY_LABEL, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.theorems.common import for_every_worker
 
@@ -36,6 +37,12 @@ PAPER = Paper(
         bounded=Bounded(hyper={"gamma": 0.01}, assumptions=UNIT_NONCONVEX | {"compressor": {"Delta2": 1e-4}}),
     ),
 )
+SUMMARY = (
+    "The paper studies error feedback with compressors whose error is bounded by a constant. Its main example sends "
+    "only the entries above a fixed threshold, and keeps the rest for later steps."
+)
+COMPARED = against(PAPER, ["ef_sgd(compressor=topk:10%)", "gd"], BANDWIDTH, BY_LABEL) | RUNS_ALONE
+OUR_BOUND = WITH_BOUND
 NOISY = {"problem": {"name": "quadratic", "n": 4, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 4.0, "sigma2": 0.2}}
 EXACT = {"problem": {"name": "quadratic", "n": 3, "d": 6, "L": 1.0, "mu": 0.3, "common": False, "zeta2_star": 1.0}}
 REAL = {"problem": {"name": "logistic", "data": "breast_cancer", "n": 5, "lam": 0.1, "sigma2": 0.1}}

@@ -10,6 +10,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import pair_distance
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
@@ -39,7 +40,12 @@ PAPER = Paper(
         bounded=Bounded(hyper={"gamma": 0.005, "beta": 0.9, "theta": 0.95}, assumptions=UNIT_NONCONVEX | {"d": 4}),
     ),
 )
-COMPARED = {"methods": ("acco", "gd"), "claim": "acco.3", "latency": "1ms:1s:4"}
+SUMMARY = (
+    "ACCO keeps computing gradients while the last ones are being averaged. To make up for the delay, it uses half of "
+    "each batch to estimate the next model, and takes the next gradients there."
+)
+COMPARED = against(PAPER, ["adam(theta=0.95)"], BANDWIDTH) | RUNS_ALONE
+OUR_BOUND = WITH_BOUND
 NOISY = {"problem": {"name": "quadratic", "n": 4, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 1.0, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}
 HALF_VARIANCE = {"gamma": "c/L", "s": "sqrt(sigma2/n)"}

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BY_LABEL, LATENCY, RUNS_ALONE, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -54,6 +55,16 @@ PAPER = Paper(
         "ours has two fixed numbers.",
         bounded=_RATE.bounded("adaptive_dfl.rate"),
     ),
+)
+SUMMARY = (
+    "Devices with tight budgets of time and energy cannot all do the same work. So each one takes its own number of "
+    "local steps before the models are averaged."
+)
+COMPARED = against(PAPER, ["unequal_local_sgd(H=4, slow=4, K=2, scaled=0)"], LATENCY, BY_LABEL) | RUNS_ALONE
+TITLES = ("Unequal local steps", "Equal local steps")
+REMARK = (
+    "With equal steps, the fast workers take as few as the slow ones, and wait for the rest of the round. "
+    "The unequal steps are our reconstruction, and not the paper's method; they reweight the workers."
 )
 
 SHARE = "1 - (1 - a)**tau"  # adaptive_dfl.1: A_i, a = eta*h

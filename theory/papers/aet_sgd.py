@@ -14,6 +14,7 @@ from fractions import Fraction
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
+from verify_rates.theory._compared import LATENCY, RUNS_ALONE, against
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._restated import STALE_COPIES
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -58,6 +59,12 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "In AET-SGD, nodes on a graph take local steps and then send their progress to their neighbours. The rounds grow "
+    "longer as training goes on, so that few of them are needed."
+)
+COMPARED = against(PAPER, ["gossip_sgd"], LATENCY) | RUNS_ALONE
+REMARK = "This is our model of the released code, with its schedule of rounds. It says nothing against the paper."
 
 # c is the growth of the rounds, and a = s_r*T_comp.  lat is the delay of a message, and tau is the allowed lag d_round.
 STEPS = "c*R*(R+1)/2"  # aet_sgd.1: local steps in R rounds, s_r = c*r

@@ -7,6 +7,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import round_grad_norm
 from verify_rates.support.later import later
+from verify_rates.theory._compared import LATENCY, RUNS_ALONE, SIGMOID, WITH_BOUND, against
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.papers.slowmo import (
     COROLLARY_1,
@@ -42,7 +43,15 @@ PAPER = Paper(
         ),
     ),
 )
-COMPARED = {"methods": ("co2(beta=0.5, tau=1)", "slowmo(beta=0.5)", "gd"), "latency": "1ms:1s:4"}
+SUMMARY = (
+    "CO2 hides communication behind local steps. The workers go on while the average of the last round is under way, "
+    "and an outer step with momentum applies that average one round late."
+)
+UNCLIPPED = "co2(H=48, beta=0.5, tau=1)"
+COMPARED = against(PAPER, ["slowmo(H=48, beta=0.5)", "gd"], LATENCY) | RUNS_ALONE
+OUR_BOUND = {"methods": UNCLIPPED} | WITH_BOUND
+TITLES = ("CO2", "SlowMo", "SGD", "CO2 without clipping")
+PAPERS_BOUND = OUR_BOUND | {"claim": "co2.1", "problem": SIGMOID}
 EDGE: dict[str, Any] = {
     "problem": {"name": "quadratic", "n": 1, "d": 1, "L": 0.732, "mu": 0.732},
     "alpha": 1.0,
@@ -200,15 +209,20 @@ def _clipped(start: float, floor: float) -> Found:
     return rate_within("co2", hyper, "grad_clipped_entries(c=2)", start, floor, n=8, zeta2_sup=1, G2=100, d=10)
 
 
+ORDER = {  # SlowMo's corollary at L = 1, scaled to every L
+    "method": "co2",
+    "bound": "O((L*F0 + sigma2 + zeta2_sup)*(1/sqrt(n*N) + n*H**2/N))",
+    "lets": {"gamma": "(1-beta)/(alpha*L)*sqrt(n/N)"},
+}
 CLAIMS = [
     Claim(
         "co2.1",
         "The published rate is O(1/sqrt(n*T*H)) + O(n*H/T) after T = N/H rounds. The order hides the constants of the"
-        " problem, as in slowmo.2. Its conditions are not available. We take SlowMo's step, and keep alpha*gamma*H*L"
-        " below (1-beta)^2/4.",
-        when=("4*alpha*gamma*H*L <= (1-beta)**2", ROUNDS, "L == 1"),
+        " problem, as in slowmo.2. Its conditions are not available. We take SlowMo's step in units of 1/L, and keep"
+        " alpha*gamma*H*L below (1-beta)^2/4.",
+        when=("4*alpha*gamma*H*L <= (1-beta)**2", ROUNDS),
         domain={"alpha": [1.0], "beta": [0.0, 0.7], "tau": [1], "penalty": [1.0], "limit": [0.0]},
-        **COROLLARY_1 | {"method": "co2"},
+        **COROLLARY_1 | ORDER,
         source=Source("CO2", read=Reading.PAPER),
         printed="O(1/sqrt(G*T*tau)) + O(G*tau/T)",
     ),

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import LATENCY, LOGISTIC, RUNS_ALONE, Asked, against
 from verify_rates.theory.claims import UNIT_CONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._restated import EXACT_COCOA
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -54,6 +55,13 @@ PAPER = Paper(
         bounded=_RATE.bounded("cocoa.rate"),
     ),
 )
+SUMMARY = (
+    "CoCoA splits a convex problem into one subproblem for each machine. The machines solve theirs roughly and on "
+    "their own, and exchange one vector in each round."
+)
+ON_THE_DIGITS: Asked = {"methods": ("cocoa(ridge=0.0002)", "gd"), "problem": LOGISTIC}  # it needs a convex loss
+COMPARED = against(PAPER, [], LATENCY) | RUNS_ALONE | ON_THE_DIGITS
+NOT_DRAWN = "we know its rates only from memory"
 STRONGLY_CONVEX = ("ridge", "elastic_net", "ridge_dual")
 PARTS = {
     "contraction": (

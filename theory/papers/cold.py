@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import Any
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, BY_LABEL, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import UNIT_CONVEX, Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -50,6 +51,13 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "COLD is a gossip method for compressed messages. A node compresses only the difference between its new vector "
+    "and what its neighbours already know, and this difference shrinks as the method converges."
+)
+COMPARED = against(PAPER, ["nids", "choco_sgd(compressor=topk:25%)"], BANDWIDTH, BY_LABEL) | RUNS_ALONE
+OUR_BOUND = WITH_BOUND
+NOT_DRAWN = "the abstract promises a linear rate, and we lack its factor and its step size"
 RATES = ({"rate": (1, 2), "eps": (1, 2)}, {"rate": (1, 3), "eps": (1, 2)}, {"rate": (9, 10), "eps": (1, 1000)})
 
 TENTHS = [(k, 10) for k in range(1, 10)]

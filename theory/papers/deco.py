@@ -1,4 +1,4 @@
-"""DeCo-SGD (arXiv 2507.17346).  In our letters: a is bw, b is lat, theta is x."""
+"""DeCo-SGD (arXiv 2507.17346).  In our notation: a is bw, b is lat, theta is x."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import math
 from fractions import Fraction
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BY_LABEL, LATENCY, against
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
@@ -45,7 +46,12 @@ PAPER = Paper(
         bounded=Bounded(theorem="dd_ef_sgd.nonconvex"),
     ),
 )
-COMPARED = {"methods": ("dd_ef_sgd", "ef_sgd", "gd"), "claim": ("deco.5", "deco.7"), "latency": "1ms:1s:4"}
+SUMMARY = (
+    "DeCo-SGD combines two remedies for a slow network: it compresses gradients with error feedback, and it applies "
+    "their average some steps late. It chooses the compression and the delay to suit the bandwidth and the latency."
+)
+COMPARED = against(PAPER, ["ef_sgd", "gd"], LATENCY, BY_LABEL, tuned=["tau", "delta"])
+NOT_DRAWN = "a description quotes one factor of the theorem, and the rest we only recall"
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 20, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}
 REAL = {"problem": {"name": "logistic", "data": "breast_cancer", "n": 10, "lam": 1e-2, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}

@@ -16,6 +16,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, against
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._restated import RDA_KAPPA, ROBUST_DILOCO
@@ -67,6 +68,11 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "In Decoupled DiLoCo, learners train on their own, and a server merges their progress for one fragment of the "
+    "model after the other. The learners do not wait for it."
+)
+COMPARED = against(PAPER, ["adam(theta=0.95)"], BANDWIDTH) | RUNS_ALONE
 
 YEAR = Fraction(31_557_600)  # seconds
 

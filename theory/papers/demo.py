@@ -1,4 +1,4 @@
-"""DeMo (arXiv 2411.19870).  In our letters eta is gamma, N is n;
+"""DeMo (arXiv 2411.19870).  In our notation eta is gamma, N is n;
 the chunk has s*s coefficients in two dimensions, s in one.
 """
 
@@ -9,6 +9,7 @@ from fractions import Fraction
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, against
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import PLANE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -57,6 +58,15 @@ PAPER = Paper(
             "The bound is for a compressor with a bounded absolute error, such as a hard threshold; top-k is not one.",
         ),
     ),
+)
+SUMMARY = (
+    "In DeMo every worker keeps its own momentum, and sends only the largest coefficients of its cosine transform. "
+    "What was sent is taken out of the momentum, and the model moves along the sign of the average."
+)
+COMPARED = against(PAPER, ["adam(theta=0.95)"], BANDWIDTH) | RUNS_ALONE
+NOT_DRAWN = (
+    "a description gives the order O(1/sqrt(T)) + O(1/sqrt(N)) for N workers, but not how it depends on the problem "
+    "or on the compression"
 )
 
 STEPS = 80

@@ -1,5 +1,5 @@
-"""Deep gradient compression (arXiv 1712.01887).  In our letters the momentum m is beta, eta is gamma, D0 is F0, T is N,
-N is n.
+"""Deep gradient compression (arXiv 1712.01887).  In our notation the momentum m is beta, eta is gamma, D0 is F0,
+T is N, N is n.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ import itertools
 from fractions import Fraction
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import PLANE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -67,6 +68,12 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "Deep gradient compression sends only the largest entries of a worker's accumulated momentum. The other entries "
+    "keep accumulating until they are large enough."
+)
+COMPARED = against(PAPER, ["sgd_momentum(beta=0.9)"], BANDWIDTH) | RUNS_ALONE
+OUR_BOUND = WITH_BOUND
 
 STEPS = 80
 BOUND = "2*F0/(gamma*N) + L*gamma*G2 + 4*(1-delta)*L**2*gamma**2*G2/delta**2"  # dgc.5

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import LATENCY, SIGMOID, against
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 from verify_rates.theory.theorems.common import for_every_worker
@@ -38,7 +39,12 @@ PAPER = Paper(
         bounded=Bounded(theorem="delayed_sgd.nonconvex"),
     ),
 )
-COMPARED = {"methods": ("dd_ef_sgd", "gd"), "claim": "dpsgd.2", "delta": 1, "latency": "1ms:1s:4"}
+SUMMARY = (
+    "DPSGD is asynchronous SGD on two levels. Machines send gradients to a master without waiting for each other, and "
+    "within a machine, threads update the model without locks."
+)
+COMPARED = against(PAPER, ["gd"], LATENCY, tuned=["tau"])
+PAPERS_BOUND = {"claim": "dpsgd.1", "methods": "dd_ef_sgd", "problem": SIGMOID, "delta": 1}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 6, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}
 QUIET = {"problem": {"name": "quadratic", "n": 1, "d": 1, "L": 1.0, "mu": 1.0, "sigma2": 1e-3}}
@@ -196,7 +202,7 @@ CLAIMS = [
         bound="O((L*F0 + sigma2)/sqrt(N))",
         lets={"gamma": "1/(4*L*sqrt(N))"},
         when=("(tau + 1)**2 <= N", "delta == 1"),
-        setting=Setting(functions="smooth", n=1, compressor="contractive", noise=True),
+        setting=DELAYED,
         source=Source("DPSGD", read=Reading.PAPER),
         printed="rate O(1/sqrt(T)), with speed-up in cores and workers if #cores <= T^(1/4) and #workers <= T^(1/2)",
     ),

@@ -14,6 +14,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, LOGISTIC, RUNS_ALONE, against
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
@@ -41,6 +42,12 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "With top-k, the sum of the workers' messages has more entries the more workers there are. gTop-k merges the "
+    "messages in pairs along a tree, and keeps only the k largest entries of each sum."
+)
+COMPARED = against(PAPER, ["ef_sgd(compressor=topk:0.1%)", "gd"], BANDWIDTH, {"problem": LOGISTIC}) | RUNS_ALONE
+NOT_DRAWN = "a description of the companion paper gives the assumption of its theorem, but no formula"
 CODE: dict[str, Any] = dict(kind="identity", source=Source("released code", read=Reading.CODE))
 
 # n ranks (a power of two, 2**q), d words, k kept; a is the latency and b the time per word.

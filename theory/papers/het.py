@@ -14,6 +14,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, against
 from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._restated import STALE_COPIES
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -59,6 +60,15 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "HET trains large embedding tables with a cache on every worker. A worker fetches or writes back a row only when "
+    "its copy has become too stale."
+)
+COMPARED = against(PAPER, ["gd", "het(pull=2, push=2)"], BANDWIDTH) | RUNS_ALONE
+REMARK = (
+    "The paper's staleness of 100 is meant for long runs. On this small table, SGD needs far fewer steps than that."
+)
+NOT_DRAWN = "its bound (10) is about an auxiliary sequence that no worker computes, and its Theorem 1 gives no constant"
 TEXT = Source("HET", "", Reading.PAPER, "the authors' copy of the VLDB paper with Appendix A, commit 47fc376")
 ROWS: dict[str, Any] = dict(M=2, n=3, steps=400, seed=0)
 SIZES = {"M": (1, 4), "n": (1, 8), "s": (0, 4)}

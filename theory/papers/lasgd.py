@@ -8,6 +8,7 @@ import itertools
 from fractions import Fraction
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import LATENCY, RUNS_ALONE, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Optimiser, Paper, claim, product
 
 with later():
@@ -34,6 +35,11 @@ PAPER = Paper(
         bounded=Bounded(hyper={"gamma": 0.01, "H": 4}, assumptions=UNIT_NONCONVEX),
     ),
 )
+SUMMARY = (
+    "LASGD averages the workers' models in the background while they keep taking local steps. When the average "
+    "arrives, each worker adds the progress that it has made meanwhile."
+)
+COMPARED = against(PAPER, ["gossip_sgd", "gd"], LATENCY, tuned=["H"]) | RUNS_ALONE
 
 STEPS = 60
 

@@ -12,6 +12,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, against
 from verify_rates.theory.claims import (
     DESCRIBED,
     UNIT_NONCONVEX,
@@ -56,6 +57,14 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "LOSCAR-SGD averages only a random part of the model's entries after each round of local steps. The workers keep "
+    "computing while that average is under way, and add their progress to it."
+)
+COMPARED = against(PAPER, ["unequal_local_sgd(H=8, slow=2, K=4, scaled=0)"], BANDWIDTH) | RUNS_ALONE
+TITLES = ("LOSCAR-SGD", "Local SGD")
+REMARK = "In both methods, two workers are half as fast as the others."
+NOT_DRAWN = "a description says which terms the theorem has, but gives no formula"
 UNEQUAL = {"N": (1, 2, 2, 3, 3, 1, 2, 4), "Q": (0, 1, 2, 0, 1, 3, 1, 0)}
 EQUAL = {"N": (3,) * 8, "Q": (1,) * 8}
 SMALL = tuple({"n": n, "d": d, "k": k} for n, d, k in ((1, 2, 1), (2, 3, 1), (3, 4, 2), (2, 4, 4)))

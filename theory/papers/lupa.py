@@ -9,6 +9,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import LATENCY, LOGISTIC, SIGMOID, against
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -33,7 +34,13 @@ PAPER = Paper(
         bounded=Bounded(theorem="local_sgd.nonconvex"),
     ),
 )
-COMPARED = {"methods": ("local_sgd", "gd"), "latency": "1ms:1s:4"}
+SUMMARY = (
+    "In local SGD, every worker takes H steps on its own before the models are averaged. The paper shows that the "
+    "rounds may be much longer than earlier analyses allowed."
+)
+SAME_DATA = tuple(problem.replace(")", ", shards=copies)") for problem in (LOGISTIC, SIGMOID))
+COMPARED = against(PAPER, ["local_sgd(H=5)", "gd"], LATENCY, {"problem": SAME_DATA})
+PAPERS_BOUND = {"claim": "lupa.2", "methods": "local_sgd(H=91)", "problem": SAME_DATA[0]}
 PUBLISHED = "a**3/(N+a)**3*F0 + 4*kappa*sigma2*N*(N+2*a)/(mu*n*(N+a)**3) + 256*kappa**2*sigma2*N*(H-1)/(mu*n*(N+a)**3)"
 RECALLED = Source("LUPA-SGD", "the main theorem", Reading.MEMORY)
 STEPS = {"kappa": "L/mu", "a": "Max(4*H + 4, 4*kappa)", "gamma": "4/(mu*(t+a))"}

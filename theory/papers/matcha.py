@@ -12,6 +12,7 @@ from typing import Any
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -46,6 +47,15 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "MATCHA splits the links of a graph into matchings, within which all pairs can talk at once. Each step of "
+    "decentralised SGD uses only a random choice of these matchings."
+)
+COMPARED = against(PAPER, [], BANDWIDTH) | RUNS_ALONE
+OUR_BOUND = WITH_BOUND
+TITLES = ("MATCHA", "Gossip on all links")
+NOT_DRAWN = "we know its theorem only from memory"
+BASELINE = {"methods": "gossip_sgd", "topology": "matcha8"}  # every link in every step
 GRAPHS = ("matcha8", "ring", "star", "path", "complete")
 DECENTRALISED = Setting(functions="smooth", noise=True, per_worker=True)
 QUADRATIC = {"problem": {"name": "quadratic", "n": 8, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 1.0, "sigma2": 0.5}}

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, whole
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, SIGMOID, against
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.theorems.common import NOISY_FEEDBACK
 
@@ -39,6 +40,12 @@ PAPER = Paper(
         bounded=Bounded(theorem="ef_sgd.nonconvex"),
     ),
 )
+SUMMARY = (
+    "Compressing every tensor of a model by itself can cost more time than it saves. MergeComp merges the tensors "
+    "into a few groups, and chooses them so that computing and sending overlap."
+)
+COMPARED = against(PAPER, ["gd"], BANDWIDTH)
+PAPERS_BOUND = {"claim": "mergecomp.2", "methods": "ef_sgd(compressor=scaled_sign)", "problem": SIGMOID}
 
 Cost = Callable[[Any], Any]
 

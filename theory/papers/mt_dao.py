@@ -10,6 +10,7 @@ from typing import Any
 
 from verify_rates.solvers.kinds import words_at
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, SIGMOID, WITH_BOUND, against
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -72,6 +73,14 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "MT-DAO is an adaptive method with local steps that mixes the gradient with slowly decaying momenta. The models "
+    "and each momentum are averaged with periods of their own."
+)
+COMPARED = against(PAPER, ["adam"], BANDWIDTH) | RUNS_ALONE
+OUR_BOUND = {"methods": "mt_dao_sgdm(beta_1=0.999, omega_1=0.5, p_x=0.03125, p_1=0.03125, p_2=0.03125)"}
+REMARK = "The paper's theorem is about MT-DAO-SGDM, which neither clips nor divides by a root."
+PAPERS_BOUND = OUR_BOUND | {"claim": "mt_dao.1", "problem": SIGMOID} | WITH_BOUND
 PSI_FULL = "4*(1-p)/p**2*((1-alpha-a) + alpha*(1-beta)*(1-q)/(1-(1-q)*beta) + a*(1-theta)*(1-u)/(1-(1-u)*theta))"
 LETS = {
     "b": "alpha*beta/(1-beta) + a*theta/(1-theta)",

@@ -6,6 +6,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BY_LABEL, LATENCY, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 
 with later():
@@ -38,7 +39,12 @@ PAPER = Paper(
         bounded=Bounded(claim="oldsgd.2"),
     ),
 )
-COMPARED = {"methods": ("oldsgd(H=4)", "gossip_sgd"), "latency": "1ms:1s:4", "formula_seconds": 0}
+SUMMARY = (
+    "OLDSGD is decentralised SGD with local steps. The nodes exchange the models from the start of a round while they "
+    "compute that round's steps."
+)
+COMPARED = against(PAPER, ["gossip_sgd", "local_sgd(H=4)"], LATENCY, BY_LABEL) | RUNS_ALONE
+OUR_BOUND = WITH_BOUND
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 6, "L": 1.0, "mu": 0.05, "zeta2_star": 0.5, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "one_minus_cos", "n": 6, "d": 3, "L": 1.0, "omega": 1.5, "shift": 0.7, "sigma2": 0.3}}
 LETS = {"s": "sqrt(rho)", "gamma": "c*(1-s)/(4*sqrt(2)*H*L)"}

@@ -1,5 +1,5 @@
 """Sum-preserving resource allocation (SSRN 4442740).
-In our letters the sector [eps, K] is [b, c], lambda is lam, l is L.
+In our notation the sector [eps, K] is [b, c], lambda is lam, l is L.
 
 Agents share a fixed sum and exchange quantised slopes over links.
 The checks cover both dynamics, delays and switching graphs.
@@ -19,6 +19,7 @@ from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, against
 from verify_rates.theory.claims import UNIT_CONVEX, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.protocols._restated import DUAL_ALLOCATION, share_distance
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -73,6 +74,12 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "Agents on a graph share a fixed amount of a resource, and want the least total cost. Neighbours exchange "
+    "quantised gradients and trade along their difference, so that the sum always stays the same."
+)
+COMPARED = against(PAPER, ["resource_agent(compressor=identity)"], BANDWIDTH) | RUNS_ALONE
+TITLES = ("Quantised allocation", "Exact allocation")
 QUANTISERS = ("linear", "log(d=0.2)", "log(d=1)")
 ALL = (*QUANTISERS, "uniform", "saturation")
 EXTREMES = product(

@@ -1,5 +1,5 @@
 """Step-ahead error feedback (arXiv 2008.05823); the statements are our own.
-In our letters eta is gamma, Delta is F0, P is H.
+In our notation eta is gamma, Delta is F0, P is H.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from typing import Any
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import Bounded, Optimiser, Paper, claim, product
 
 with later():
@@ -39,6 +40,15 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "With error feedback, the model lags behind by what has not been sent yet. In SAEF a worker first applies its own "
+    "unsent error, and takes the gradient at that point."
+)
+METHODS = ("saef(P=20, beta=0.9, compressor=topk:5%)", "ef_sgd(compressor=topk:5%)", "sgd_momentum(beta=0.9)")
+COMPARED = against(PAPER, [], BANDWIDTH) | RUNS_ALONE | {"methods": METHODS}
+REMARK = "Weight decay is left out, because the problems have their own ridge and more would move their minimiser."
+OUR_BOUND = {"methods": "saef(compressor=topk:5%)"} | WITH_BOUND
+TITLES = ("SAEF", "EF-SGD", "SGD with momentum", "SAEF without momentum")
 
 STEPS = 100
 QUADRATIC: dict[str, Any] = {"name": "quadratic", "d": 12, "L": 1.0, "mu": 0.1, "sigma2": 0.5}

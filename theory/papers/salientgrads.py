@@ -7,6 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, BY_LABEL, RUNS_ALONE, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -56,6 +57,12 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "SalientGrads chooses the important weights once, before training, from the saliencies of all clients. Federated "
+    "averaging then trains and sends only these weights."
+)
+COMPARED = against(PAPER, ["local_sgd(H=5)"], BANDWIDTH, BY_LABEL) | RUNS_ALONE
+REMARK = "SalientGrads minimises over its mask by design, while the accuracy here is that of the whole model."
 
 STEPS = 40
 BIAS = 2  # salientgrads.2: the factor of mu under the squared gradient

@@ -1,5 +1,5 @@
 """SignSGD with federated defence (arXiv 2402.01340).
-In our letters delta is gamma, M is n, Delta is F0, r is p, ||L||_1 is a.
+In our notation delta is gamma, M is n, Delta is F0, r is p, ||L||_1 is a.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from fractions import Fraction
 
 from verify_rates.solvers.words import World
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, SIGMOID, Asked, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._restated import UNANIMOUS_VOTE
@@ -62,6 +63,14 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "In signSGD, the workers send the signs of their gradients and the server takes a vote. signSGD-FD weights each "
+    "vote by how often that worker has agreed with earlier results, as a defence against attackers."
+)
+LARGE_BATCHES: Asked = {"problem": SIGMOID.replace("batch=8", "batch=64"), "target": 0.01}
+COMPARED = against(PAPER, ["signsgd_mv", "gd"], BANDWIDTH, LARGE_BATCHES) | RUNS_ALONE
+REMARK = "Nobody attacks in these runs. The batches are larger than on other pages, so that most signs are right."
+NOT_DRAWN = "we know its rate only from memory"
 PRINTED = {
     "FD": (0.0500, 0.0500, 0.0500, 0.0500),
     "MV": (0.0500, 0.1543, 0.3646),

@@ -9,6 +9,7 @@ import math
 from typing import Any
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import LATENCY, RUNS_ALONE, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -68,6 +69,11 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "TailOPT is local SGD for gradient noise with heavy tails. Its variant Bi2Clip clips every entry from above and "
+    "from below, both in the local steps and in the server's step."
+)
+COMPARED = against(PAPER, ["local_sgd(H=4)"], LATENCY) | RUNS_ALONE
 HEAVY = {"name": "one_minus_cos", "n": 1, "d": 1, "L": 1.0, "omega": 1.0, "noise": "pareto"}
 # E|noise|^a = scale^a*b/(b-a), b the tail; the gradient itself is at most L/omega = 1.
 TAILS = tuple(

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, whole
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, against
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 
 with later():
@@ -36,7 +37,11 @@ PAPER = Paper(
         bounded=Bounded(theorem="ef_sgd.nonconvex"),
     ),
 )
-COMPARED = {"methods": ("ef_sgd", "gd"), "delta": "0.033:1:5", "bandwidth": "1Gbit/s"}
+SUMMARY = (
+    "The paper measures top-k and random-k sparsification against dense SGD on a supercomputer. A worker sends only a "
+    "small share of its gradient's entries."
+)
+COMPARED = against(PAPER, ["gd", "ef_sgd(compressor=randk:1%)"], BANDWIDTH)
 SIZES = ({"d": 3, "k": 1}, {"d": 4, "k": 1}, {"d": 4, "k": 3}, {"d": 5, "k": 2})
 
 

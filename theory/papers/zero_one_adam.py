@@ -1,4 +1,4 @@
-"""0/1 Adam (arXiv 2202.06009).  In our letters beta1 is beta, beta2 is theta, the paper's kappa is k."""
+"""0/1 Adam (arXiv 2202.06009).  In our notation beta1 is beta, beta2 is theta, the paper's kappa is k."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.support.later import later
+from verify_rates.theory._compared import BANDWIDTH, RUNS_ALONE, against
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
@@ -52,6 +53,16 @@ PAPER = Paper(
         ),
     ),
 )
+SUMMARY = (
+    "0/1 Adam freezes Adam's second moment for most steps. The update is then linear, so the workers can send one bit "
+    "for each entry, and can skip some rounds altogether."
+)
+COMPARED = against(PAPER, ["one_bit_adam(warmup=100, eps=0.1)", "adam"], BANDWIDTH) | RUNS_ALONE
+REMARK = (
+    "These runs refresh the second moment in every step, which costs a whole vector. The paper's schedules make that "
+    "rare, so the figure leaves out the saving that the paper is about."
+)
+NOT_DRAWN = "we know its rate only from memory"
 
 STEPS = 60
 REFRESHES = "k*log(T/k + 1)/log(2)"  # zero_one_adam.2, k the scaler kappa

@@ -1,4 +1,4 @@
-"""The index over all pages: what is false, what is repaired, and every paper, as Markdown."""
+"""The index over all pages, as Markdown: the methods side by side, every paper, and what is false or repaired."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ from verify_rates.browse.listing import paper_methods
 from verify_rates.checks.base.verdicts import Verdict
 from verify_rates.checks.reports.standing import Standing, amounts_to, standing
 from verify_rates.pages import evidence as evidence
-from verify_rates.pages.text import Results, context, counts, folded, link, origin
-from verify_rates.pages.words import prose
+from verify_rates.pages._field import field_section
+from verify_rates.pages.text import Results, context, counts, link, origin
+from verify_rates.pages.words import folded, prose
 from verify_rates.theory.claims import Claim, collect
 
 _WHAT = {
@@ -42,42 +43,43 @@ def index_page(
     slugs = sorted({slug for _, slug in rows}, key=lambda slug: papers[slug].PAPER.title.casefold())
     distributed = [slug for slug in slugs if papers[slug].PAPER.distributed]
     others = [slug for slug in slugs if slug not in distributed]
-    return (
-        "\n\n".join(
-            [
-                "# Papers and errata",
-                "Each paper has a page with its method, its claims and the evidence for each verdict. "
-                "A verdict covers the listed points of its claim.",
-                f"The {len(papers)} pages have {len(every)} claims: {counts(every, results)}.",
-                "[Published statements that are false](#published-statements-that-are-false), "
-                "[repaired statements](#repaired-statements), [all papers](#all-papers)."
-                + "".join(f" {line}" for line in beside),
-                _false(every, results, home),
-                _mended(every, results, home),
-                "## All papers",
-                _rows(papers, distributed, about, results, folder),
-                "### Papers without a distributed optimisation method",
-                "These papers are about schedules, costs or other fields. "
-                "Their claims are checked by counting or by event simulation.",
-                _rows(papers, others, about, results, folder),
-            ]
-        )
-        + "\n"
-    )
+    parts = [
+        "# Papers and errata",
+        "Each paper has a page that says what its method does, how it compares with its baseline, "
+        "and which of its claims hold.",
+        field_section(papers, folder),
+        "## All papers",
+        f"The claims on these {len(papers)} pages have the following verdicts: {counts(every, results)}. "
+        "A verdict covers the parameter values that its claim lists. "
+        "[Published statements that are false](#published-statements-that-are-false) and "
+        "[their repairs](#repaired-statements) follow below." + "".join(f" {line}" for line in beside),
+        _rows(papers, distributed, about, results, folder),
+        "### Papers without a distributed optimisation method",
+        "These papers are about schedules, costs or other fields. "
+        "Their claims are checked by counting or by event simulation.",
+        _rows(papers, others, about, results, folder),
+        *_false(every, results, home, ours=False),
+        _mended(every, results, home),
+        *_guesses(_false(every, results, home, ours=True)),
+    ]
+    return "\n\n".join(filter(None, parts)) + "\n"
 
 
-def _false(every: Sequence[Claim], results: Results, home: Mapping[str, str]) -> str:
-    """The refuted claims, grouped by who is wrong.  The important ones come first, and our own are folded away."""
+def _false(every: Sequence[Claim], results: Results, home: Mapping[str, str], ours: bool) -> list[str]:
+    """The refuted claims of others, or our own, grouped by who is wrong.  The important ones come first."""
     refuted = sorted((c for c in every if results[c.id].verdict is Verdict.REFUTED), key=_lightness)
     known, parts = {c.id: c for c in every}, []
-    for kind, what in _WHAT.items():
+    for kind in (kind for kind in _WHAT if kind.is_ours == ours):
         lines = "\n".join(_headline(c, results, home, known) for c in refuted if standing(results[c.id]) is kind)
-        count = f"{len(lines.splitlines())} of the {len(refuted)} statements that fail"
-        if lines and kind.is_ours:
-            parts += [f"## {kind.value}", what, folded(count, lines)]
-        elif lines or kind is Standing.PUBLISHED:
-            parts += [f"## {kind.value}", f"{count}. {what}", lines]
-    return "\n\n".join(filter(None, parts))
+        if lines or kind is Standing.PUBLISHED:
+            parts += [f"**{kind.value}.** {_WHAT[kind]}"] if ours else [f"## {kind.value}", _WHAT[kind]]
+            parts.append(lines)
+    return parts
+
+
+def _guesses(parts: Sequence[str]) -> list[str]:
+    summary = "They say nothing against any paper."
+    return ["## Guesses of our own that failed", folded(summary, "\n\n".join(parts))] if parts else []
 
 
 def _lightness(c: Claim) -> tuple[bool, ...]:
@@ -113,10 +115,10 @@ def _rows(
     results: Results,
     folder: str,
 ) -> str:
-    lines = ["| paper | methods | claims | verdicts |", "| --- | --- | --- | --- |"]
+    lines = ["| paper | methods | verdicts on its claims |", "| --- | --- | --- |"]
     for slug in slugs:
         paper = papers[slug].PAPER
         named = ", ".join(f"`{m}`" for m in paper_methods(slug, about[slug]))
         found = counts(about[slug], results) if about[slug] else prose(f"nothing to verify: {paper.reason}")
-        lines.append(f"| [{prose(paper.title)}]({folder}{slug}.md) | {named} | {len(about[slug])} | {found} |")
+        lines.append(f"| [{prose(paper.title)}]({folder}{slug}.md) | {named} | {found} |")
     return "\n".join(lines)

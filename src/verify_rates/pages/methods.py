@@ -104,7 +104,7 @@ def _readings(m: Method) -> str:
         "time per step": reading_of(_time, m),
         "traffic": reading_of(_bits, m),
     }
-    lines = ["| reading | applies | |", "| --- | --- | --- |"]
+    lines = ["| analysis | applies | |", "| --- | --- | --- |"]
     for name, reading in found.items():
         says = reading.says if reading.applies else _reason(reading.says)
         lines.append(f"| {name} | {'yes' if reading.applies else 'no'} | {says} |")
@@ -125,7 +125,7 @@ def _reason(sentence: str) -> str:
 
 def _worst_case(m: Method) -> str:
     require_words(PepWorld, m)
-    return "every word of the step function has a quadratic description"
+    return "every operation of the step function has a quadratic description"
 
 
 def _at(m: Method) -> tuple[dict[str, float], str]:

@@ -107,7 +107,7 @@ def write_html(report: Report, path: str | Path) -> Path:
         is_folded = is_ours(r) and r.as_expected and r.claim.id in shipped and not is_short
         (ours if is_folded else sections).append(section)
     if ours:
-        heading = f"<summary>Statements of our own that fail: {len(ours)}</summary>"
+        heading = f"<summary>Guesses of our own that failed: {len(ours)}</summary>"
         sections.append(f"<details id=ours>{heading}{''.join(ours)}</details>")
     settings = {name: report.settings.get(name) for name in ("suite", "seed", "attack")}
     how = point({name: value for name, value in settings.items() if value is not None})
@@ -250,7 +250,7 @@ def _theorem(claim: Claim) -> str:
     facts = {
         "Conditions": conditions,
         "Assumptions": escape(_assumptions(claim, has_formulas=bool(rows))),
-        "Letters": "; ".join(meanings),
+        "Notation": "; ".join(meanings),
         "As typed": f"<code>{escape('; '.join(filter(None, [inequality, point(typed.lets)])))}</code>",
     }
     return f"<h3>Bound</h3>{mathml.aligned(rows) if rows else ''}{_definitions(facts)}"
@@ -306,7 +306,7 @@ def _rule_and_code(method: Method, noisy: bool, names: Names, sample: str) -> st
     replaced = (MEANINGS["sample"], MEANINGS["each"]) if sample else ()
     kept = [mathml.sentence(meaning) for meaning in rule.meanings if meaning not in replaced]
     meanings = "; ".join(filter(None, [*kept, escape(sample), escape(start)]))
-    summary = "Its code, in our letters" if names.renamed else "Its code"
+    summary = "Its code, in our notation" if names.renamed else "Its code"
     return f"{mathml.aligned(rule.rows)}<p>Here {meanings}.</p><details><summary>{summary}</summary>{code}</details>"
 
 

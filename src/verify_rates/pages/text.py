@@ -16,7 +16,9 @@ from verify_rates.checks.reports.standing import Standing, amounts_to, is_ours, 
 from verify_rates.pages import evidence as evidence
 from verify_rates.pages import words as words
 from verify_rates.pages._compared import section as comparison_section
+from verify_rates.pages._proved import floors, our_bound
 from verify_rates.pages.methods import method_section
+from verify_rates.pages.words import folded as folded
 from verify_rates.pages.words import prose
 from verify_rates.proofs_check.lean.library import PROVED
 from verify_rates.solvers.method import methods
@@ -38,29 +40,46 @@ def paper_page(slug: str, module: Any, results: Results, suite: str, picture: st
     picture : what the figure shows; None where there is no figure.
     """
     about = list(collect(module))
+    guesses = [c for c in about if is_ours(results[c.id])]
+    others = [c for c in about if not is_ours(results[c.id])]
+    known = {c.id: c for c in about}
     parts = [
         f"# {prose(module.PAPER.title)}",
-        _head(module.PAPER, about, results, suite),
+        _head(module.PAPER),
+        prose(getattr(module, "SUMMARY", "")),
+        optimiser_text(slug, module.PAPER.optimiser) if module.PAPER.optimiser else "",
+        comparison_section(slug, module),
+        _what_holds(slug, module.PAPER, about, results, suite),
+        _refuted(others, results, known),
+        _claims(others, results, _letters(module)),
         f"![{slug}: measured values and bounds]({slug}.png)\n\n{picture} The numbers are in [{slug}.json]({slug}.json)."
         if picture
         else "",
-        _letters(module),
+        *_assumptions(others),
+        _bounds(others),
         *_methods(slug, about, module),
-        *_assumptions(about),
-        _claims(about, results),
-        _refuted(about, results),
-        _bounds(about),
-        _checks(about, results),
-        comparison_section(slug, module),
+        _checks(others, results),
+        _guesses(guesses, results, known),
     ]
     return "\n\n".join(p.strip() for p in parts if p.strip()) + "\n"
 
 
-def _head(paper: Paper, about: Sequence[Claim], results: Results, suite: str) -> str:
+def _head(paper: Paper) -> str:
     told = "; ".join(t for t in (cited(paper), prose(paper.kind)) if t)
+    return f"{told}.\n\nNothing is checked here: {prose(paper.reason)}." if paper.reason else f"{told}."
+
+
+def _what_holds(slug: str, paper: Paper, about: Sequence[Claim], results: Results, suite: str) -> str:
     if paper.reason:
-        return f"{told}.\n\nNothing is checked here: {prose(paper.reason)}."
-    return f"{told}.\n\n**{len(about)} claims: {counts(about, results)}** (checked by the {suite} suite)."
+        return ""
+    kinds = {
+        "From the paper, its code or a description of it": [c for c in about if ORIGINS[c.provenance] != OWN],
+        "Derived or recalled by us": [c for c in about if ORIGINS[c.provenance] == OWN],
+    }
+    lines = [f"- {kind}: {found}." for kind, claims in kinds.items() if (found := counts(claims, results))]
+    checked = [f"These are the verdicts on the [claims](#claims), by the {suite} suite of checks:", "\n".join(lines)]
+    parts = [our_bound(paper.optimiser), floors(slug, about) if paper.optimiser else "", *(checked if lines else [])]
+    return "\n\n".join(["## What holds", *filter(None, parts)]) if any(parts) else ""
 
 
 def cited(paper: Paper) -> str:
@@ -70,12 +89,13 @@ def cited(paper: Paper) -> str:
 
 
 def counts(about: Iterable[Claim], results: Results) -> str:
-    """How many claims have which verdict.  Failures of our own statements are counted apart."""
-    chosen = [results[c.id] for c in about]
-    found = Counter(r.verdict for r in chosen if not is_ours(r))
-    ours = sum(map(is_ours, chosen))
-    parts = [f"{found[v]} {v.value}" for v in Verdict if found[v]]
-    return ", ".join([*parts, f"{ours} of our own that fail{'s' * (ours == 1)}"] if ours else parts)
+    """How many claims have which verdict.  Guesses of our own that failed are left out."""
+    found = Counter(results[c.id].verdict for c in about if not is_ours(results[c.id]))
+    return ", ".join(f"{found[v]} {_said_of(found[v], v)}" for v in Verdict if found[v])
+
+
+def _said_of(count: int, verdict: Verdict) -> str:
+    return "hold" if verdict.value == "holds" and count > 1 else verdict.value
 
 
 def _letters(module: Any) -> str:
@@ -92,8 +112,7 @@ def _methods(slug: str, about: Sequence[Claim], module: Any) -> list[str]:
     known = methods()
     used = paper_methods(slug, list(about))
     own = [known[name] for name in used if known[name].paper == slug]
-    told = [optimiser_text(slug, module.PAPER.optimiser)] if module.PAPER.optimiser else []
-    told += [method_section(m) for m in own]
+    told = [method_section(m) for m in own]
     others = [f"`{name}` ([{known[name].paper}]({known[name].paper}.md))" for name in used if known[name].paper != slug]
     if others:
         told.append(f"The claims are{' also' if own else ''} about {', '.join(others)}, described there.")
@@ -162,12 +181,14 @@ def origin(c: Claim) -> str:
     return prose(c.source) if c.provenance in re.findall(r"\w+", c.source) else f"{kind}: {prose(c.source)}"
 
 
-def _claims(about: Sequence[Claim], results: Results) -> str:
+def _claims(about: Sequence[Claim], results: Results, notation: str) -> str:
     if not about:
-        return ""
+        return notation
+    return "\n\n".join(filter(None, ["## Claims", notation, _table(about, results), _LEGEND]))
+
+
+def _table(about: Sequence[Claim], results: Results) -> str:
     lines = [
-        "## Claims",
-        "",
         "| claim | statement | from | verdict | measured/bound |",
         "| --- | --- | --- | --- | --- |",
     ]
@@ -180,7 +201,7 @@ def _claims(about: Sequence[Claim], results: Results) -> str:
             f"| {anchor(c)} | {prose(c.statement)} | {origin(c)}{printed} | {verdict(r)}: "
             f"{why} | {evidence.closeness(r)} |"
         )
-    return "\n".join([*lines, "", _LEGEND])
+    return "\n".join(lines)
 
 
 _LEGEND = (
@@ -224,22 +245,17 @@ def context(claim: Claim, known: Mapping[str, Claim]) -> str:
     return f" \\[{base.id.partition('.')[2]}: {prose(base.statement)}\\]"
 
 
-def folded(summary: str, text: str) -> str:
-    """Markdown that a reader opens with a click."""
-    return f"<details><summary>{summary}</summary>\n\n{text}\n\n</details>"
+def _refuted(about: Sequence[Claim], results: Results, known: Mapping[str, Claim]) -> str:
+    found = [_refutation(c, results, known) for c in about if standing(results[c.id])]
+    return "\n\n".join(["## Refuted", *found]) if found else ""
 
 
-def _refuted(about: Sequence[Claim], results: Results) -> str:
-    known = {c.id: c for c in about}
-    theirs = [_refutation(c, results, known) for c in about if standing(results[c.id]) and not is_ours(results[c.id])]
-    ours = [_refutation(c, results, known) for c in about if is_ours(results[c.id])]
-    parts = ["## Refuted", *theirs] if theirs else []
-    if ours:
-        parts += [
-            "## Statements of our own that fail",
-            folded("They say nothing against the paper.", "\n\n".join(ours)),
-        ]
-    return "\n\n".join(parts)
+def _guesses(about: Sequence[Claim], results: Results, known: Mapping[str, Claim]) -> str:
+    if not about:
+        return ""
+    parts = [_table(about, results), *(_refutation(c, results, known) for c in about), *map(_bound, _stated(about))]
+    summary = "They say nothing against the paper."
+    return "\n\n".join(["## Guesses of our own that failed", folded(summary, "\n\n".join(parts))])
 
 
 def _refutation(c: Claim, results: Results, known: Mapping[str, Claim]) -> str:
@@ -274,16 +290,21 @@ def _assumptions(about: Sequence[Claim]) -> list[str]:
     ]
 
 
+def _stated(about: Sequence[Claim]) -> list[Claim]:
+    return [c for c in about if c.bound]
+
+
+def _bound(c: Claim) -> str:
+    under = f", where {' and '.join(prose(w) for w in c.when)}" if c.when else ""
+    return f"{link(c)}{under}:\n\n{words.formula_block(c)}"
+
+
 def _bounds(about: Sequence[Claim]) -> str:
-    stated = [c for c in about if c.bound]
+    stated = _stated(about)
     if not stated:
         return ""
-    told = []
-    for c in stated:
-        under = f", where {' and '.join(prose(w) for w in c.when)}" if c.when else ""
-        told.append(f"{link(c)}{under}:\n\n```math\n\\begin{{gathered}}\n{words.formula(c)}\n\\end{{gathered}}\n```")
     meanings = [f"${tex}$ {prose(meaning)}" for tex, meaning in words.letters_used(stated)]
-    return "\n\n".join(["## Bounds", *told, f"Letters: {'; '.join(meanings)}."])
+    return "\n\n".join(["## Bounds", *map(_bound, stated), f"Notation: {'; '.join(meanings)}."])
 
 
 def _checks(about: Sequence[Claim], results: Results) -> str:

@@ -96,6 +96,16 @@ def cell(text: str, capital: bool = False) -> str:
     return re.sub(r"`[^`]*`", lambda m: m[0].replace("|", r"\|"), sentence(text) if capital else prose(text))
 
 
+def folded(summary: str, text: str) -> str:
+    """Markdown that a reader opens with a click."""
+    return f"<details><summary>{summary}</summary>\n\n{text}\n\n</details>"
+
+
+def formula_block(claim: Claim) -> str:
+    """The bound of a claim as a displayed formula."""
+    return f"```math\n\\begin{{gathered}}\n{formula(claim)}\n\\end{{gathered}}\n```"
+
+
 def _plain(text: str) -> str:
     text = _LONG.sub(lambda m: number(float(m[0])), text)
     for pattern, put in _rules():

@@ -25,9 +25,12 @@ from verify_rates.support.plain import Plain
 from verify_rates.theory.claims import claims, collect
 
 with later():
+    from PIL import Image
+
     from verify_rates.checks import pipeline
     from verify_rates.pages.figure import draw
 
+COLOURS = 128  # of a figure's palette
 BESIDE = {
     "exact_tables.md": "exact worst cases as tables",
     "planner.md": "the planner of staleness, local steps and compression",
@@ -184,9 +187,18 @@ def _written(made: Page, path: Path) -> Written:
         if made.comparison is not None:
             files.append(path.with_name(figure_name(made.name)))
             draw_comparison(made.comparison, files[-1])
+        for picture in (file for file in files if file.suffix == ".png"):
+            _shrink(picture)
     except OSError as error:
         raise UsageError(f"cannot write {str(path)!r}: {error.strerror or error}.") from None
     return Written(made.name, tuple(files))
+
+
+def _shrink(picture: Path) -> None:
+    """A palette makes the file a third as large."""
+    with Image.open(picture) as drawn:
+        shrunk = drawn.convert("RGB").quantize(COLOURS)
+    shrunk.save(picture, optimize=True)
 
 
 def _compared(made: Page, path: Path) -> Written:

@@ -179,11 +179,18 @@ def _strip(row: Sequence[Axes], group: Sequence[Study]) -> None:
     axes.yaxis.set_minor_locator(NullLocator())
 
 
+def _key(study: Study, colour: str, marker: str) -> Line2D:
+    """A claim that is drawn without runs has no dots."""
+    if study.is_claim and not any(math.isfinite(point.tuned) for point in study.points):
+        return Line2D([], [], color=colour, ls=EDGES[study.basis], label=no_formula(study.title))
+    return Line2D([], [], color=colour, marker=marker, ms=4, mec="white", mew=0.4, label=no_formula(study.title))
+
+
 def _legends(figure: Figure, result: Comparison, width: float) -> None:
     """The methods in the first row, and the meaning of the marks in the second."""
     studies = [study for sweep in result.sweeps for study in sweep.studies]
     methods: list[Artist] = [
-        Line2D([], [], color=colour, marker=marker, ms=4, mec="white", mew=0.4, label=no_formula(study.title))
+        _key(study, colour, marker)
         for study, colour, marker in zip(by_problem(result.studies)[0], COLOURS, MARKERS, strict=False)
     ]
     ink = house.BLACK
