@@ -68,13 +68,13 @@ def _introduction(reference: Mapping[str, Comparison]) -> str:
 
 
 def _legend(reference: Mapping[str, Comparison]) -> str:
-    links: Sequence[str] = [f"{_link(result)} ({name})" for name, result in reference.items()]
+    links: Sequence[str] = [f'{_link(result)} for "{name}"' for name, result in reference.items()]
     network = next(iter(reference.values())).network
     return "\n".join(
         [
-            f"- Steps are measured, and their seconds are modelled: {network}. Every link has {in_a_row(links)}.",
+            f"- Steps are measured, and their seconds are modelled: {network}. The links have {in_a_row(links)}.",
             '- "Never" means that the error stays at a floor or the runs diverge. "Not reached" means that the runs '
-            "were cut short. A step that the [quadratic model](prediction.md) cannot follow has no prediction.",
+            "were given up. A step that the [quadratic model](prediction.md) cannot follow has no prediction.",
             "- The bounds are our own, and are proved either for all parameters or for given parameter values. "
             "Each page states the bound, and names the variant or says why there is none.",
             "- The seconds on a task of its own cannot be compared with the other rows.",
@@ -84,4 +84,4 @@ def _legend(reference: Mapping[str, Comparison]) -> str:
 
 def _link(result: Comparison) -> str:
     link = result.fixed | {result.axis: result.values[0]}
-    return " and ".join(value_in_words(name, link[name]) for name in ("latency", "bandwidth")).replace(" and ", " at ")
+    return " at ".join(value_in_words(name, link[name]) for name in ("latency", "bandwidth"))
