@@ -186,10 +186,11 @@ def main(arguments: list[str]) -> int:
     if unknown := [name for name in arguments if name not in NAMES]:
         print(f"{unknown[0]} is no entry; the entries are {', '.join(NAMES)}.", file=sys.stderr)
         return 2
+    is_stored = {name: search(name) for name in arguments}
     for name in arguments:
-        print(f"{name}: {'stored' if search(name) else 'no theorem was proved'}")
+        print(f"{name}: {'stored' if is_stored[name] else 'no theorem was proved'}")
     PAGE.write_text(page(), encoding="utf-8")
-    return 0
+    return 0 if all(is_stored.values()) else 1
 
 
 if __name__ == "__main__":

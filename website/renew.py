@@ -44,7 +44,8 @@ def steps() -> Steps:
     return {
         "theorems": [f"website/complexities.py {name}" for name in names("theory/lyapunov/_stored/*.json")],
         "proofs": [f"benchmarks/all_parameters.py {claim}" for claim in names("src/*/checks/_by_theorem/kept/*")],
-        "comparisons": ["website/comparisons.py"],
+        "comparisons": [f"website/comparisons.py --again {paper}" for paper in names("src/*/pages/_comparisons/*")]
+        + ["website/comparisons.py"],  # those that are newly declared
         "complexities": ["website/complexities.py"],
         "limits": ["website/limits.py"],
         "tables": [f"benchmarks/{name}.py" for name in ("theorems", "exact_tables", "outer_map", "plan_map")],
