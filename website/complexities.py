@@ -71,7 +71,7 @@ It counts the communications and a worker's gradient steps to the accuracy $\eps
 `verify-rates check-certificate FILE` checks a row's certificate, and prints its constants and assumptions.
 `make complexities` writes this page.
 
-The published order stands beside ours, in our letters. It is marked *read* if we read it in the text that is cited.
+The published order stands beside ours, in our notation. It is marked *read* if we read it in the text that is cited.
 An order that is marked *recalled* is from memory or at second hand, so look it up before you quote it.
 Another paper may have a better bound.
 

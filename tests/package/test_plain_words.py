@@ -38,7 +38,7 @@ def test_jargon_is_found_in_strings_alone():
 
 @pytest.mark.slow
 def test_no_string_has_jargon():
-    files = [file for folder in FOLDERS for file in (ROOT / folder).rglob("*.py") if file.parent.name != "pages"]
+    files = [file for folder in FOLDERS for file in (ROOT / folder).rglob("*.py")]
     found = {str(file.relative_to(ROOT)): jargon_in(file.read_text("utf-8")) for file in files}
     assert not {file: phrases for file, phrases in found.items() if phrases}
 

@@ -53,11 +53,11 @@ class Part:
     known: dict[Hashable, int] = field(default_factory=dict)  # the number of a point, by its key
     members: set[int] = field(default_factory=set)  # points of a set whose normal vector nobody has asked for
     unasked: set[int] = field(default_factory=set)  # the same for per-worker points, which get a normal vector at once
-    valued: set[Hashable] = field(default_factory=set)  # the keys of points of which only the value was read
-    asked_again: bool = False  # a call got a gradient that an earlier call, an implicit step or x* had fixed
     minorants: list[Minorant] = field(default_factory=list)
     images: list[tuple[Vec, Vec]] = field(default_factory=list)  # vectors, each with its image under a linear map
     adjoints: list[tuple[Vec, Vec]] = field(default_factory=list)  # the same under its adjoint
+    valued: set[Hashable] = field(default_factory=set)  # the keys of points of which only the value was read
+    asked_again: bool = False  # a call got a gradient that an earlier call, an implicit step or x* had fixed
 
     @property
     def functions(self) -> FunctionClass:
