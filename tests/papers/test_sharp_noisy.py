@@ -59,4 +59,5 @@ def test_the_unrolled_method_takes_the_steps_of_delay_2():
 
 @pytest.mark.parametrize(("share", "contracts"), [(0.999, True), (1.001, False)])
 def test_delay_2_contracts_up_to_its_limit_under_strong_compression(share, contracts):
-    assert sharp._contracts_with_delay_2(u=0.035, c=share, mu=0.01).proves == contracts
+    found = sharp._contracts_with_delay_2(u=0.035, c=share, mu=0.01)
+    assert (found.upper < found.bound) == contracts

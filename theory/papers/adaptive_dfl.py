@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 from verify_rates.support.later import later
-from verify_rates.theory._compared import BY_LABEL, LATENCY, RUNS_ALONE, against
+from verify_rates.theory._compared import BY_LABEL, LATENCY, RUNS_ALONE, WITH_BOUND, against
 from verify_rates.theory.claims import UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -61,6 +61,7 @@ SUMMARY = (
     "local steps before the models are averaged."
 )
 COMPARED = against(PAPER, ["unequal_local_sgd(H=4, slow=4, K=2, scaled=0)"], LATENCY, BY_LABEL) | RUNS_ALONE
+OUR_BOUND = WITH_BOUND
 TITLES = ("Unequal local steps", "Equal local steps")
 REMARK = (
     "With equal steps, the fast workers take as few as the slow ones, and wait for the rest of the round. "

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from verify_rates.support.later import later
-from verify_rates.theory._compared import LATENCY, LOGISTIC, RUNS_ALONE, Asked, against
+from verify_rates.theory._compared import LATENCY, LOGISTIC, RUNS_ALONE, WITH_BOUND, Asked, against
 from verify_rates.theory.claims import UNIT_CONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._restated import EXACT_COCOA
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -61,6 +61,7 @@ SUMMARY = (
 )
 ON_THE_DIGITS: Asked = {"methods": ("cocoa(ridge=0.0002)", "gd"), "problem": LOGISTIC}  # it needs a convex loss
 COMPARED = against(PAPER, [], LATENCY) | RUNS_ALONE | ON_THE_DIGITS
+OUR_BOUND = WITH_BOUND
 NOT_DRAWN = "we know its rates only from memory"
 STRONGLY_CONVEX = ("ridge", "elastic_net", "ridge_dual")
 PARTS = {

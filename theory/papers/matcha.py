@@ -43,7 +43,8 @@ PAPER = Paper(
         differs="MATCHA optimises the probability of each matching, and this topology gives all the same one.",
         bounded=Bounded(
             claim="matcha.6",
-            variant="The bound is for mixing matrices that each contract, and random matchings do so only on average.",
+            variant="This claim is for mixing matrices that each contract, and random matchings do so only on average. "
+            "The figure's bound is proved for the random matchings themselves.",
         ),
     ),
 )
