@@ -97,7 +97,7 @@ def test_the_sentences_follow_the_numbers():
     stuck = replace(result, studies=[study("A", (INF, INF), bound=(INF, INF)), result.studies[1]])
     assert what_it_shows(stuck, stuck.studies[:1]) == (
         "On the logistic loss, the runs of B reach the accuracy and those of A do not. "
-        "The quadratic model has no prediction for A, and our bound for it does not promise this accuracy."
+        "The quadratic model has no prediction for A, and no bound of ours promises this accuracy for it."
     )
 
 

@@ -44,7 +44,7 @@ SUMMARY = (
     "within a machine, threads update the model without locks."
 )
 COMPARED = against(PAPER, ["gd"], LATENCY, tuned=["tau"])
-PAPERS_BOUND = {"claim": "dpsgd.1", "methods": "dd_ef_sgd", "problem": SIGMOID, "delta": 1}
+PAPERS_BOUND = {"claim": "dpsgd.1.averaged", "methods": "dd_ef_sgd", "problem": SIGMOID, "delta": 1}
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 6, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}
 QUIET = {"problem": {"name": "quadratic", "n": 1, "d": 1, "L": 1.0, "mu": 1.0, "sigma2": 1e-3}}
@@ -191,20 +191,29 @@ def tuned() -> Found:
 MEAN_GRADIENT: dict[str, Any] = dict(
     method="dd_ef_sgd", measure="grad_norm", take="mean", setting=DELAYED, source="derived"
 )
+ORDER: dict[str, Any] = {
+    "method": "dd_ef_sgd",
+    "measure": "grad_norm",
+    "take": "mean",
+    "bound": "O((L*F0 + sigma2)/sqrt(N))",
+    "lets": {"gamma": "1/(4*L*sqrt(N))"},
+    "when": ("(tau + 1)**2 <= N", "delta == 1"),
+    "source": Source("DPSGD", read=Reading.PAPER),
+    "printed": "rate O(1/sqrt(T)), with speed-up in cores and workers if #cores <= T^(1/4) and #workers <= T^(1/2)",
+}
 CLAIMS = [
     Claim(
         "dpsgd.1",
         "The rate is O(1/sqrt(T)) with speed-up, for at most T^(1/4) cores and at most T^(1/2) workers. We check our"
         " model with one core, in which tau + 1 workers push in turn (dpsgd.2.in_turn), at the step 1/(4*L*sqrt(T)).",
-        method="dd_ef_sgd",
-        measure="grad_norm",
-        take="mean",
-        bound="O((L*F0 + sigma2)/sqrt(N))",
-        lets={"gamma": "1/(4*L*sqrt(N))"},
-        when=("(tau + 1)**2 <= N", "delta == 1"),
+        setting=Setting(functions="smooth", n=1, compressor="contractive", noise=True),
+        **ORDER,
+    ),
+    Claim(
+        "dpsgd.1.averaged",
+        "The order of dpsgd.1 also holds if each late update is the mean of n gradients.",
         setting=DELAYED,
-        source=Source("DPSGD", read=Reading.PAPER),
-        printed="rate O(1/sqrt(T)), with speed-up in cores and workers if #cores <= T^(1/4) and #workers <= T^(1/2)",
+        **ORDER,
     ),
     Claim(
         "dpsgd.2",

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from verify_rates.proofs_check._checker.algebra.vectors import BOTH, Form, Number, Vector
 from verify_rates.proofs_check._checker.steps.classes import FunctionClass
-from verify_rates.proofs_check._checker.steps.problem import Use
+from verify_rates.proofs_check._checker.steps.problem import UsedClause
 from verify_rates.proofs_check._checker.steps.running import Running
 from verify_rates.proofs_check.checker import _index, _need
 
@@ -157,7 +157,7 @@ def admitted(declared: Condition, run: Running, numbers: Sequence[int], multipli
         _need(is_stated, f"the certificate has no {clauses}")
     at_first_point = bool(row.points) and all(run.points[i].x == run.first_point for i in row.points)
     for clauses in declared.assumes:
-        run.problem.used.update(Use(name, at_first_point) for name in clauses.split(" or "))
+        run.problem.used.update(UsedClause(name, at_first_point) for name in clauses.split(" or "))
     return row
 
 

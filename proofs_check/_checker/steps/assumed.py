@@ -16,7 +16,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.clauses import CLAUSES, DUAL_NORMS, MEANINGS, PARTS, Clause
 from verify_rates.proofs_check._checker.steps.known import QUOTIENTS
 from verify_rates.proofs_check._checker.steps.operators import name_of
-from verify_rates.proofs_check._checker.steps.problem import ERRORS, SMOOTH, Problem, Use
+from verify_rates.proofs_check._checker.steps.problem import ERRORS, SMOOTH, Problem, UsedClause
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, MIXINGS, SAMPLES
 
 OF_COMPRESSORS = ("delta", "Delta2", "omega")
@@ -69,7 +69,8 @@ def needed_by_proof(problem: Problem, in_bound: Collection[str]) -> list[Assumed
         may_be_weakened = clause.name in OF_CONDITIONS_ALONE and problem.constants[clause.name] != 0
         if may_be_weakened and clause.name not in (*used, *in_bound):
             continue
-        is_only_at_start = clause.name == "zeta2_sup" and Use(clause.name, at_first_point=False) not in problem.used
+        is_used_elsewhere = UsedClause(clause.name, at_first_point=False) in problem.used
+        is_only_at_start = clause.name == "zeta2_sup" and not is_used_elsewhere
         if may_be_weakened and is_only_at_start:
             needed.append(_clause(clause.name, *clause.formulas, row=AT_FIRST_POINT))
         else:

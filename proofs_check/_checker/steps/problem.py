@@ -43,7 +43,7 @@ class Assumption(NamedTuple):
     is_error: bool = False
 
 
-class Use(NamedTuple):
+class UsedClause(NamedTuple):
     """A clause that a condition of the proof assumes, and whether all its points are x_0."""
 
     clause: str
@@ -122,7 +122,7 @@ class Problem:
         self.values = values
         self.in_letters = values is not None
         self.formulas: list[tuple[str, object, int]] = []
-        self.used: set[Use] = set()
+        self.used: set[UsedClause] = set()
         self._read_functions(data)
         self.n = None if data["n"] == "any" else self._number("n", data["n"], 0)
         _need(self.n is None or _is_count(self.n), "n must be a whole number or any")

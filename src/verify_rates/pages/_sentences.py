@@ -97,7 +97,7 @@ def _worst_case(name: str, points: Sequence[Point]) -> str:
     if all(math.isnan(point.bound) for point in points):
         return "the figure has no bound of ours for it"
     if not any(math.isfinite(point.bound) for point in points):
-        return f"our bound for {name} does not promise this accuracy"
+        return f"no bound of ours promises this accuracy for {name}"
     ratios = [upper_edge(point) / point.tuned for point in points if math.isfinite(point.bound) and _arrives([point])]
     if not ratios:
         return f"our bound for {name} promises the accuracy only after more steps than were run"
