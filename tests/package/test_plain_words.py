@@ -16,7 +16,8 @@ FOLDERS = ("src", "solvers", "problems", "theory", "proofs_check")
 JARGON = re.compile(
     r"\b(?:at (?:your |given )?numbers|in (?:our )?letters(?!=)|no letter|as a letter|the letters? (?:are|[a-zA-Z]\b)"
     r"|list (?:words|letters)|(?:the|this|nonlinear|no) word|(?:use|only|other|all|nonlinear) words"
-    r"|(?:the|a|one) law|its standing|far corners|with corners|easy data|a quadratic has|(?<!Guesses )of our own that)\b"
+    r"|(?:the|a|one) law|its standing|far corners|with corners|easy data|a quadratic has"
+    r"|(?<!Guesses )of our own that)\b"
     r"|, of squares"
 )
 
