@@ -191,37 +191,20 @@ def block_topk(v, params, gen, out):
 
 @kept()
 def dct_topk(v, params, gen, out):
-    """Entry j of the basis vector k is a multiple of ``cosines[(2 j + 1) k mod 4 s]``.
-
-    A basis vector is even or odd about the middle of a piece, so the piece is folded there.
-    """
     s = divisor(v.size, int(params[1]))
-    cosines = np.empty(4 * s)
-    for m in range(s + 1):
-        cosine = np.sqrt(2 / s) * np.cos(np.pi * m / (2 * s))
-        cosines[m] = cosines[-m] = cosine
-        cosines[2 * s - m] = cosines[2 * s + m] = -cosine
-    half = (s + 1) // 2
-    folded, coded, kept = np.empty((2, half)), np.empty(v.size), np.empty(v.size)
-    for first in range(0, v.size, s):
-        for j in range(half):
-            mirrored = v[first + s - 1 - j] if 2 * j + 1 < s else 0.0
-            folded[0, j] = v[first + j] + mirrored
-            folded[1, j] = v[first + j] - mirrored
+    basis, coded, kept = np.empty((s, s)), np.zeros(v.size), np.empty(v.size)
+    for k in range(s):
+        for j in range(s):
+            basis[k, j] = np.sqrt((1 if k == 0 else 2) / s) * np.cos(np.pi * (j + 0.5) * k / s)
+    for i in range(v.size):
         for k in range(s):
-            total, m = 0.0, k
-            for entry in folded[k % 2]:
-                total += cosines[m] * entry
-                m += 2 * k if m + 2 * k < 4 * s else 2 * k - 4 * s
-            coded[first + k] = total if k else total / np.sqrt(2)
+            coded[i - i % s + k] += basis[k, i % s] * v[i]
     bits = block_topk_into(coded, int(params[0]), s, kept)
     out[:] = 0.0
     for i in range(v.size):
         if kept[i] != 0.0:
-            k = i % s
-            size = kept[i] if k else kept[i] / np.sqrt(2)
             for j in range(s):
-                out[i - k + j] += cosines[(2 * j + 1) * k % (4 * s)] * size
+                out[i - i % s + j] += basis[i % s, j] * kept[i]
     return bits
 
 
