@@ -140,12 +140,12 @@ def main(arguments: Sequence[str]) -> int:
         if not options.check:
             renew(ROOT, commands)
             return 0
-        found = stale(ROOT, commands)
+        changes = stale(ROOT, commands)
     except subprocess.CalledProcessError as failure:
         print(f"This command failed: {shlex.join(failure.cmd)}", file=sys.stderr)
         return 1
-    print("\n".join(found) or "The generated files are up to date.")
-    return 1 if found else 0
+    print("\n".join(changes) or "The generated files are up to date.")
+    return 1 if changes else 0
 
 
 if __name__ == "__main__":

@@ -64,3 +64,8 @@ def test_a_skip_fails_unless_its_reason_is_listed(pytester, run):
         test_module="import pytest\npytest.importorskip('no_such_library')",
     )
     run("--listed-skips", "--continue-on-collection-errors").assert_outcomes(skipped=1, failed=1, errors=1)
+
+
+def test_an_expected_failure_fails_the_run(pytester, run):
+    pytester.makepyfile("import pytest\n\n@pytest.mark.xfail\ndef test_broken(): assert False")
+    assert run("--listed-skips").ret == pytest.ExitCode.TESTS_FAILED

@@ -23,9 +23,13 @@ REASONS = (
 
 
 def fail_unless_listed(report):
-    if not report.skipped or hasattr(report, "wasxfail"):
+    if not report.skipped:
         return report
-    reason = report.longrepr[-1].removeprefix("Skipped: ")
+    if hasattr(report, "wasxfail"):
+        del report.wasxfail  # pytest does not count a failure that has it
+        reason = "the case is expected to fail"
+    else:
+        reason = report.longrepr[-1].removeprefix("Skipped: ")
     if not reason.startswith(REASONS):
         report.outcome = "failed"
         report.longrepr = f"skipped for a reason that tests/support/listed_skips.py does not list: {reason}"
