@@ -236,6 +236,48 @@ def test_a_worst_case_says_when_it_reuses_a_subgradient(method, workers):
 
 
 @vr.method(state=Model, hyper=StepSize)
+def asks_for_no_subgradient(s, w, h, t):
+    """The proximal point method."""
+    return Model(x=vr.mean(w, vr.prox(w, vr.spread(w, s.x), h.gamma)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("analysis", "problem"),
+    [
+        ("potential", {"functions": "convex", "steps": 3}),
+        ("sublinear", {"functions": "convex"}),
+        ("rate", {"functions": "convex"}),
+        ("contraction", {"functions": "strongly_convex", "mu": 1}),
+    ],
+)
+@pytest.mark.parametrize("method", [asks_after_a_proximal_step, asks_for_no_subgradient])
+def test_a_bound_for_many_steps_says_when_it_reuses_a_subgradient(method, analysis, problem):
+    """With a corner |x| at the minimiser, the subgradient 1 takes the first method from there to 10 in one step."""
+    answer = getattr(vr, analysis)(method, {"gamma": 0.1}, n=1, **problem)
+    assert answer.ok
+    assert ("a call at that point gets the same one" in str(answer)) == (method is asks_after_a_proximal_step)
+
+
+@vr.method(state=Model, hyper=StepSize)
+def asks_a_second_term_twice(s, w, h, t):
+    """The proximal gradient method, if both calls agree."""
+    y = vr.prox(w, s.x - h.gamma * vr.mean(w, vr.grad(w, s.x)), h.gamma, of="h")
+    return Model(x=y + 100 * (vr.grad(w, y, of="h") - vr.grad(w, y, of="h")))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("analysis", ["rate", "contraction", "neighbourhood"])
+@pytest.mark.parametrize("method", [asks_a_second_term_twice, "proximal_gradient"])
+def test_a_reused_subgradient_of_another_term_is_named_too(method, analysis):
+    workers = {"n": 2, "zeta2_star": 1} if analysis == "neighbourhood" else {"n": 1}
+    functions = "f: smooth_strongly_convex + h: convex"
+    answer = getattr(vr, analysis)(method, {"gamma": 0.1}, functions=functions, mu=0.1, **workers)
+    assert answer.ok
+    assert ("a call at that point gets the same one" in str(answer)) == (method != "proximal_gradient")
+
+
+@vr.method(state=Model, hyper=StepSize)
 def any_descent(s, w, h, t):
     """It compares values, and asks for no gradient."""
     y = vr.free(w, s.x)

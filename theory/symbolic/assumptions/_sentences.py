@@ -305,7 +305,7 @@ def exact_calls(record: Record) -> Iterator[Sentence]:
 
 def one_subgradient(record: Record) -> Iterator[Sentence]:
     """At a corner, the subgradient is any one, but not another one in each call."""
-    if record.data.get(Key.SUBGRADIENTS):
+    if record.data.get(Key.SUBGRADIENTS) and not record.data.get(Key.ASKS_AGAIN):  # that sentence says more
         yield clause("one subgradient")
 
 
