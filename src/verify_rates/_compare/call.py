@@ -23,9 +23,10 @@ from verify_rates._compare.question import Amount, Axis, Entry, MethodSpec, Rang
 from verify_rates._compare.result import Study
 from verify_rates._compare.study import Studying
 from verify_rates._compare.testbeds import Testbed, described
-from verify_rates._compare.words import counted, value_in_words
+from verify_rates._compare.words import value_in_words
 from verify_rates.arguments import userfile
 from verify_rates.checks.processes import DIFFERS, KILLED, side_by_side
+from verify_rates.checks.reports.notes import counted
 from verify_rates.checks.reports.store import self_contained
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem

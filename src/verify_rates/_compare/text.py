@@ -10,7 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Protocol
 
 from verify_rates._compare.result import CLOSE, Basis, Outcome, Point, Study
-from verify_rates._compare.words import counted, in_a_row, percent, short, value_in_words
+from verify_rates._compare.words import in_a_row, percent, short, value_in_words
+from verify_rates.checks.reports.notes import counted
 
 CONSISTENT, DISAGREES, INCONCLUSIVE = "consistent", "disagrees", "inconclusive"
 WIDTH = 116

@@ -13,9 +13,9 @@ from verify_rates._compare.lattice import Choice
 from verify_rates._compare.plan import Subject
 from verify_rates._compare.result import Outcome
 from verify_rates._compare.testbeds import HARD_TARGETS, hard_testbed
-from verify_rates._compare.words import counted
 from verify_rates._compare.worst_case import WorstCase
 from verify_rates.checks.attacks._growth import examine
+from verify_rates.checks.reports.notes import counted
 
 ERRORS = (1, 100)  # the noise and the heterogeneity of the hard function, in units of the accuracy
 HARSH = 3  # the place among the choices of each setting at which it is tested too

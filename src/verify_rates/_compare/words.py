@@ -81,8 +81,3 @@ def percent(share: float) -> str:
 def in_a_row(parts: Sequence[str]) -> str:
     """As ``a, b and c``."""
     return " and ".join([", ".join(parts[:-1]), parts[-1]]) if len(parts) > 1 else "".join(parts)
-
-
-def counted(count: int, noun: str) -> str:
-    """As ``1 run`` and ``2 runs``."""
-    return f"{count} {noun}{'s' * (count != 1)}"

@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from verify_rates._compare.comparison import Comparison
 from verify_rates._compare.result import CLOSE, Point, Study
 from verify_rates._compare.text import TIE, by_problem, upper_edge
-from verify_rates._compare.words import counted, value_in_words
+from verify_rates._compare.words import value_in_words
+from verify_rates.checks.reports.notes import counted
 
 PROBLEMS = {"logistic": "the logistic loss", "sigmoid": "the sigmoid loss", "embedding": "the embedding table"}
 NETWORKS = {"latency": "a latency of", "bandwidth": "a bandwidth of", "delta": "a share of"}
