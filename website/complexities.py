@@ -1,7 +1,7 @@
 """The table of iteration complexities in the manual, from the theorems that the package stores.
 
 python website/complexities.py               check the stored certificates, and write the page
-python website/complexities.py NAME ...      first search for these theorems again, and store them
+python website/complexities.py NAME ...      search for these theorems again, and store them
 """
 
 from __future__ import annotations
@@ -109,7 +109,10 @@ def search(name: str) -> bool:
     _, hyper, problem = ROWS[row]
     problem = {"n": 4, "sigma2": 1} | CLASSES[kind] | problem
     rate = vr.rate(row.partition(".")[0], {"gamma": 0.005} | hyper, **problem)
-    certificate = rate.formula(SECONDS.get(name)).certificate
+    formula = rate.formula(SECONDS.get(name))
+    if formula.cut_short:
+        print(f"{name}: the time ran out, so a faster or a slower machine may find another theorem")
+    certificate = formula.certificate
     if certificate:
         (FOLDER / f"{name}.json").write_text(json.dumps(certificate, separators=(",", ":")) + "\n")
     return bool(certificate)
@@ -186,10 +189,12 @@ def main(arguments: list[str]) -> int:
     if unknown := [name for name in arguments if name not in NAMES]:
         print(f"{unknown[0]} is no entry; the entries are {', '.join(NAMES)}.", file=sys.stderr)
         return 2
+    if not arguments:
+        PAGE.write_text(page(), encoding="utf-8")
+        return 0
     is_stored = {name: search(name) for name in arguments}
     for name in arguments:
         print(f"{name}: {'stored' if is_stored[name] else 'no theorem was proved'}")
-    PAGE.write_text(page(), encoding="utf-8")
     return 0 if all(is_stored.values()) else 1
 
 
