@@ -1,10 +1,16 @@
 """The public interface as plain data.
 
-Run with a released version, this file prints ``data/released/interface.json``.
+Run with a released version, this file records it: python public_interface.py tests/data/released/RELEASE
 """
 
+import ast
+import gzip
+import importlib
 import inspect
 import json
+import pkgutil
+import sys
+from pathlib import Path
 
 import click
 
@@ -41,5 +47,28 @@ def interface():
     }
 
 
+def paths():
+    """The public functions and classes of each module, with their arguments and a class's own public members."""
+    for module in pkgutil.walk_packages(vr.__path__, "verify_rates."):
+        short = module.name.removeprefix("verify_rates.")
+        if any(part.startswith("_") for part in short.split(".")):
+            continue
+        loaded = importlib.import_module(module.name)
+        for node in ast.parse(Path(loaded.__file__).read_text()).body:
+            if not isinstance(node, ast.FunctionDef | ast.ClassDef) or node.name.startswith("_"):
+                continue
+            value = getattr(loaded, node.name)
+            function = getattr(value, "py_func", value)
+            takes = arguments(function) if inspect.isfunction(function) or inspect.isclass(value) else {}
+            own = [*vars(value), *vars(value).get("__annotations__", ())] if inspect.isclass(value) else []
+            yield f"{short}.{node.name}", takes | {"members": sorted({key for key in own if not key.startswith("_")})}
+
+
+def record(folder):
+    folder.mkdir(exist_ok=True)
+    for name, data in {"interface": interface(), "paths": dict(paths())}.items():
+        (folder / f"{name}.json.gz").write_bytes(gzip.compress(json.dumps(data).encode(), mtime=0))
+
+
 if __name__ == "__main__":
-    print(json.dumps(interface()))
+    record(Path(sys.argv[1]))

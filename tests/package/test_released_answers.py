@@ -10,7 +10,7 @@ import pytest
 from record_answers import ask
 
 FOLDER = Path(__file__).parents[1] / "data" / "released"
-RELEASES = ("5d3a062", "99c607a", "d4890b8")  # the latest first
+RELEASES = ("5d3a062", "99c607a", "d4890b8", "a3d6f22")  # the first that answers a question gives its cost
 SOLVED = 1e-5  # relative: two solves of one program, each rounded outwards
 ZERO = 1e-12  # a solver's value for a bound of 0
 COMPUTED = 1e-9  # relative, for what is no bound
@@ -18,9 +18,10 @@ NO_BOUNDS = {"quadratic", "timeline", "traffic", "simulate", "certify_rate"}
 QUICK_METHODS = {"gd", "ef_sgd", "local_sgd", "d_psgd", "proximal_gradient"}  # every analysis, in `make test`
 # The method diverges.  99c607a itself finds a V with a factor above 1 on some processors, and none on others.
 BY_LUCK = {"contraction-choco_gossip", "certify_contraction-choco_gossip"}
-# One release gives these constants differently on two processors, mostly in the fourth digit.  5d3a062 was recorded
-# without AVX-512 and the others with it, so the largest of their answers counts.
+# One release gives these constants differently on two processors, mostly in the fourth digit.  So the largest answer
+# counts, and CI asks only the questions that were recorded both with AVX-512 and without it.
 BY_PROCESSOR = {"sublinear"}
+WITH_AVX_512 = {"99c607a", "d4890b8"}
 SLOW_SECONDS = 0.25  # of the release; a longer question is exhaustive
 
 
@@ -43,16 +44,17 @@ def cases():
     for name, by_release in lines.items():
         if name in BY_LUCK:
             continue
-        latest = next(iter(by_release.values()))
-        assert all(line["question"] == latest["question"] for line in by_release.values()), name
+        first = next(iter(by_release.values()))
+        assert all(line["question"] == first["question"] for line in by_release.values()), name
         answers = {release: line["answer"] for release, line in by_release.items()}
-        if latest["question"]["function"] == "timeline" and "compressor" in latest["question"]["arguments"]:
+        if first["question"]["function"] == "timeline" and "compressor" in first["question"]["arguments"]:
             answers.pop("d4890b8", None)  # it charged too little for the download of a sparse sum
-        mark = marks(latest)
-        if latest["question"]["function"] in BY_PROCESSOR:
-            mark = mark if len(answers) > 1 else pytest.mark.exhaustive
+        mark = marks(first)
+        if first["question"]["function"] in BY_PROCESSOR:
+            is_on_both = answers.keys() & WITH_AVX_512 and answers.keys() - WITH_AVX_512
+            mark = mark if is_on_both else pytest.mark.exhaustive
             answers = dict([max(answers.items(), key=lambda item: item[1]["upper"])])
-        yield pytest.param(latest["question"], answers, id=name, marks=mark)
+        yield pytest.param(first["question"], answers, id=name, marks=mark)
 
 
 def losses(function, before, now):

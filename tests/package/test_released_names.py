@@ -1,4 +1,4 @@
-"""The names, arguments, commands and import paths of the releases d4890b8, 99c607a and 5d3a062 keep working."""
+"""The names, arguments, commands and import paths of the releases since d4890b8 keep working."""
 
 import gzip
 import importlib
@@ -16,7 +16,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.support.plain import Plain
 from verify_rates.theory.claims import claims
 
-pytestmark = pytest.mark.parametrize("release", ["d4890b8", "99c607a", "5d3a062"])
+pytestmark = pytest.mark.parametrize("release", ["d4890b8", "99c607a", "5d3a062", "a3d6f22"])
 
 FOLDER = Path(__file__).parents[1] / "data" / "released"
 # Users hold objects of these classes, and of every subclass of Plain.

@@ -30,6 +30,7 @@ NAMES = {
     ),
 }
 FILES = [(release, name) for release, names in NAMES.items() for name in names]
+IN_PRESENT_FORMAT = [("a3d6f22", name) for name in NAMES["5d3a062"]]
 
 
 @cache
@@ -50,7 +51,7 @@ def test_every_older_format_has_a_file():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("release", "name"), FILES)
+@pytest.mark.parametrize(("release", "name"), FILES + IN_PRESENT_FORMAT)
 def test_a_released_file_is_confirmed_with_its_old_bound(release, name):
     old = certificate(release, name)
     sentence = confirm(old)
