@@ -8,6 +8,7 @@ import sys
 
 import pytest
 from click.testing import CliRunner
+from waiting import HUNG
 
 from verify_rates.checks.reports.store import write_atomically
 from verify_rates.cli import main
@@ -55,7 +56,7 @@ def refusals(tmp_path_factory):
     folder = tmp_path_factory.mktemp("limits")
     (folder / "wide.svm").write_text("1 1:1\n0 2000000000:1\n")
     done = subprocess.run(
-        [sys.executable, "-c", UNDER_A_CAP, *ABSURD], cwd=folder, capture_output=True, text=True, timeout=300
+        [sys.executable, "-c", UNDER_A_CAP, *ABSURD], cwd=folder, capture_output=True, text=True, timeout=HUNG
     )
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 from packaging.requirements import Requirement
+from waiting import HUNG
 
 import verify_rates as vr
 from verify_rates.problems.data import get_data
@@ -24,7 +25,7 @@ LIBSVM = b"1 1:2 2:1\n-1 2:-1\n"
 
 
 def output(*command, **options):
-    return subprocess.run(command, capture_output=True, text=True, timeout=120, **options)
+    return subprocess.run(command, capture_output=True, text=True, timeout=HUNG, **options)
 
 
 def test_the_package_imports_in_the_checkout_without_an_editable_install():
@@ -71,7 +72,7 @@ def test_a_closed_pipe_ends_quietly(more):
     reader, writer = os.pipe()
     os.close(reader)
     command = [sys.executable, "-m", "verify_rates.cli", "list", "words", *more]
-    done = subprocess.run(command, stdout=writer, stderr=subprocess.PIPE, timeout=120)
+    done = subprocess.run(command, stdout=writer, stderr=subprocess.PIPE, timeout=HUNG)
     os.close(writer)
     assert (done.returncode, done.stderr) == (141, b"")
 
@@ -96,7 +97,7 @@ def test_files_are_written_although_nobody_reads_the_answer(command, tmp_path):
     os.close(reader)
     words = command.split()
     program = [sys.executable, "-m", "verify_rates.cli"]
-    done = subprocess.run([*program, *words], stdout=writer, stderr=writer, cwd=tmp_path, timeout=300)
+    done = subprocess.run([*program, *words], stdout=writer, stderr=writer, cwd=tmp_path, timeout=HUNG)
     os.close(writer)
     assert done.returncode == 141
     assert all((tmp_path / word).stat().st_size for word in words if word.endswith((".json", ".tex", ".xml", ".png")))

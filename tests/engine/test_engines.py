@@ -18,6 +18,7 @@ import array_api_strict
 import numpy as np
 import pytest
 from shipped import shipped
+from waiting import HUNG
 
 import verify_rates
 from verify_rates.errors import Unsupported, UsageError
@@ -719,7 +720,9 @@ def shrink(v):
 
 
 def run_user(folder, env, agree=True):
-    told = subprocess.run([sys.executable, "user.py"], cwd=folder, env=env, capture_output=True, text=True, timeout=120)
+    told = subprocess.run(
+        [sys.executable, "user.py"], cwd=folder, env=env, capture_output=True, text=True, timeout=HUNG
+    )
     assert told.returncode == 0, told.stderr
     (plain, _), (compiled_value, cached) = (line.split() for line in told.stdout.splitlines())
     assert not agree or float(compiled_value) == pytest.approx(float(plain), rel=AGREE)
@@ -779,7 +782,7 @@ def package(tmp_path):
 
     def run():
         told = subprocess.run(
-            [sys.executable, "-c", PACKAGE], cwd=tmp_path, env=env, capture_output=True, text=True, timeout=120
+            [sys.executable, "-c", PACKAGE], cwd=tmp_path, env=env, capture_output=True, text=True, timeout=HUNG
         )
         assert told.returncode == 0, told.stderr
         lines = [line.split() for line in told.stdout.splitlines()]
@@ -823,7 +826,7 @@ def test_keys_know_all_that_is_compiled_into_a_function(tmp_path):
     }
     here = pathlib.Path(__file__).with_name("compiled_of_what.py")
     told = subprocess.run(
-        [sys.executable, str(here), "demo", "mt_dao"], env=env, capture_output=True, text=True, timeout=500
+        [sys.executable, str(here), "demo", "mt_dao"], env=env, capture_output=True, text=True, timeout=HUNG
     )
     assert told.returncode == 0, told.stderr
     count, *missed = told.stdout.splitlines()
@@ -894,7 +897,7 @@ def test_code_cached_by_two_processes_is_not_mixed_up(tmp_path):
         ["1", "2"],
     ):  # the first one warms the package's own code, so that 1 and 2 get equal numbers
         told = subprocess.run(
-            [sys.executable, "twins.py", *factors], cwd=tmp_path, capture_output=True, text=True, timeout=120
+            [sys.executable, "twins.py", *factors], cwd=tmp_path, capture_output=True, text=True, timeout=HUNG
         )
         assert told.returncode == 0, told.stderr
         assert all(float(line.split()[1]) < AGREE for line in told.stdout.splitlines()), told.stdout

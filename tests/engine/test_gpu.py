@@ -12,6 +12,7 @@ from unittest import mock
 import numpy as np
 import pytest
 from test_engines import PROBLEMS, WITH_FEW_METHODS
+from waiting import HUNG
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
@@ -151,7 +152,7 @@ def test_no_two_entries_of_a_result_share_their_memory():
 def test_the_benchmark_runs_and_says_what_is_missing():
     arguments = ["--d", "64", "--n", "2", "--steps", "5", "--repeats", "1"]
     done = subprocess.run(
-        [sys.executable, ROOT / "benchmarks" / "gpu.py", *arguments], capture_output=True, text=True, timeout=300
+        [sys.executable, ROOT / "benchmarks" / "gpu.py", *arguments], capture_output=True, text=True, timeout=HUNG
     )
     assert done.returncode == 0, done.stderr
     lines = done.stdout.splitlines()

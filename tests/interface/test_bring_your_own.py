@@ -14,6 +14,7 @@ import jsonschema
 import numpy as np
 import pytest
 from click.testing import CliRunner
+from waiting import HUNG
 
 import verify_rates as vr
 from verify_rates.arguments.userfile import forget, load
@@ -97,7 +98,7 @@ def run(*args):
 def process(*args):
     """The command in a process of its own, without anything that this one knows."""
     command = [sys.executable, "-c", "from verify_rates.cli import main; main()", *map(str, args)]
-    return subprocess.run(command, capture_output=True, text=True, timeout=120, env=os.environ)
+    return subprocess.run(command, capture_output=True, text=True, timeout=HUNG, env=os.environ)
 
 
 # --- the example -----------------------------------------------------------------------------------------------------

@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 from click.testing import CliRunner
 from shipped import shipped
+from waiting import HUNG
 
 import verify_rates as vr
 from verify_rates.arguments import userfile
@@ -250,7 +251,7 @@ def test_a_script_runs_what_the_command_line_compiled(write):
         "import first, verify_rates as vr; print(vr.simulate('first', 'quadratic', {'gamma': "
         "0.1}, steps=4, engine='numba').to_json())"
     )
-    assert json.loads(subprocess.check_output([sys.executable, "-c", code], timeout=300))["values"] == typed["values"]
+    assert json.loads(subprocess.check_output([sys.executable, "-c", code], timeout=HUNG))["values"] == typed["values"]
 
 
 # --- waiting ----------------------------------------------------------------------------------------------------------
@@ -261,7 +262,7 @@ def test_a_short_run_does_not_load_the_compiler():
         "import sys, verify_rates as vr; vr.simulate('ef_sgd', 'quadratic', {'gamma': "
         "0.1}, steps=200, compressor='topk:2')"
     )
-    subprocess.run([sys.executable, "-c", code + "; assert 'numba' not in sys.modules"], check=True, timeout=120)
+    subprocess.run([sys.executable, "-c", code + "; assert 'numba' not in sys.modules"], check=True, timeout=HUNG)
 
 
 @pytest.mark.slow

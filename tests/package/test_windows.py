@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from waiting import HUNG
 
 ROOT = Path(__file__).parents[2]
 MODULES = {"curses", "fcntl", "grp", "posix", "pty", "pwd", "readline", "resource", "syslog", "termios", "tty"}
@@ -62,6 +63,6 @@ main("timeline gd --compute 1s --latency 1s --bandwidth 1Gbit/s --size 1MB".spli
 
 @pytest.mark.slow
 def test_a_command_answers_without_the_module_resource():
-    done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=300)
+    done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=HUNG)
     assert done.returncode == 0, done.stderr
     assert "2.008" in done.stdout

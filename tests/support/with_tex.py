@@ -5,6 +5,7 @@ import shutil
 import subprocess
 
 import pytest
+from waiting import HUNG
 
 
 def compiled(document, folder):
@@ -13,7 +14,7 @@ def compiled(document, folder):
         (pytest.fail if os.environ.get("REQUIRE_TEX") == "1" else pytest.skip)("pdflatex is not installed")
     (folder / "paper.tex").write_text(document, encoding="utf-8")
     command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "paper.tex"]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, errors="replace", timeout=120)
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, errors="replace", timeout=HUNG)
     assert done.returncode == 0, done.stdout[-1500:]
     assert (folder / "paper.pdf").read_bytes().startswith(b"%PDF")
     return done.stdout

@@ -18,6 +18,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+from waiting import HUNG
 
 from verify_rates.theory.timeline.algorithms import ALGORITHMS
 from verify_rates.theory.timeline.collectives import collective
@@ -47,7 +48,7 @@ def simgrid():
 
 def replayed(cases):
     """Seconds of every case by SimGrid."""
-    done = subprocess.run([PYTHON, WITNESS], input=json.dumps(cases), capture_output=True, text=True, timeout=300)
+    done = subprocess.run([PYTHON, WITNESS], input=json.dumps(cases), capture_output=True, text=True, timeout=HUNG)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 
