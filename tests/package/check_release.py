@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -13,11 +14,22 @@ import tomllib
 import venv
 from pathlib import Path
 
+from index_page import index_page
+
 ROOT = Path(__file__).resolve().parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
 COMMAND = re.compile(r"(?:^    |^\$ |\| `)(verify-rates [^`\n]*)", re.MULTILINE)
-READERS_OWN = "train.py"  # a file that the README leaves to its reader
+# The README leaves train.py to its reader.  This loop is the template's method.
+TRAINING_LOOP = """
+def optimiser(x, w):
+    while True:
+        models = [x] * w.n
+        for _ in range(2):
+            models = [model - 0.1 * w.grad(model, i) for i, model in enumerate(models)]
+        x = sum(models) / w.n
+        yield x
+"""
 PROGRAM = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 RELEASED = re.compile(r"^## (\S+) \(\d{4}-\d\d-\d\d\)$", re.MULTILINE)  # a heading of the changelog with its date
 
@@ -34,6 +46,9 @@ def objection(version: str, changelog: str) -> str:
 def built(folder: Path) -> list[Path]:
     """The source archive of the last commit, and the wheel that is built from that archive."""
     subprocess.run(["git", "clone", "--quiet", ROOT, folder / "clone"], check=True)
+    readme = folder / "clone" / "README.md"
+    repository = PROJECT.get("urls", {}).get("Repository")
+    readme.write_text(index_page(readme.read_text(encoding="utf-8"), repository, PROJECT["version"]), encoding="utf-8")
     subprocess.run([sys.executable, "-m", "build", "--outdir", folder / "dist", folder / "clone"], check=True)
     return sorted((folder / "dist").iterdir())
 
@@ -53,20 +68,21 @@ def try_out(archive: Path, folder: Path) -> None:
     run("python", "-c", f"import verify_rates; assert verify_rates.__version__ == {json.dumps(PROJECT['version'])}")
     (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README)), encoding="utf-8")
     run("python", "readme.py")
+    (folder / "train.py").write_text(TRAINING_LOOP, encoding="utf-8")
     for command in COMMAND.findall(README):
-        if READERS_OWN not in command:
-            run(*shlex.split(command, comments=True))
+        run(*shlex.split(command, comments=True))
 
 
 def main() -> int:
+    if reason := objection(PROJECT["version"], (ROOT / "docs" / "changelog.md").read_text(encoding="utf-8")):
+        print(reason, file=sys.stderr)
+        return 1
     with tempfile.TemporaryDirectory() as folder:
         for archive in built(Path(folder)):
             with tempfile.TemporaryDirectory() as empty:
                 try_out(archive, Path(empty))
-    print("The wheel and the source archive run the README's examples.")
-    if reason := objection(PROJECT["version"], (ROOT / "docs" / "changelog.md").read_text(encoding="utf-8")):
-        print(reason, file=sys.stderr)
-        return 1
+        shutil.copytree(Path(folder, "dist"), ROOT / "dist", dirs_exist_ok=True)
+    print("The wheel and the source archive run the README's examples. Both are in dist/.")
     return 0
 
 

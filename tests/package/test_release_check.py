@@ -1,7 +1,10 @@
 """What `make release-check` reads from the README and the changelog."""
 
+import re
+
 import check_release
 import pytest
+from index_page import index_page
 
 CHANGELOG = "## 1.1.0 (not yet released)\n\n## 1.0.0 (2027-01-02)\n"
 
@@ -16,3 +19,21 @@ def test_it_finds_the_examples_of_the_readme():
     commands = {command.split()[1] for command in check_release.COMMAND.findall(check_release.README)}
     assert {"compare", "new", "rate", "check"} <= commands
     assert "formula()" in "".join(check_release.PROGRAM.findall(check_release.README))
+
+
+def targets(page):
+    return re.findall(r'(?:\]\(|src=")([^)"]+)', page)
+
+
+def test_on_an_index_the_links_and_the_picture_lead_to_the_tagged_files():
+    page = index_page(check_release.README, "https://example.org/verify-rates.git", "1.0.0")
+    views = {target: "raw" if target.endswith(".png") else "blob" for target in targets(check_release.README)}
+    assert "raw" in views.values()
+    assert set(targets(page)) == {f"https://example.org/verify-rates/{views[file]}/1.0.0/{file}" for file in views}
+
+
+def test_without_an_address_an_index_names_the_files():
+    page = index_page(check_release.README + "[elsewhere](https://example.org)", None, "1.0.0")
+    assert targets(page) == ["https://example.org"]
+    assert "`docs/compare.md`" in page and "`docs/figures/compare.png`" in page
+    assert check_release.PROGRAM.findall(page) == check_release.PROGRAM.findall(check_release.README)
