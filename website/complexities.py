@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import verify_rates as vr
+from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 from verify_rates.theory.lyapunov._stored import CLASSES, FOLDER, stored_names, stored_theorem
@@ -110,12 +111,20 @@ def search(name: str) -> bool:
     problem = {"n": 4, "sigma2": 1} | CLASSES[kind] | problem
     rate = vr.rate(row.partition(".")[0], {"gamma": 0.005} | hyper, **problem)
     formula = rate.formula(SECONDS.get(name))
-    if formula.cut_short:
-        print(f"{name}: the time ran out, so a faster or a slower machine may find another theorem")
-    certificate = formula.certificate
-    if certificate:
-        (FOLDER / f"{name}.json").write_text(json.dumps(certificate, separators=(",", ":")) + "\n")
-    return bool(certificate)
+    return store(formula, FOLDER / f"{name}.json")
+
+
+def store(formula: RateFormula, file: Path) -> bool:
+    """Whether the file now holds a theorem.  A slow or busy machine must not replace it with a weaker one."""
+    if formula.cut_short and file.exists():
+        print(f"{file.stem}: the search ran out of time, so the stored theorem stays; delete its file to replace it")
+        return True
+    if not formula.certificate:
+        print(f"{file.stem}: no theorem was proved")
+        return False
+    file.write_text(json.dumps(formula.certificate, separators=(",", ":")) + "\n")
+    print(f"{file.stem}: stored")
+    return True
 
 
 def _remarks(name: str, theorem: Theorem) -> str:
@@ -192,10 +201,8 @@ def main(arguments: list[str]) -> int:
     if not arguments:
         PAGE.write_text(page(), encoding="utf-8")
         return 0
-    is_stored = {name: search(name) for name in arguments}
-    for name in arguments:
-        print(f"{name}: {'stored' if is_stored[name] else 'no theorem was proved'}")
-    return 0 if all(is_stored.values()) else 1
+    are_stored = [search(name) for name in arguments]
+    return 0 if all(are_stored) else 1
 
 
 if __name__ == "__main__":

@@ -26,6 +26,10 @@ TOOL = "-m verify_rates.cli"
 PICTURES = (".png", ".pdf")
 OF_THE_PROOF = ("pieces", "sha256")  # another processor may find another proof of the same theorem
 TIMING = re.compile(r"(?<=passed in )[\d.]+s(?: \([\d:]+\))?")
+ADDRESS = re.compile(r"(?<= at )0x[0-9a-f]+")  # of an object in memory
+REPORT = "measured/bound"  # a heading of a report's table, whose last column has the time of each check
+CHECK_TIME = re.compile(r"(?:[\d.]+ s|cached)(?= *$|</td></tr>)", re.MULTILINE)
+PADDING = re.compile(r"[ ─]+")  # it follows the width of that column
 FIGURES = (
     f"{TOOL} compare gd ef_sgd local_sgd dd_ef_sgd --plot docs/figures/compare.png",
     f"{TOOL} simulate ef_sgd gamma=0.15/L_max --problem 'logistic(lam=0.1, batch=32)' --compressor topk:20 --steps 100"
@@ -124,7 +128,14 @@ def _outputs(notebook: str) -> Iterator[str]:
     for cell in json.loads(notebook)["cells"]:
         for output in cell.get("outputs", ()):
             forms = output.get("data", {"text/plain": output.get("text", "")})
-            yield from (TIMING.sub("", "".join(text)) for form, text in forms.items() if form.startswith("text/"))
+            yield from (_repeatable("".join(text)) for form, text in forms.items() if form.startswith("text/"))
+
+
+def _repeatable(output: str) -> str:
+    """A cell's output without what differs from run to run.  Predicted seconds are results, and stay."""
+    if REPORT in output:
+        output = PADDING.sub(" ", CHECK_TIME.sub("", output))
+    return ADDRESS.sub("", TIMING.sub("", output))
 
 
 def main(arguments: Sequence[str]) -> int:

@@ -3,6 +3,7 @@
 import runpy
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -65,3 +66,16 @@ def test_the_communications_of_scaffnew_show_the_square_root():
     _, _, communications, steps, _, remarks, _ = TABLE["_cells"]("scaffnew", "scaffnew.strong")
     assert r"\frac{L p}{\mu} + \frac{1}{p} " in communications and r"\frac{L}{\mu} + \frac{1}{p^{2}} " in steps
     assert r"\tilde O\bigl(\frac{L^{1/2}}{\mu^{1/2}}\bigr)" in remarks
+
+
+def test_a_search_that_ran_out_of_time_replaces_no_stored_theorem(tmp_path, capsys):
+    file = tmp_path / "gd.strong.json"
+
+    def after(certificate, cut_short):
+        assert TABLE["store"](SimpleNamespace(certificate=certificate, cut_short=cut_short), file)
+        return file.read_text()
+
+    assert "first" in after({"first": 1}, ("a lower floor",))
+    assert "first" in after({"weaker": 1}, ("a lower floor",))
+    assert "ran out of time" in capsys.readouterr().out
+    assert "finished" in after({"finished": 1}, ())

@@ -1,5 +1,6 @@
 """`make renew` resumes, and `make renew-check` sees a stale file without writing one."""
 
+import re
 import runpy
 import shutil
 import subprocess
@@ -57,6 +58,25 @@ def test_an_edited_constant_of_a_notebook_is_seen_and_a_timing_is_not(checkout):
     edit(notebook, "2.6 gamma", "3.1 gamma")
     assert stale(checkout, commands) == ["notebooks/small.ipynb: line 1 is now '2.6 gamma'"]
     assert "3.1 gamma" in notebook.read_text()
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "is_seen"),
+    [
+        ("check_a_theorem", r"\d+\.\d s\b", "123.4 s", False),
+        ("check_a_theorem", "certified", "refuted", True),
+        ("design_a_method", " at 0x", " at 0x1", False),
+        ("design_a_method", r"\d gamma L sigma2", "99 gamma L sigma2", True),
+        ("plan_training", r"[\d.]+ s\b", "123.4 s", True),
+    ],
+)
+def test_only_the_results_of_a_stored_notebook_are_compared(checkout, name, old, new, is_seen):
+    source = ROOT / "notebooks" / f"{name}.ipynb"
+    (checkout / "write.py").write_text(f"import shutil\nshutil.copy({str(source)!r}, '.')")
+    edited, count = re.subn(old, new, source.read_text(encoding="utf-8"))
+    (checkout / source.name).write_text(edited, encoding="utf-8")
+    assert count
+    assert bool(stale(checkout, ["write.py"])) == is_seen
 
 
 def test_a_stored_theorem_is_compared_by_its_statement(checkout):
