@@ -9,7 +9,6 @@ import case_seconds
 import listed_skips
 import pytest
 import resuming
-from waiting import HUNG
 
 for _name in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"):
     os.environ.setdefault(_name, "1")
@@ -57,15 +56,6 @@ def pytest_collection_modifyitems(items):
 def pytest_collection_finish():
     """The collected tests and the libraries stay to the end.  Searching them for garbage took a tenth of the time."""
     gc.freeze()
-
-
-@pytest.fixture(autouse=True, scope="session")
-def _ample_time_for_formulas():
-    """A search that runs out of time finds a weaker theorem.  So it gets more than a slow machine needs."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("verify_rates.theory.formulas.formula.MAX_SECONDS", HUNG)
-        patch.setattr("verify_rates.theory.lyapunov._state_theorem.answer.MAX_SECONDS", HUNG)
-        yield
 
 
 @pytest.fixture(autouse=True, scope="module")

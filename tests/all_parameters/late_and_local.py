@@ -347,11 +347,11 @@ QUESTIONS = {  # the hyper-parameters besides gamma, and the assumptions besides
 
 
 def found(row):
-    """The answer of ``formula()`` for a row such as "slowmo.strong", in the time that a user gets."""
+    """The answer of ``formula()`` for a row such as "slowmo.strong"."""
     question, _, kind = row.rpartition(".")
     hyper, more = QUESTIONS[question]
     method = question.partition(".")[0]
-    return vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **_stored.CLASSES[kind], **more).formula(60)
+    return vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **_stored.CLASSES[kind], **more).formula()
 
 
 def file_of(row):
