@@ -238,3 +238,10 @@ def test_tune_on_the_command_line():
     ):
         code, _, err = asked("tune", *words)
         assert code == 2 and sentence in err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("over", [{}, {"over": {"gamma": (0.1, 2.0)}}])
+def test_the_search_does_not_stop_at_a_factor_that_a_quadratic_refutes(over):
+    """ACCO contracts by (1 - gamma mu)^2 up to gamma = 5/3.  At some shorter steps, the solver reports less."""
+    assert tune("acco", mu=0.1, **over).value == pytest.approx(25 / 36, rel=1e-3)

@@ -121,3 +121,9 @@ def test_the_text_says_what_stale_rounds_cost():
         assert abs(float(known[H, "0"]["upper"]) - float(fresh)) <= 5.1e-5
         assert abs(float(known[H, "1"]["upper"]) - float(stale)) <= 5.1e-5
         assert abs(float(known[H, "1"]["gamma"]) - float(gamma)) <= 5.1e-4
+
+
+def test_the_text_says_how_acco_contracts():
+    (row,) = (row for row in ROWS if row["method"] == "acco" and row["steps_per_efold"])
+    said = re.search(r"\*\*ACCO\*\*.* contracts by ([\d.]+)", TEXT)[1]
+    assert abs(float(row["upper"]) - float(said)) <= 5.1e-6

@@ -17,7 +17,8 @@ import numpy as np
 
 from verify_rates.solvers.method import Method
 from verify_rates.support._progress import doing
-from verify_rates.theory.lyapunov.numerical.descent import GAIN, Candidate, best_candidate, margin
+from verify_rates.theory.lyapunov.numerical.descent import GAIN, ROUGH_ERROR, Candidate, best_candidate, margin
+from verify_rates.theory.lyapunov.numerical.lower_end import on_quadratics
 from verify_rates.theory.lyapunov.numerical.programs import pose, round_of
 from verify_rates.theory.sdp.conic import Conic
 from verify_rates.theory.sdp.search import Choice, Inequality, Search
@@ -71,7 +72,10 @@ def of_contraction(method: Method, problem: dict[str, Any], hyper: dict[str, Any
         moved = pose(round_of(method, other, **problem))
         return margin(moved, found.rate, against) if moved.conic.c.size == len(against) else None
 
-    return Trial(found.rate, Proof(margin(posed, found.rate, against), at), found)
+    # A nearly singular V can show a factor that a quadratic refutes, and the search would stop at this false minimum.
+    least = on_quadratics(asked)
+    factor = least if found.rate < least * (1 - ROUGH_ERROR) else found.rate
+    return Trial(factor, Proof(margin(posed, found.rate, against), at), found)
 
 
 def of_worst_case(method: Method, problem: dict[str, Any], hyper: dict[str, Any], near: Trial | None) -> Trial:
