@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 FILE = Path(__file__).parents[1] / "data" / "seconds.json"
-QUICK = 0.3  # CPU seconds; the cases up to this fit into the four minutes of `make test`
+QUICK = 0.3  # CPU seconds; `make test` runs the cases up to this
 
 
 def stored():
