@@ -31,6 +31,7 @@ from verify_rates.theory.theorems.rows import ROWS, SPECIAL_CASES
 
 ROOT = Path(__file__).resolve().parents[2]
 ROUNDING = 1e-10
+BEATEN_BY_A_LONG_RUN = "khaled_2025.thm2"  # its worst cases have too few steps
 SLOPES = [lambda x: x - 1, lambda x: max(x / 3, x / 5) + 2]
 
 
@@ -197,12 +198,27 @@ def test_a_row_is_what_is_computed(name):
     assert not table.differences(table.computed(name), table.stored()[name])
 
 
+def test_a_large_outer_momentum_starts_more_slowly_than_our_recalled_bound():
+    """Heavy ball on x^2/2 from 1, at the longest step that the claim allows."""
+    beta, steps = 0.9999, 320
+    gamma = (1 - beta) / (16 * beta)
+    x = [1.0, 1.0]
+    for _ in range(steps - 1):
+        x.append(x[-1] - gamma * x[-1] + beta * (x[-1] - x[-2]))
+    excess = np.mean(x[1:]) ** 2 / 2 / (2 * (1 - beta) / (gamma * steps))
+    claim = replace(claims()[BEATEN_BY_A_LONG_RUN], grid=())
+    checks = evidence(claim, SUITES["quick"])
+    assert excess > 4 and judge(claim, checks) is Verdict.REFUTED
+    assert checks[0].lower / checks[0].bound == pytest.approx(excess, rel=0.02)  # the claim's run has a little noise
+
+
 def test_the_table_covers_the_field():
     entries, known = table.stored(), claims()
     assert list(entries) == list(ROWS) and len(entries) == 48 + len(SPECIAL_CASES)
     assert sum(e.get("proved on the grid", False) for e in entries.values()) >= 44
     for name, e in entries.items():
-        assert (e.get("least ratio", 1) < 1 - table.RTOL_STORED) == (e["verdict"] == "refuted"), name
+        is_beaten = e.get("least ratio", 1) < 1 - table.RTOL_STORED or name == BEATEN_BY_A_LONG_RUN
+        assert is_beaten == (e["verdict"] == "refuted"), name
         assert (e["at"], e["points"], e["source"]) == (
             known[name].grid[0],
             len(known[name].grid),

@@ -2,6 +2,9 @@
 
 We read the methods and the conditions in the NeurIPS 2025 text. Our copy has lost its displayed formulas.
 So we rebuilt the first terms from the proofs, and the noise terms are from memory: the paper's constants may differ.
+
+Our version of Theorem 2 is false for beta near 1. The momentum needs about 1/(1 - beta) rounds to build up, and our
+bound has no term for this time. That says nothing about the bound that the paper prints.
 """
 
 from __future__ import annotations
@@ -24,6 +27,8 @@ WHOLE = "floor(N/H) == N/H"
 ALIKE = "zeta2_sup == 0"
 EXAMPLE = dict(L=1, n=4, H=2, N=4, c=1, sigma2=1, zeta2_sup=0)
 EXACT = dict(n=1, N=8, sigma2=0)
+PARABOLA = {"name": "quadratic", "n": 1, "d": 1, "L": 1.0, "mu": 1.0, "sigma2": 0.001}
+SLOW_START = dict(problem=PARABOLA, H=1, N=320, c=1, alpha=1, beta=0.9999)
 
 
 def output_gap(s: Any, w: Any, h: Any) -> Any:
@@ -61,6 +66,8 @@ CLAIMS = [
         when=("gamma*L*(1 + Max(a-1, 0)*H) <= 1/4", "gamma*a*beta*L*H <= 1/16", "alpha > 0", WHOLE, ALIKE),
         setting=NOISY,
         grid=around(EXAMPLE | dict(alpha=1, beta=0.5), dict(beta=0.1), dict(alpha=0.7, beta=0.9), EXACT | dict(H=4)),
+        runs=(SLOW_START,),
+        expect="fails",
         source=Source(SOURCE, "Theorem 2, bound rebuilt", Reading.MEMORY),
     ),
     Claim(

@@ -52,7 +52,7 @@ FAMILIES = {
     ),
     "Outer steps (the DiLoCo family)": (
         Row("khaled_2025.thm1", "outer step size", C, GAP, RECALLED_NOISE),
-        Row("khaled_2025.thm2", "outer momentum", C, GAP, RECALLED_NOISE),
+        Row("khaled_2025.thm2", "outer momentum", C, GAP, "identical data; a run with beta near 1 exceeds our bound"),
         Row("khaled_2025.thm3", "outer acceleration", C, GAP, RECALLED_NOISE),
         Row("sharma_2026.thm1", "outer Nesterov", "quadratic", "stability", "one dimension, two curvatures"),
     ),

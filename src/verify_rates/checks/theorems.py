@@ -153,7 +153,7 @@ def bound_cells(name: str, entry: Entry) -> dict[str, str]:
 
 
 def _relation_of_worst_case(entry: Entry) -> str:
-    if Verdict(entry["verdict"]) is Verdict.REFUTED:
+    if Verdict(entry["verdict"]) is Verdict.REFUTED and not entry.get("proved on the grid"):
         return ">= "
     return "" if entry.get("attained", True) else "<= "
 
