@@ -117,7 +117,8 @@ def search(name: str) -> bool:
 def store(formula: RateFormula, file: Path) -> bool:
     """Whether the file now holds a theorem.  A slow or busy machine must not replace it with a weaker one."""
     if formula.cut_short and file.exists():
-        print(f"{file.stem}: the search ran out of time, so the stored theorem stays; delete its file to replace it")
+        print(f"{file.stem}: the search ran out of time, so the stored theorem stays")
+        print(f"To replace it, delete its file and run: python website/complexities.py {file.stem}")
         return True
     if not formula.certificate:
         print(f"{file.stem}: no theorem was proved")

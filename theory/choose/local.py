@@ -72,7 +72,7 @@ def of_contraction(method: Method, problem: dict[str, Any], hyper: dict[str, Any
         moved = pose(round_of(method, other, **problem))
         return margin(moved, found.rate, against) if moved.conic.c.size == len(against) else None
 
-    # A nearly singular V can show a factor that a quadratic refutes, and the search would stop at this false minimum.
+    # The solver can report a factor that a quadratic refutes, and the search would stop at this false minimum.
     least = on_quadratics(asked)
     factor = least if found.rate < least * (1 - ROUGH_ERROR) else found.rate
     return Trial(factor, Proof(margin(posed, found.rate, against), at), found)

@@ -27,8 +27,8 @@ WHOLE = "floor(N/H) == N/H"
 ALIKE = "zeta2_sup == 0"
 EXAMPLE = dict(L=1, n=4, H=2, N=4, c=1, sigma2=1, zeta2_sup=0)
 EXACT = dict(n=1, N=8, sigma2=0)
-PARABOLA = {"name": "quadratic", "n": 1, "d": 1, "L": 1.0, "mu": 1.0, "sigma2": 0.001}
-SLOW_START = dict(problem=PARABOLA, H=1, N=320, c=1, alpha=1, beta=0.9999)
+_PARABOLA = {"name": "quadratic", "n": 1, "d": 1, "L": 1.0, "mu": 1.0, "sigma2": 0.001}
+_SLOW_START = dict(problem=_PARABOLA, H=1, N=320, c=1, alpha=1, beta=0.9999)
 
 
 def output_gap(s: Any, w: Any, h: Any) -> Any:
@@ -66,7 +66,7 @@ CLAIMS = [
         when=("gamma*L*(1 + Max(a-1, 0)*H) <= 1/4", "gamma*a*beta*L*H <= 1/16", "alpha > 0", WHOLE, ALIKE),
         setting=NOISY,
         grid=around(EXAMPLE | dict(alpha=1, beta=0.5), dict(beta=0.1), dict(alpha=0.7, beta=0.9), EXACT | dict(H=4)),
-        runs=(SLOW_START,),
+        runs=(_SLOW_START,),
         expect="fails",
         source=Source(SOURCE, "Theorem 2, bound rebuilt", Reading.MEMORY),
     ),
