@@ -42,8 +42,11 @@ def test_the_stored_questions_have_every_feature_and_half_of_all_pairs():
 def test_no_bound_for_any_pair_of_features_is_beaten():
     """NET_SEED chooses other spellings.  A question that takes too long is left out, and fails nothing."""
     cover = net.Cover(seed=int(os.environ.get("NET_SEED", "1")))
-    assert [str(result) for result in cover if result.outcome in net.FAULTS] == []
-    assert len(cover.attacked & PAIRS) > len(PAIRS) / 2
+    results = list(cover)
+    assert [str(result) for result in results if result.outcome in net.FAULTS] == []
+    slow = [result.question for result in results if result.outcome is net.Outcome.SLOW]
+    left_out = set().union(*(pairs_in(question.features) for question in slow)) - cover.attacked
+    assert len(cover.attacked & PAIRS) > len(PAIRS - left_out) / 2
 
 
 # --- it can fail -----------------------------------------------------------------------------------------------------

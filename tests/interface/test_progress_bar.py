@@ -5,7 +5,7 @@ import sys
 import time
 
 import pytest
-from waiting import wait_until
+from waiting import HUNG, wait_until
 
 import verify_rates as vr
 from verify_rates.support import _progress
@@ -90,24 +90,30 @@ def test_the_analyses_report(quick, monkeypatch, work, words):
 
 
 @pytest.mark.slow
-def test_a_notebook_gets_a_bar_that_is_emptied(monkeypatch):
+def test_a_notebook_gets_a_bar_that_is_emptied(monkeypatch, tmp_path):
     nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
     monkeypatch.delenv("VERIFY_RATES_PROGRESS")
-    code = """
+    seen = tmp_path / "seen"
+    code = f"""
+import os
 import time
 from verify_rates.support import _progress
 _progress.PATIENCE = 0.01
 with _progress.shown("sweep"):
     _progress.doing("<b> 1 of 4", 0.25)
-    time.sleep(1.5)
+    while not os.path.exists({str(seen)!r}):
+        time.sleep(0.01)
 """
     pages = []
 
     class Client(nbclient.NotebookClient):
         def process_message(self, message, cell, cell_index):
             pages.append(message["content"].get("data", {}).get("text/html"))
+            if "1 of 4" in (pages[-1] or ""):
+                seen.touch()
             return super().process_message(message, cell, cell_index)
 
-    (cell,) = Client(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(code)])).execute().cells
+    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(code)])
+    (cell,) = Client(notebook, timeout=HUNG).execute().cells
     assert any(page and '<progress value="0.250">' in page and "&lt;b&gt; 1 of 4" in page for page in pages)
     assert [output.data["text/html"] for output in cell.outputs] == [""]

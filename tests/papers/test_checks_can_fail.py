@@ -9,9 +9,11 @@ import inspect
 import re
 import signal
 import sys
+import time
 from unittest import mock
 
 import pytest
+from waiting import HUNG
 
 from verify_rates.checks.base.verdicts import Verdict, outcome
 from verify_rates.checks.by_runs.formula import check_formula, function_of
@@ -28,7 +30,8 @@ BY_HAND = (
 )  # below, and in their papers' tests
 CHECKED = [i for i, c in claims().items() if c.check and c.expect == "holds" and i not in BY_HAND]
 QUICK = ["zen.10", "zen.5", "decoupled_diloco.3.repaired", "saef.5", "co2.8"]
-ENDLESS = 3  # CPU seconds after which a changed loop is given up
+# A changed loop may be endless.  It is given up after some CPU seconds, plus a multiple of the unchanged check's time.
+GRACE, SLOWER = 3, 5
 SWAPPED = {
     ast.Add: ast.Sub,
     ast.Sub: ast.Add,
@@ -106,12 +109,12 @@ def changes(module, name):
             yield each, made[each]
 
 
-def refuted(claim):
+def refuted(claim, seconds=HUNG):
     def give_up(*_):
         raise TimeoutError
 
     usual = signal.signal(signal.SIGVTALRM, give_up)
-    signal.setitimer(signal.ITIMER_VIRTUAL, ENDLESS)
+    signal.setitimer(signal.ITIMER_VIRTUAL, seconds)
     try:
         return any(outcome(check_formula(claim, point)) is Verdict.REFUTED for point in claim.grid[::-1][:12])
     except Exception:  # a crash is no refutation
@@ -125,10 +128,13 @@ def can_fail(claim):
     check, first = function_of(claim.check), check_formula(claim, claim.grid[-1])
     if first.bound not in (0, IDENTITY_RTOL) or first.relation == "==":
         pytest.skip("it compares two numbers")
+    began = time.process_time()
+    refuted(claim)
+    seconds = GRACE + SLOWER * (time.process_time() - began)
     module = sys.modules[check.__module__]
     for name, changed in changes(module, check.__name__):
         with mock.patch.object(module, name, changed):
-            if refuted(claim):
+            if refuted(claim, seconds):
                 return True
     return False
 

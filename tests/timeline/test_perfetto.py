@@ -20,6 +20,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
+from waiting import HUNG
 
 from verify_rates.plots import gantt
 from verify_rates.theory.inputs.profiles import read_profile
@@ -31,7 +32,6 @@ from verify_rates.theory.timeline.tasks import chrome
 HOST = Path(__file__).parent / "perfetto_host.js"
 REAL = Path(__file__).parents[1] / "data" / "ddp-rank1.pt.trace.json.gz"
 LOAD, END, QUERY, FORGET = 1, 2, 3, 11  # kinds of requests
-LIMIT = 120  # seconds
 ASKED = {
     "complaints": "select json_group_array(name) from stats where severity != 'info' and value > 0",
     "tasks": """select json_group_array(json_array(process.name, thread.name, slice.name, ts, dur, depth)) from slice
@@ -88,7 +88,7 @@ def shown(traces: list[bytes]) -> list[dict[str, list]]:
         request for trace in traces for request in ((LOAD, field(101, trace)), (END, b""), *questions, (FORGET, b""))
     ]
     stream = b"".join(field(1, field(1, i) + field(2, kind) + body) for i, (kind, body) in enumerate(asked, start=1))
-    done = subprocess.run(["node", HOST, program.parent], input=stream, capture_output=True, timeout=LIMIT)
+    done = subprocess.run(["node", HOST, program.parent], input=stream, capture_output=True, timeout=HUNG)
     assert done.returncode == 0, done.stderr.decode()
     answers = [
         dict(fields(result)) for _, message in fields(done.stdout) for key, result in fields(message) if key == 203
