@@ -34,6 +34,7 @@ def test_ten_steps_of_frank_wolfe_agree_with_pepit(L):
     worst = vr.worst_case("frank_wolfe", {"gamma": "2/(t + 2)"}, steps=10, functions=ON_A_SET, L=L, initial="none")
     expected = L * PEPIT["composite/frank_wolfe"]["pepit"]
     assert (worst.lower, worst.upper) == pytest.approx((expected, expected), rel=SOLVED)
+    assert worst.instance.replay() == pytest.approx(expected, rel=SOLVED)
 
 
 @pytest.mark.parametrize(
@@ -58,3 +59,18 @@ def test_a_normal_that_the_step_reads_stays():
     method = Method("outwards", follows_a_short_normal, Model, StepSize)
     worst = vr.worst_case(method, {"gamma": 0.5}, steps=1, n=1, functions=ON_A_SET, measure="distance")
     assert worst.upper == pytest.approx(1.5**2, rel=SOLVED)
+
+
+def adds_a_chord(s, w, h, t):
+    return Model(s.x + vr.lmo(w, vr.free(w, s.x), "h") - vr.lmo(w, vr.free(w, s.x), "h"))
+
+
+def goes_to_any_vertex(s, w, h, t):
+    return Model(vr.lmo(w, vr.mean(w, vr.grad(w, s.x)) + 3 * vr.free(w, s.x), "h"))
+
+
+@pytest.mark.parametrize(("step", "expected"), [(adds_a_chord, 4), (goes_to_any_vertex, 1)])
+def test_the_direction_of_a_linear_minimisation_stays_for_the_replay(step, expected):
+    method = Method(step.__name__, step, Model, StepSize)
+    worst = vr.worst_case(method, {"gamma": 1}, steps=1, n=1, functions=ON_A_SET, measure="distance")
+    assert worst.instance.replay() == pytest.approx(expected, rel=SOLVED)

@@ -29,9 +29,9 @@ def drop_unread_normals(world: PepWorld, aim: Form) -> None:
 
 
 def _vectors(world: PepWorld, aim: Form) -> Iterator[Vec]:
-    """All that the program speaks of."""
+    """All that the program speaks of, and those by which a replay finds its implicit steps."""
     yield world.minimiser
-    for pair in (*world.mixed, *world.linear):
+    for pair in (*world.mixed, *world.linear, *world.found):
         yield from pair
     for part in world.parts.values():
         for x, g, *_ in (*part.points, *part.minorants):
