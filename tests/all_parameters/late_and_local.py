@@ -344,6 +344,7 @@ QUESTIONS = {  # the hyper-parameters besides gamma, and the assumptions besides
     "quantised_rounds": (H, OMEGA),
     "late_corrections": (H | TAU, {}),
 }
+MORE_SECONDS = {"co2.strong": 100}  # its first Newton steps take two thirds of what the tests' clock charges
 
 
 def found(row):
@@ -351,7 +352,8 @@ def found(row):
     question, _, kind = row.rpartition(".")
     hyper, more = QUESTIONS[question]
     method = question.partition(".")[0]
-    return vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **_stored.CLASSES[kind], **more).formula()
+    rate = vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **_stored.CLASSES[kind], **more)
+    return rate.formula(MORE_SECONDS.get(row))
 
 
 def file_of(row):
