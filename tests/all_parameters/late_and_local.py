@@ -344,7 +344,6 @@ QUESTIONS = {  # the hyper-parameters besides gamma, and the assumptions besides
     "quantised_rounds": (H, OMEGA),
     "late_corrections": (H | TAU, {}),
 }
-MORE_SECONDS = {"co2.strong": 100}  # its first Newton steps take two thirds of what the tests' clock charges
 
 
 def found(row):
@@ -352,8 +351,7 @@ def found(row):
     question, _, kind = row.rpartition(".")
     hyper, more = QUESTIONS[question]
     method = question.partition(".")[0]
-    rate = vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **_stored.CLASSES[kind], **more)
-    return rate.formula(MORE_SECONDS.get(row))
+    return vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **_stored.CLASSES[kind], **more).formula()
 
 
 def file_of(row):
