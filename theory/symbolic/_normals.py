@@ -29,12 +29,14 @@ def drop_unread_normals(world: PepWorld, aim: Form) -> None:
 
 
 def _vectors(world: PepWorld, aim: Form) -> Iterator[Vec]:
-    """All that the program speaks of, and those by which a replay finds its implicit steps."""
+    """The vectors of the program, and those by which a replay finds its implicit steps."""
     yield world.minimiser
     for pair in (*world.mixed, *world.linear, *world.found):
         yield from pair
     for part in world.parts.values():
-        for x, g, *_ in (*part.points, *part.minorants):
-            yield from (x, g)
+        for point in part.points:
+            yield from (point.x, point.g)
+        for minorant in part.minorants:
+            yield from (minorant.x, minorant.g)
     for form in (aim, *world.forms):
         yield from (v for _, v in form.squares)
