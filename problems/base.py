@@ -108,6 +108,7 @@ class Problem(abc.ABC):
     p: float = 0.5
     tail: float = 0.0
     scale: float = 0.0
+    _accumulates = False  # its batch stands for several smaller ones, and may be drawn in a faster way
 
     def __post_init__(self) -> None:
         self.n = number("n", self.n, 1, whole=True)

@@ -13,7 +13,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError, nearest, real
 from verify_rates.problems import problems
-from verify_rates.problems.base import _LATER_NAMES, ADDITIVE, FAMILIES, Problem, filled, host, number
+from verify_rates.problems.base import _LATER_NAMES, ADDITIVE, FAMILIES, Kernels, Problem, filled, host, number
 from verify_rates.problems.checks import check_constants
 from verify_rates.solvers.engine.arrays import to_host
 from verify_rates.solvers.method import home
@@ -46,6 +46,7 @@ class Custom(Problem):
     def _check(self) -> None:
         self.name = self.label  # type: ignore[misc]
         self.d = number("d", self.dimension, 1, whole=True)
+        self._compiled: dict[str, Kernels] = {}  # copies with another level of noise share it
         if self.kernel is not None and self.noise in ("gaussian", "two_point"):
             raise UsageError(
                 f"{self.name} has a kernel, which draws its own noise: give grads(x, gens) instead of sigma2."
@@ -93,26 +94,32 @@ class Custom(Problem):
 
     def compiled(self) -> tuple[Callable[..., None], Data]:
         """The user's kernel and data, or the functions compiled; Unsupported where Numba cannot compile them."""
-        return self._kernels[:2]
+        return self._kernels[0], self._slots
 
     def compiled_value(self) -> Callable[..., float]:
         """The user's kernel of values, or one that gives f(x), the mean over the workers, for each of them."""
-        return self._kernels[2]
+        return self._kernels[1]
 
     @property
-    def _kernels(self) -> tuple[Any, Data, Any]:
+    def _slots(self) -> Data:
+        if self.kernel is not None and self.kernel_data is not None:
+            return self.kernel_data
+        return filled(params=np.array(self._noise_code()))
+
+    @property
+    def _kernels(self) -> Kernels:
         """They are compiled again when the functions read other values, such as a changed global."""
         version = fingerprint((self.value_function, self.gradient_function))
-        if vars(self).get("_compiled_for") != version:
-            self._compiled, self._compiled_for = self._compile(), version
-        return self._compiled
+        if version not in self._compiled:
+            self._compiled.clear()
+            self._compiled[version] = self._compile()
+        return self._compiled[version]
 
-    def _compile(self) -> tuple[Any, Data, Any]:
-        slots = self.kernel_data if self.kernel is not None else filled(params=np.array(self._noise_code()))
+    def _compile(self) -> Kernels:
         gradient = self.kernel if self.kernel is not None else gradient_kernel(self)
-        made = gradient, slots, self.value_kernel if self.value_kernel is not None else value_kernel(self)
-        self._compare(*made)
-        return made  # type: ignore[return-value]
+        value = self.value_kernel if self.value_kernel is not None else value_kernel(self)
+        self._compare(gradient, self._slots, value)
+        return gradient, value
 
     def _noise_code(self) -> list[float]:
         return [{"gaussian": 1.0, "two_point": 2.0}.get(str(self.noise), 0.0), 0.0, *self._levels, self.p]

@@ -14,6 +14,7 @@ from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
+from verify_rates.problems._counts import draw_counts, poisson_tables
 from verify_rates.problems.base import Kernels, host, number
 from verify_rates.problems.data import Dataset
 from verify_rates.problems.minimise import newton
@@ -29,7 +30,7 @@ with later():
     from scipy.sparse.linalg import LinearOperator, cg
     from scipy.special import expit
 
-    from verify_rates.problems import kernels
+    from verify_rates.problems import _accumulated_kernels, kernels
     from verify_rates.solvers.kernels import bit_rows, lanes
     from verify_rates.solvers.kernels.bit_rows import packed
 
@@ -143,7 +144,29 @@ class DataProblem(Sharded):
             return self._on_host(x, self._parts, xp)
         return xp.stack(list(self._loss_grads(x, self._dealt(*self._dense(xp)), xp))) + self._penalty_grad(x)
 
+    @property
+    def _counts_samples(self) -> bool:
+        """Whether a gradient makes one pass over the samples, each weighted by how often it was drawn."""
+        return self._accumulates and self.n * (self.batch or 0) >= len(self.y)
+
+    @cached_property
+    def _count_tables(self) -> np.ndarray:
+        return poisson_tables(self.batch or 0, self._sizes)
+
+    def _counted(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        if xp is not np and self._stays_sparse:
+            return xp.asarray(self._counted(to_host(x), gens, np))
+        assert self.batch is not None
+        gradients = []
+        for i, (A, y) in enumerate(self._parts if xp is np else self._dealt(*self._dense(xp))):
+            counts = draw_counts(self._count_tables[i], self.batch, y.shape[0], gens[i])
+            slopes = self._slopes(A @ (x if x.ndim == 1 else x[i, :]), y, xp)
+            gradients.append((slopes * xp.asarray(counts / self.batch)) @ A)
+        return xp.stack(gradients) + self._penalty_grad(x)
+
     def _sampled(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        if self._counts_samples:
+            return self._counted(x, gens, xp)
         rows = self.offsets[:-1, None] + (
             np.array([gen.random(self.batch) for gen in gens]) * self._sizes[:, None]
         ).astype(np.int64)
@@ -160,11 +183,13 @@ class DataProblem(Sharded):
             "offsets": self.offsets,
             "params": np.array([self.loss.code, float(self.bounded), self.lam]),
         }
+        if self._counts_samples:
+            shared["tensors"] = self._count_tables
         if isinstance(self.A, np.ndarray):
             return {"rows": self.A, **shared}
-        if self._as_bits:
+        if self._as_bits and not self._counts_samples:
             return {"cols8": packed(self.A), **shared}
-        if self._even:
+        if self._even and not self._counts_samples:
             width = 4 * math.ceil(self._width / 4)
             cols = np.full((len(self.y), width), self.d, np.uint8)  # the column d is a dummy: it fills short rows up
             cols[np.arange(width) < np.diff(self.A.indptr)[:, None]] = self.A.indices
@@ -195,6 +220,9 @@ class DataProblem(Sharded):
         )
 
     def _kernels(self) -> Kernels:
+        if self._counts_samples:
+            value = kernels.glm_dense_value if isinstance(self.A, np.ndarray) else kernels.glm_sparse_value
+            return _accumulated_kernels.glm_counted, value
         if isinstance(self.A, np.ndarray):
             return kernels.glm_dense, kernels.glm_dense_value
         if self._as_bits:

@@ -195,6 +195,18 @@ def _penalty(params, x):
     return params[7] * penalty
 
 
+@kept(_nrt=False, forceinline=True)
+def _add_dense(samples, rows, size, z, out):
+    """Add the rows with the weights z, after ``dense_margins`` has filled their list up."""
+    for k in range(size, (size + 3) & ~3):
+        z[k] = 0.0
+    for k in range(0, size, 4):
+        a, b, c, e = samples[rows[k]], samples[rows[k + 1]], samples[rows[k + 2]], samples[rows[k + 3]]
+        p, q, r, s = z[k], z[k + 1], z[k + 2], z[k + 3]
+        for j in range(out.size):
+            out[j] += (p * a[j] + q * b[j]) + (r * c[j] + s * e[j])
+
+
 @kept(_nrt=False)
 def glm_dense(data, i, x, gen, exact, out):
     """Generalised linear model on dense rows."""
@@ -205,13 +217,7 @@ def glm_dense(data, i, x, gen, exact, out):
         _draw(data, i, gen, exact, start, size, rows, data.y, 1)
         dense_margins(data.rows, rows, size, x, z)
         _slopes(data, rows, size, count, z)
-        for k in range(size, (size + 3) & ~3):
-            z[k] = 0.0
-        for k in range(0, size, 4):
-            a, b, c, e = data.rows[rows[k]], data.rows[rows[k + 1]], data.rows[rows[k + 2]], data.rows[rows[k + 3]]
-            p, q, r, s = z[k], z[k + 1], z[k + 2], z[k + 3]
-            for j in range(x.size):
-                out[j] += (p * a[j] + q * b[j]) + (r * c[j] + s * e[j])
+        _add_dense(data.rows, rows, size, z, out)
 
 
 @cache
@@ -331,6 +337,18 @@ def _sparse_margins(indptr, cols, vals, rows, size, x, z):
         z[k] = total
 
 
+@kept(_nrt=False, forceinline=True)
+def _add_sparse(data, rows, size, z, out):
+    for k in range(size):
+        first, last = np.uint64(data.indptr[rows[k]]), np.uint64(data.indptr[rows[k] + np.uint64(1)])
+        if data.vals.size == 0:
+            for e in range(first, last):
+                out[np.uint32(data.cols[e])] += z[k]
+        else:
+            for e in range(first, last):
+                out[np.uint32(data.cols[e])] += z[k] * data.vals[e]
+
+
 @kept(_nrt=False)
 def glm_sparse(data, i, x, gen, exact, out):
     """The same on sparse rows; without values every entry is 1."""
@@ -341,14 +359,7 @@ def glm_sparse(data, i, x, gen, exact, out):
         _draw(data, i, gen, exact, start, size, rows, data.indptr, 1)
         _sparse_margins(data.indptr, data.cols, data.vals, rows, size, x, z)
         _slopes(data, rows, size, count, z)
-        for k in range(size):
-            first, last = np.uint64(data.indptr[rows[k]]), np.uint64(data.indptr[rows[k] + np.uint64(1)])
-            if data.vals.size == 0:
-                for e in range(first, last):
-                    out[np.uint32(data.cols[e])] += z[k]
-            else:
-                for e in range(first, last):
-                    out[np.uint32(data.cols[e])] += z[k] * data.vals[e]
+        _add_sparse(data, rows, size, z, out)
 
 
 @kept(_nrt=False)

@@ -1,0 +1,100 @@
+"""Gradient accumulation: the same problem, whose stochastic gradient is the mean of B independent ones."""
+
+from __future__ import annotations
+
+import copy
+import math
+from collections.abc import Callable
+from fractions import Fraction
+from types import ModuleType
+from typing import TypeVar, cast
+
+import numpy as np
+
+from verify_rates.errors import Unsupported
+from verify_rates.problems.base import Family, Problem, number
+from verify_rates.problems.rounding import up
+from verify_rates.problems.sums import Sum
+from verify_rates.solvers.oracle import Constants, Data, Oracle
+from verify_rates.support.later import later
+
+with later():
+    from verify_rates.problems._accumulated_kernels import averaged
+
+_DEPEND_ON_THE_NOISE = ("slots", "_levels", "_as_bits", "_count_tables")  # cached properties
+_Copied = TypeVar("_Copied")
+
+
+def is_noisy(problem: Oracle) -> bool:
+    """Whether accumulation changes the problem: its gradients are drawn, and their variance is not known to be 0."""
+    return bool(getattr(problem, "stochastic", False)) and problem.constants.sigma2_sup != 0
+
+
+def accumulated(problem: Oracle, B: int) -> Oracle:
+    """The problem whose gradient is distributed as the mean of B gradients.  It shares the data and the optimum.
+
+    Gaussian noise is scaled, and a batch grows B times.  Any other noise is drawn B times.
+
+    >>> from verify_rates.problems import get_problem
+    >>> accumulated(get_problem("quadratic", sigma2=2.0), 8).constants.sigma2_sup
+    0.25
+    """
+    B = number("accumulate", B, 1, whole=True)
+    if B == 1 or not is_noisy(problem):
+        return problem
+    before = problem.constants
+    constants = before._replace(sigma2_star=_divided(before.sigma2_star, B), sigma2_sup=_divided(before.sigma2_sup, B))
+    if isinstance(problem, Sum):
+        base = problem.base and accumulated(problem.base, B)
+        return _changed(problem, constants=constants, base=base, sigma2=problem.sigma2 / B)
+    if isinstance(problem, Problem) and problem.noise == "gaussian":
+        return _changed(problem, constants=constants, sigma2=problem.sigma2 / B)
+    if isinstance(problem, Family) and problem.noise == "batch":
+        return _changed(problem, constants=constants, batch=B * vars(problem)["batch"], _accumulates=True)
+    return cast(Oracle, Averaged(problem, B, constants))
+
+
+def _divided(variance: float | None, B: int) -> float | None:
+    """``variance / B``, rounded up."""
+    if variance is None or math.isinf(variance):
+        return variance
+    share = variance / B
+    return share if Fraction(share) * B >= Fraction(variance) else up(share)
+
+
+def _changed(problem: _Copied, **attributes: object) -> _Copied:
+    changed = copy.copy(problem)
+    for name in _DEPEND_ON_THE_NOISE:
+        vars(changed).pop(name, None)
+    vars(changed).update(attributes)
+    return changed
+
+
+class Averaged:
+    """A problem that averages ``count`` gradients of another one, and is like that one in all else."""
+
+    def __init__(self, single: Oracle, count: int, constants: Constants) -> None:
+        self.single = single
+        self.count = count
+        self.constants = constants
+
+    def __getattr__(self, name: str) -> object:
+        if name == "single" or name.startswith("__"):  # pickle asks before it has filled the object
+            raise AttributeError(name)
+        return getattr(self.single, name)
+
+    def grads(self, x: np.ndarray, gens: list[np.random.Generator] | None = None, xp: ModuleType = np) -> np.ndarray:
+        """The workers' mean gradients, (n, d); they are exact without generators."""
+        total = self.single.grads(x, gens, xp)
+        if gens is None:
+            return total
+        for _ in range(self.count - 1):
+            total = total + self.single.grads(x, gens, xp)
+        return total / self.count
+
+    def compiled(self) -> tuple[Callable[..., None], Data]:
+        """The kernel of the mean gradient, and its data."""
+        if not hasattr(self.single, "compiled"):
+            raise Unsupported(f"a compiled run of {self.single.name}: it has no kernel; engine='numpy' runs it")
+        kernel, data = self.single.compiled()
+        return averaged(kernel), data._replace(params=np.append(data.params, self.count))
