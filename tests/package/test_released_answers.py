@@ -22,6 +22,8 @@ BY_LUCK = {"contraction-choco_gossip", "certify_contraction-choco_gossip"}
 # counts, and CI asks only the questions that were recorded both with AVX-512 and without it.
 BY_PROCESSOR = {"sublinear"}
 WITH_AVX_512 = {"99c607a", "d4890b8"}
+# The releases charged the whole average, although the workers need only its 64 signs.
+CORRECTED = {f"traffic-{name}": {"down": 64} for name in ("demo_sign", "demo_v1", "signsgd_fd", "signsgd_mv")}
 SLOW_SECONDS = 0.25  # of the release; a longer question is exhaustive
 
 
@@ -46,7 +48,7 @@ def cases():
             continue
         first = next(iter(by_release.values()))
         assert all(line["question"] == first["question"] for line in by_release.values()), name
-        answers = {release: line["answer"] for release, line in by_release.items()}
+        answers = {release: line["answer"] | CORRECTED.get(name, {}) for release, line in by_release.items()}
         if first["question"]["function"] == "timeline" and "compressor" in first["question"]["arguments"]:
             answers.pop("d4890b8", None)  # it charged too little for the download of a sparse sum
         mark = marks(first)

@@ -1,12 +1,15 @@
 """Times and traffic agree: sums of sparse messages grow, and messages have the model's number format."""
 
+from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
+from verify_rates.solvers.method import Method
 from verify_rates.theory.timeline import round_seconds_by_simulation
 
 DATA = Path(__file__).parents[1] / "data"
@@ -31,6 +34,74 @@ def test_a_ring_carries_sums_that_grow_up_to_a_whole_vector(n):
     assert round_seconds_by_simulation("ef_sgd", **question, engine="steps") == pytest.approx(by_hand)
     table = {"latency": [[0] * n] * n}
     assert vr.timeline("ef_sgd", **question | table).seconds_per_step == pytest.approx(by_hand)
+
+
+@pytest.mark.parametrize("method", ["signsgd_mv", "signsgd_fd"])
+def test_a_vote_returns_one_bit_an_entry(method):
+    bits = vr.traffic(method, d=D, n=64, compressor="sign")
+    assert bits.up_per_step == bits.down_per_step == D
+    question = WIRE | {"n": 64, "compressor": "sign"}
+    assert vr.timeline(method, **question).seconds_per_step == pytest.approx(D)
+    assert round_seconds_by_simulation(method, **question, engine="steps") == pytest.approx(D)
+
+
+@pytest.mark.parametrize(
+    ("collective", "votes"), [("parameter_server", 4 + 4), ("ring", (1 + 2 + 3 + 4 + 4) / 5), ("ring_all_gather", 4)]
+)
+def test_a_collective_returns_the_vote_once_the_sum_is_complete(collective, votes):
+    for latency in (0, [[0] * 5] * 5):
+        line = vr.timeline("signsgd_mv", **WIRE | {"latency": latency}, n=5, compressor="sign", collective=collective)
+        assert line.seconds_per_step == pytest.approx(votes * D)
+
+
+class Model(NamedTuple):
+    x: vr.Shared
+
+
+class StepSize(NamedTuple):
+    gamma: float
+
+
+@dataclass(frozen=True)
+class FourBits(vr.Operator):
+    bits = 4
+
+    def apply(self, v):
+        return v.round()
+
+
+@dataclass(frozen=True)
+class TwoBitMaximum(vr.Operator):
+    bits = 2
+    pools = True
+
+    def apply(self, v):
+        return v.max(axis=0).round()
+
+
+AGGREGATES = {  # of the workers' signs u; with the bits an entry that come down, and that take time
+    "rounded": (lambda w, u: FourBits()(w, vr.mean(w, u)), 4, 4),
+    "pooled": (lambda w, u: TwoBitMaximum()(w, u), 2, 2),
+    "two replies": (lambda w, u: vr.sign(w, vr.mean(w, u)) + TwoBitMaximum()(w, u), 3, 3),
+    "robust vote": (lambda w, u: vr.sign(w, vr.robust_mean(w, u, 0.5)), 1, 1),
+    "broadcast": (lambda w, u: vr.compress(w, vr.robust_mean(w, u, 0.5)), 1, 2),
+    "robust mean": (lambda w, u: vr.robust_mean(w, u, 0.5), 32, 32),
+    "vote and mean": (lambda w, u: vr.sign(w, vr.mean(w, u)) + vr.mean(w, u), 32, 32),
+    "square": (lambda w, u: vr.times(w, vr.mean(w, u), vr.mean(w, u)), 32, 32),
+    "mean of rounded": (lambda w, u: vr.mean(w, FourBits()(w, u)), 32, 32),
+}
+
+
+@pytest.mark.parametrize("name", AGGREGATES)
+def test_the_workers_receive_only_what_they_need_of_an_aggregate(name):
+    aggregate, down, timed = AGGREGATES[name]
+
+    def step(s, w, h, t):
+        return Model(s.x - h.gamma * aggregate(w, vr.compress(w, vr.grad(w, s.x))))
+
+    method = Method("aggregating", step, Model, StepSize)
+    assert vr.traffic(method, d=D, n=64, compressor="sign").down_per_step == down * D
+    assert vr.timeline(method, **WIRE, n=64, compressor="sign").seconds_per_step == pytest.approx(timed * D)
 
 
 def test_the_formula_has_the_grown_sums():

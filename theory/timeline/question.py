@@ -84,6 +84,8 @@ class Costs:
     )
     width: int = 8 * FLOAT_BYTES  # bits of one number of the model
     sums_grow: bool = False  # whether a sum of messages is as long as all of them, up to a whole vector
+    replies: tuple[tuple[Load, int], ...] = ()  # bits an entry that a server returns in place of these loads' sums
+    complete: int = 0  # the summands of a sum that a reply replaces
 
     def bits(self, load: Load) -> float:
         """What a load puts on its link."""
@@ -99,7 +101,11 @@ class Costs:
         if not (self.grows(load) and load.summands > 1):
             return ONE
         message = load.whole.bits(self.message_bits, self.dense_bits, self.values_bits, self.width)
-        return max(ONE, min(Fraction(load.summands), Fraction(self.dense_bits) / Fraction(message)))
+        longest = Fraction(self.dense_bits)
+        reply = dict(self.replies).get(load.whole._replace(summands=1))
+        if reply is not None and load.summands == self.complete:
+            longest *= min(ONE, Fraction(reply, self.width))
+        return max(ONE, min(Fraction(load.summands), longest / Fraction(message)))
 
     def exchange_of(self, load: Load) -> Exchange:
         """The collective, with the sizes that the sums of this load have on their way."""
@@ -178,7 +184,12 @@ class Question:
             if compressed and c.sums_grow:
                 lines.append(f"  A sum of messages grows on its way, up to a whole vector. {Hint.ONE_MESSAGE}")
         elif words & AVERAGES:
-            lines += self._charged_as_one_transfer(compressed or "seldom" in words)
+            lines += self._charged_as_one_transfer(compressed or "seldom" in words or self.workers.senders > 1)
+        if reply := max((bits for _, bits in c.replies), default=0):
+            lines.append(
+                f"  But the workers need only the server's {reply}-bit result for each entry, "
+                "which returns in place of a longer sum."
+            )
         return lines + [f"note: {note}" for note in self.notes]
 
     def _charged_as_one_transfer(self, compressed: bool) -> list[str]:
@@ -348,6 +359,9 @@ def _carried_out(q: Question, kind: str, n: int | None, topology: TopologySpec, 
     made = Exchange(found.name, workers_of(n), options_of(found, workers_of(n), given), q.costs.blocking, local)
     sums_grow = q.costs.sums_grow and found.operation == "all_reduce"
     q = replace(q, costs=replace(q.costs, exchange=made, local=local, sums_grow=sums_grow), carried=made)
+    if found.operation == "all_reduce" and not {"sign", "operate"}.isdisjoint(q.words):
+        replies = tuple((load, bits) for load, bits in _growing_sums(q).items() if bits)
+        q = replace(q, costs=replace(q.costs, replies=replies, complete=n))
     return q if not q.costs.links and _one_task(q) else q.by_transfers()
 
 
@@ -368,17 +382,30 @@ def _one_task(q: Question) -> bool:
 def _with_downloads(q: Question, n: int | None) -> Question:
     """Let every average that is one transfer last as long as its download, unless only a server needs it."""
     sums_grow = q.costs.sums_grow or "seldom" in q.words
-    if n is None or n <= 2 or not sums_grow or AVERAGES.isdisjoint(q.words):
+    if n is None or n <= 2 or not (sums_grow or "operate" in q.words) or AVERAGES.isdisjoint(q.words):
         return q
-    neighbours = tuple(map(tuple, q.workers.neighbours))
-    if "chance" not in q.words and not _workers_need_averages(q.method, q.hyper, neighbours):
+    sums = _growing_sums(q)
+    if set(sums.values()) == {0} or not (sums or sums_grow):
         return q
-    return replace(q, workers=q.workers._replace(senders=n - 1))
+    replies = tuple((load, bits) for load, bits in sums.items() if bits is not None)
+    costs = replace(q.costs, replies=replies, complete=n - 1)
+    return replace(q, workers=q.workers._replace(senders=n - 1), costs=costs)
+
+
+def _growing_sums(q: Question) -> dict[Load, int | None]:
+    """For each load whose sum grows, the bits an entry of the longest reply; None if the workers need the sum."""
+    if "chance" in q.words:
+        return {}
+    replies: dict[Load, list[int | None]] = {}
+    for task in _averages(q.method, q.hyper, tuple(map(tuple, q.workers.neighbours))):
+        if task.load and q.costs.grows(task.load):
+            replies.setdefault(task.load, []).append(task.reply)
+    return {load: None if None in bits else max(filter(None, bits), default=0) for load, bits in replies.items()}
 
 
 @lru_cache(maxsize=64)
-def _workers_need_averages(method: Method, hyper: Hyper, neighbours: tuple[tuple[int, ...], ...]) -> bool:
-    return all(task.down for task in periodic_tasks(method, hyper, Workers(neighbours)))
+def _averages(method: Method, hyper: Hyper, neighbours: tuple[tuple[int, ...], ...]) -> list[Task]:
+    return [task for task in periodic_tasks(method, hyper, Workers(neighbours)) if task.word == "mean"]
 
 
 def _matched(

@@ -38,6 +38,10 @@ LONGEST_MASK = 10**7  # entries of a mask that is made in order to count them
 MANY_BITS = 1e6  # from here on, an amount is also shown with a prefix
 DOWN = {
     "mean": "a worker receives the messages of the other n - 1 workers, or the averaged vector if that is smaller",
+    "reply": (
+        "a worker receives what the server computes from an average, or the other workers' messages if they are "
+        "smaller; a sign counts as one bit, also at a tie"
+    ),
     "server": "a worker receives nothing of an average that only the server needs",
     "broadcast": "a worker receives every message of the server",
     "gossip": "in each gossip a worker sends one message to each neighbour, and receives one from each",
@@ -172,6 +176,16 @@ class Sent(NamedTuple):
     load: Load
     down: bool
     times: float
+    reply: int | None = None  # as in a Task
+
+    @property
+    def _rule(self) -> str:
+        """Its key in DOWN."""
+        if self.word in ("gossip", "broadcast"):
+            return self.word
+        if self.reply:
+            return "reply"
+        return "mean" if self.down else "server"
 
     def copies(self, degree: float) -> float:
         """The expected messages of a worker.
@@ -183,7 +197,8 @@ class Sent(NamedTuple):
 
 def sent_by(method: Method, h: Hyper, words: tuple[str, ...], workers: Workers = ALONE) -> list[Sent]:
     try:
-        return [Sent(t.word, t.load, t.down, 1.0) for t in periodic_tasks(method, h, workers) if t.load is not None]
+        tasks = periodic_tasks(method, h, workers)
+        return [Sent(t.word, t.load, t.down, 1.0, t.reply) for t in tasks if t.load is not None]
     except Unsupported:
         if "chance" not in words:
             raise
@@ -270,12 +285,15 @@ def _summed(
             for c, length in zip(sent, lengths, strict=True)
         ]
         up = sum(bits * c.copies(degree) for c, bits in zip(sent, sizes, strict=True))
-        down = sum(_down(c, bits, dense, degree, n, sampled) for c, bits in zip(sent, sizes, strict=True))
+        down = sum(
+            _down(c, bits, d * min(width, c.reply or width), degree, n, sampled)
+            for c, bits in zip(sent, sizes, strict=True)
+        )
     one = values if compressed and not any(load.messages for load in compressed) else message
     each = "(length depends on the data)" if one is None else f"of {one:.10g} bits, with any indices"
     parts = [f"{_many(messages, 'message')} of {made or 'identity'} {each}"] if messages else []
     parts += [f"{_many(whole, 'dense vector')} of {dense:.10g} bits ({d} numbers of {width} bits)"] if whole else []
-    kinds = {c.word if c.word in ("gossip", "broadcast") else "mean" if c.down else "server" for c in sent}
+    kinds = {c._rule for c in sent}
     rule = "; ".join(text for kind, text in DOWN.items() if kind in kinds) or "nothing"
     formula = f"up, in a round of {_many(steps, 'step')}: {'; '.join(parts) or 'nothing'}.\ndown: {rule}."
     return Traffic(
@@ -298,8 +316,8 @@ def _many(count: float, thing: str) -> str:
     return f"{count:g} {thing}{'' if count == 1 else 's'}"
 
 
-def _down(c: Sent, bits: float, dense: float, degree: float, n: int, sampled: int | None) -> float:
-    """The expected bits that a worker receives in a collective."""
+def _down(c: Sent, bits: float, result: float, degree: float, n: int, sampled: int | None) -> float:
+    """The expected bits that a worker receives in a collective whose result has ``result`` bits."""
     if c.word == "broadcast":
         return bits * c.times
     if c.word == "gossip":
@@ -309,7 +327,7 @@ def _down(c: Sent, bits: float, dense: float, degree: float, n: int, sampled: in
         senders, chances = np.array([sampled - 1, sampled]), np.array([sampled, n - sampled]) / n
     elif c.load.chance != 1:
         senders, chances = np.arange(n), binom.pmf(np.arange(n), n - 1, c.load.chance)
-    return float(chances @ np.minimum((senders if c.load.grows else senders > 0) * bits, dense)) * c.times * c.down
+    return float(chances @ np.minimum((senders if c.load.grows else senders > 0) * bits, result)) * c.times * c.down
 
 
 def _notes(

@@ -43,6 +43,14 @@ class Atom(NamedTuple):
     coarse: bool = False  # it is short because its entries have few bits
 
 
+class _Reply(NamedTuple):
+    """What a server computes from averages and can return in few bits, such as a majority vote."""
+
+    number: int  # within its period
+    bits: int  # of an entry
+    averages: frozenset[int]
+
+
 Parts = dict[Atom, float]  # a sum: the weight of every atom
 
 
@@ -56,7 +64,7 @@ class Value:
     unsent, ungossiped : the atoms that no mean, or no gossip, has sent yet.
     known : when the atoms that were sent arrive: first their mean, then each worker's mixture.
     averaged : the averages that carried those atoms.
-    held : the averages in it that only the server may know so far.
+    held : the averages and replies in it that only the server may know so far.
     parts : for a gradient in buckets, when each worker has each bucket.
     mask : for a message, the number of its mask.
     outside : for a result of the word ``outside``, the mask and the original value.
@@ -69,7 +77,7 @@ class Value:
     ungossiped: Parts = field(default_factory=dict)
     known: tuple[Any, ...] = ()  # empty: nothing was sent, or all that was sent is there from the start
     averaged: frozenset[int] = frozenset()
-    held: frozenset[int] = frozenset()
+    held: frozenset[int | _Reply] = frozenset()
     mask: int = 0  # 0: none
     outside: tuple[int, Value] | None = None
     parts: tuple[tuple[Any, ...], ...] = ()
@@ -85,7 +93,10 @@ class Value:
         unsent, ungossiped = _sum(self.unsent, other.unsent, sign), _sum(self.ungossiped, other.ungossiped, sign)
         ready, known = self.world.meet(self.ready, other.ready), self.world.meet(self.known, other.known)
         averaged, held = self.averaged | other.averaged, self.held | other.held
-        return Value(self.world, ready, self.shared, unsent, ungossiped, known, averaged, held)
+        made = Value(self.world, ready, self.shared, unsent, ungossiped, known, averaged, held)
+        if held and made.private:
+            self.world.fetch(made)
+        return made
 
     __add__ = __radd__ = _with
 
@@ -207,6 +218,10 @@ class EventWorld(ThroughOperate):
     def fetch(self, v: Value) -> None:
         """Record that the workers use an average of the server."""
 
+    def _returned(self, v: Value, bits: int) -> Value:
+        """The server may send this value with so many bits an entry, in place of the averages behind it."""
+        return v
+
     # --- words
 
     def grad(self, x):
@@ -235,7 +250,7 @@ class EventWorld(ThroughOperate):
             by = self.average()
             held = by if load.dense else held | by  # a whole vector is sent with all its parts
             self.sent |= dict.fromkeys(fresh, Sent(fresh, ready, by))
-        return Value(self, (self.join([ready, *self._known(v)[:1]]),), shared=True, held=held)
+        return Value(self, (self.join([ready, *self._known(v)[:1]]),), shared=True, held=held | v.held)
 
     def _average(self, ready: Any, load: Load) -> Any:
         if "mean" in self.workers.carriers:
@@ -294,6 +309,7 @@ class EventWorld(ThroughOperate):
     def compress(self, v):
         if v.shared:
             return self._broadcast(v)
+        self.fetch(v)
         ready = v.ready
         if self.workers.encodes:
             ready = tuple(self.task("compress", ("compute", i), r) for i, r in enumerate(ready))
@@ -327,6 +343,8 @@ class EventWorld(ThroughOperate):
 
         The time line waits for both, as if every worker took part.
         """
+        self.fetch(a)
+        self.fetch(b)
         if (a.unsent, a.ungossiped) == (b.unsent, b.ungossiped):
             if a is b or not (a.known or b.known):
                 return replace(a, ready=self.meet(a.ready, b.ready))
@@ -347,20 +365,31 @@ class EventWorld(ThroughOperate):
         operator = OPERATORS[name]
         read = sum(more, v)
         if read.private or (operator.draws and not v.shared):
+            self.fetch(read)
             return self._fresh(read.ready, of=DENSE_BITS // operator.bits, coarse=grows_in_a_mean(operator))
-        return read
+        is_reply = operator.bits < DENSE_BITS and (v.shared or operator.pools)
+        return self._returned(read, operator.bits) if is_reply else read
+
+    def _entrywise(self, v):
+        return self._fresh(v.ready) if v.private else v
+
+    def sign(self, v):
+        return self._returned(v, bits=1) if v.shared else self._entrywise(v)
 
     def masked(self, v):
-        return v if v.shared else self._fresh(v.ready, dense=False, mask=self._atom(False).number)
+        if v.shared:
+            return v
+        self.fetch(v)
+        return self._fresh(v.ready, dense=False, mask=self._atom(False).number)
 
     def on_mask(self, v: Value, mask: int) -> Value:
         """The value restricted to a shared mask."""
         return self._fresh(v.ready, dense=False, mask=mask) if v.private else v
 
-    sqrt = log = coordinate_mean = ThroughOperate.sign
+    sqrt = log = coordinate_mean = _entrywise
 
     def times(self, a, b):
-        return self.sign(a + b)
+        return self._entrywise(a + b)
 
     divide = times
 
@@ -376,6 +405,7 @@ class EventWorld(ThroughOperate):
         return self._fresh(v.ready, of=count) if v.private else v
 
     def group_mean(self, v, size):
+        self.fetch(v)
         groups = [v.ready[i : i + size] for i in range(0, self.n, size)]
         there = [
             self.task("group_mean", ("group", k), self.join(ready), Load(0, True, local=True))
@@ -391,6 +421,7 @@ class EventWorld(ThroughOperate):
         return self._fresh(tuple(r if i < count else self.task("grad", ("compute", i), r) for i, r in enumerate(ready)))
 
     def low_rank_mean(self, v, q, rank, rows):
+        self.fetch(v)
         for side in (0, 1):
             ready = self._average(self.join(v.ready + q.ready), Load(0, True, factor=(rank, rows, side)))
             self.fetch(q := Value(self, (ready,), shared=True, held=self.average()))
@@ -401,6 +432,7 @@ class EventWorld(ThroughOperate):
 
     def tree_mean(self, v):
         """Its merges are not linear, so no earlier average saves a transfer."""
+        self.fetch(v)
         load = _load(v.unsent) if v.unsent else Load(1, False)
         ready = self._average(self.join(v.ready), load._replace(pruned=not load.dense))
         return Value(self, (ready,), shared=True, held=self.average())
@@ -412,9 +444,11 @@ class EventWorld(ThroughOperate):
         return v
 
     def factor_step(self, g, v, rows, group):
+        self.fetch(g)
         return self._fresh(self.meet(g.ready, self.spread(v).ready))
 
     def factor_mean(self, x, v, rows, group):
+        self.fetch(x)
         return self.mean(self._fresh(x.ready)) + v
 
     def prox(self, v, gamma):
@@ -424,7 +458,7 @@ class EventWorld(ThroughOperate):
         """A term that all workers share takes no time.  The workers' own terms take the time of a gradient."""
         if of == "f" and x.shared:
             return self.mean(self.grad(x))
-        return self.grad(x) if of == "f" or of_each_worker(of) else self.sign(x)
+        return self.grad(x) if of == "f" or of_each_worker(of) else self._entrywise(x)
 
     def prox_of(self, v, gamma, of, error):
         return self.prox(v, gamma) if of in ("", "f") or of_each_worker(of) else self.clip(v, gamma)
@@ -442,8 +476,7 @@ class EventWorld(ThroughOperate):
 
     def gathered(self, v):
         arrived = self.mean(v)
-        self.fetch(arrived)
-        return Value(self, arrived.ready * self.n)
+        return Value(self, arrived.ready * self.n, held=arrived.held)
 
     def full_grad(self, x):
         return self.grad(x)

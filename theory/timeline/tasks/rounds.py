@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError
@@ -16,6 +16,7 @@ from verify_rates.theory.timeline.tasks.events import (
     Stream,
     Value,
     Workers,
+    _Reply,
     structure,
 )
 from verify_rates.theory.timeline.tasks.load import Load
@@ -33,6 +34,7 @@ class Task(NamedTuple):
     after: frozenset[tuple[int, int]]  # (task, periods ago) whose results it needs
     behind: tuple[tuple[int, int], ...]  # (task, periods ago) before it on its streams
     down: bool = True  # False for an average that only the server uses
+    reply: int | None = None  # bits an entry of the server's reply, if the workers need nothing else of an average
 
 
 def task_names(tasks: Sequence[Task]) -> list[str]:
@@ -76,13 +78,27 @@ class GraphWorld(EventWorld):
     tasks: list[Task] = field(default_factory=list)
     last: Clock = field(default_factory=dict)
     oldest: int = 0  # periods; only constant values wait for older tasks, so these count as finished
-    fetched: set[int] = field(default_factory=set)  # positions of the averages that workers used in this period
+    fetched: set[int | _Reply] = field(default_factory=set)  # what workers used in this period; an average's position
+    replies: int = 0  # so far in this period
 
     def average(self) -> frozenset[int]:
         return frozenset([len(self.tasks) - 1])
 
     def fetch(self, v: Value) -> None:
         self.fetched |= v.held
+
+    def _returned(self, v: Value, bits: int) -> Value:
+        self.replies += 1
+        averages = frozenset(held for held in v.held if isinstance(held, int))
+        return replace(v, held=(v.held - averages) | {_Reply(self.replies, bits, averages)})
+
+    def _with_download(self, place: int) -> Task:
+        """A task, with what the workers receive of it."""
+        task = self.tasks[place]
+        if task.word != "mean" or place in self.fetched:
+            return task
+        replies = {r.number: r.bits for r in self.fetched if isinstance(r, _Reply) and place in r.averages}
+        return task._replace(down=bool(replies), reply=sum(replies.values()))
 
     def join(self, moments: Iterable[Clock]) -> Clock:
         out: Clock = {}
@@ -145,6 +161,7 @@ def settled(method: Method, hyper: Any, workers: Workers = ALONE) -> tuple[list[
     most = MOST_PERIODS + 2 * oldest
     for period in range(most):
         world.period, world.tasks, world.fetched = period, [], set()
+        world.replies = 0
         for t in range(steps):
             world.step = t
             s = method.step(s, world, hyper, period * steps + t)
@@ -154,7 +171,6 @@ def settled(method: Method, hyper: Any, workers: Workers = ALONE) -> tuple[list[
         now = world.signature(s), tuple(world.tasks)
         if now == before:
             require_steady(method, hyper, period * steps, steps)
-            down = [i in world.fetched or task.word != "mean" for i, task in enumerate(world.tasks)]
-            return [task._replace(down=d) for task, d in zip(world.tasks, down, strict=True)], period - 1
+            return [world._with_download(place) for place in range(len(world.tasks))], period - 1
         before = now
     return world.refuse(method.name, f"its tasks do not repeat within {most} rounds")
