@@ -44,7 +44,7 @@ def noisy(request):
     with pytest.MonkeyPatch.context() as patch:
         if request.param == 2:
             patch.setattr(rows, "OUTER", ())
-        return vr.decide(**SLOW_LINK, **CLASS, sigma2=1, target=TARGET, over={"H": [request.param]})
+        return vr.decide(**SLOW_LINK, **CLASS, sigma2=1, target=TARGET, over={"H": [request.param]}, accumulate=1)
 
 
 def final_distances(option, steps):
@@ -84,7 +84,7 @@ def test_the_text_opens_with_the_one_answer(noisy):
     answer = noisy.answer
     first, rule, ratios, *_ = str(noisy).splitlines()
     assert first.startswith(f"Use {answer.method} with H = {answer.H}, ")
-    assert all(word in first for word in ("bits", "overlap", f"outer rate {answer.alpha:g}"))
+    assert all(word in first for word in ("bits", "overlap"))
     assert "within 25 % of the best guarantee" in rule
     gd = next(option for option in noisy.options if option.method == "gd")
     assert f"gd is {gd.guarantee / answer.guarantee:.3g} times" in ratios
@@ -408,6 +408,8 @@ def test_a_users_method_joins(few_kinds, tmp_path):
         "--problem quadratic --sigma2 1",
         "--sigma2 -1",
         "--mu 0",
+        "--accumulate 0",
+        "--accumulate 1000001",
         "--latency 1ms",
         "--with slowmo(gamma=1)",
         "--with slomo",

@@ -32,6 +32,8 @@ def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
     compute, latency, bandwidth : of one gradient and of the link; in s and bit/s, or as texts such as "50ms".
     size, d : the model, as "400MB" or "7B:bf16", or in numbers of ``dtype_bits`` bits.
     over : values to try for H, tau and delta, in place of the usual ones.
+    accumulate : the batches B in each gradient, which multiply its time and divide sigma2.  By default B is tuned for
+        every method; with a method it is 1, and a note says what the synchronous method gains from its best B.
     collective : what carries out the averages, as in :func:`verify_rates.timeline`.
     target : the share of the first squared distance to reach; with a method, a value of the claim's measure.
     problem : it has the constants of the bounds.  Or give mu, sigma2 and zeta2_star; with a method, ``letters``.

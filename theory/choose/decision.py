@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from functools import cached_property, partial
+from typing import cast
 
 import numpy as np
 
@@ -19,6 +20,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import split_spec
 from verify_rates.support import _progress
+from verify_rates.theory.choose._accumulation import LessNoisy, batches
 from verify_rates.theory.choose._lengths import RowsAt, with_hiding_lengths
 from verify_rates.theory.choose._problems import require_plannable
 from verify_rates.theory.choose._robust import nearness, other_cases, to_try
@@ -51,6 +53,7 @@ NOT_RUN = 10  # times what quadratics expect of the fastest run so far
 DIVERGED = 1e3  # times the first squared distance
 OUTER_STEPS_RUN = 2  # for each kind and H, the best of the forecast
 WORTH_A_LONGER_ROUND = 0.05  # the share of its guarantee that a longer round must promise to save
+WORTH_ANOTHER_BATCH = 0.02  # the share of the time that the next value of B must save
 CONTENDER = 1.25  # a row within this factor of the best guarantee so far is tuned finely
 OTHER_CASES = 2  # an easier problem and a harder one
 MOST_CONTENDERS = 4  # rows that are proved for them
@@ -80,6 +83,7 @@ def decide(
     sigma2: float | None = None,
     zeta2_star: float | None = None,
     methods: Sequence[str | Method] = (),
+    accumulate: int | None = None,
     progress: Progress | None = None,
     early: Callable[[Utilisation], None] | None = None,
 ) -> Decision:
@@ -103,6 +107,8 @@ def decide(
         the least value at which computing hides the link.
     collective : carries out the averages, by default a ring.  Compressed messages are all-gathered if that is faster.
     methods : further methods, such as your own or "slowmo(beta=0.5)".
+    accumulate : the batches B that are averaged for each gradient.  They take B times as long as one, and divide
+        sigma2 by B.  By default every method gets its own B, up to 1,024.
     progress : is called with the steps of the work that are done, their number, and the next one's name.
     early : is called with the share of the time spent computing, before the slow work begins.
 
@@ -126,19 +132,23 @@ def decide(
     if n is None and not _has_workers(problem):
         n = len(places.names) if places else None
     task = Task(_convex(problem, n), target)
+    tried = batches(accumulate, task.constants.sigma2)
     network, notes = _network(compute, latency, bandwidth, size, task.problem.n, collective or "ring", places)
     joined = [methods] if isinstance(methods, (str, Method)) else methods
-    rows = _rows(joined, grid, network, chooses_lengths="H" not in (over or {}))
+    at_least_batch = replace(network, compute=tried[0] * network.compute) if tried[0] > 1 else network
+    rows = _rows(joined, grid, at_least_batch, chooses_lengths="H" not in (over or {}))
     shares = utilisation(network, grid["H"])
     if early:
         early(shares)
-    comparison = _Comparison(task, network, progress)
+    comparison = _Comparison(task, network, progress, tried)
     options = comparison.options(rows)
     if not any(option.run or option.guarantee for option in options):
         raise UsageError(f"no option reaches {target:g}; choose a larger target or an easier problem.")
     notes += _caveats(rows, task)
     name = problem if isinstance(problem, str) else problem.name
-    decision = Decision(tuple(options), _inputs(task, name, network, places, grid), tuple(notes), shares)
+    inputs = _inputs(task, name, network, places, grid)
+    inputs["B"] = list(tried)
+    decision = Decision(tuple(options), inputs, tuple(notes), shares)
     decision = replace(decision, options=tuple(comparison.with_run_of(decision.answer)))
     return comparison.with_settings(decision)
 
@@ -329,13 +339,13 @@ class Task:
 
     def forecast(self, row: Row) -> Forecast:
         """The row on quadratics.  A step that they cannot read is expected to behave like local SGD."""
-        linear = row.linear()
+        linear = replace(row, B=1).linear()
         if linear not in self._forecasts:
             try:
                 self._forecasts[linear] = forecast(linear.method, linear.hyper, self.constants)
             except (Unsupported, UsageError):
                 self._forecasts[linear] = forecast("local_sgd", {"H": row.H}, self.constants)
-        return self._forecasts[linear]
+        return self._forecasts[linear]._accumulating(row.B)
 
     def guarantee(self, row: Row, rival: float = math.inf, hopeless: float = math.inf) -> Guarantee:
         """The proved rounds of a row.  Earlier proofs guide the search, which is rough above ``rival`` rounds.
@@ -355,7 +365,7 @@ class Task:
         if is_top_k:
             largest = TOP_K_STEP * min(largest, ahead.best(math.inf)[0])
             with suppress(Unsupported, UsageError):
-                ahead = forecast(row.method, row.hyper, self.constants, row.compression.scalings)
+                ahead = forecast(row.method, row.hyper, ahead.constants, row.compression.scalings)
         compressor = row.compression.constants
         proved = guarantee(
             row.method,
@@ -390,6 +400,8 @@ class Task:
         compressor = row.compression.compressor(self.problem.d) or "identity"
         plan = make_plan(row.method, self.problem, hyper, row.H, compressor, row.topology, self._x0)
         world = world_of(plan, (0, 0))
+        if row.B > 1:
+            world.problem = cast(Oracle, LessNoisy(world.problem, row.B))
         state = state_of(plan, plan.start())
         with np.errstate(all="ignore"):
             for k in range(max_rounds):
@@ -455,6 +467,7 @@ class _Comparison:
     task: Task
     network: Network
     progress: Progress | None
+    batches: Sequence[int]  # the values of B to try
     _best_guarantee: float = math.inf
     _entries: list[_Entry] = field(default_factory=list)
     _total: int = 0  # steps of the work
@@ -476,6 +489,9 @@ class _Comparison:
         for done, group in enumerate(groups, len(kinds) + 1):
             self._tell(done, f"proving {group[0].row.name}")
             self._prove(group)
+        for name in dict.fromkeys(entry.row.name for entry in entries):
+            best = min((entry for entry in entries if entry.row.name == name), key=lambda entry: entry.guarantee)
+            entries += self._with_better_batch(best)
         self._run_at_proved_step_sizes(entries)
         self._entries = entries
         return self._options()
@@ -541,16 +557,48 @@ class _Comparison:
     def _promising(self, rows: Sequence[Row]) -> list[_Entry]:
         """For each H in rising order, the outer steps that are best on quadratics."""
         by_length: dict[int, list[_Entry]] = {}
-        for row in map(self.network.fitted, rows):
-            gamma, rounds = self.task.forecast(row).best(largest=1 / self.task.constants.L)
-            entry = _Entry(row, row.H * self.network.seconds_per_step(row), float(f"{gamma:.2g}"), rounds)
-            by_length.setdefault(row.H, []).append(entry)
+        for row in rows:
+            by_length.setdefault(row.H, []).append(self._at_promising_batch(row))
         ranked = (sorted(by_length[H], key=lambda entry: entry.expected) for H in sorted(by_length))
         return [entry for entries in ranked for entry in entries[:OUTER_STEPS_RUN]]
 
+    def _entry(self, row: Row, B: int) -> _Entry:
+        row = self.network.fitted(replace(row, B=B))
+        gamma, rounds = self.task.forecast(row).best(largest=1 / self.task.constants.L)
+        return _Entry(row, row.H * self.network.seconds_per_step(row), float(f"{gamma:.2g}"), rounds)
+
+    def _at_promising_batch(self, row: Row) -> _Entry:
+        """B grows while that pays on quadratics."""
+        best = self._entry(row, self.batches[0])
+        for B in self.batches[1:]:
+            entry = self._entry(row, B)
+            if entry.expected < (1 - WORTH_ANOTHER_BATCH) * best.expected:
+                best = entry
+            elif best.expected < math.inf:
+                break
+        return best
+
+    def _with_better_batch(self, first: _Entry) -> list[_Entry]:
+        """The row at a B with a better guarantee, if there is one.  Quadratics misjudge B where workers drift apart."""
+        if not first.proved.rounds:
+            return []
+        place = self.batches.index(first.row.B)
+        for direction in (self.batches[:place][::-1], self.batches[place + 1 :]):
+            best = first
+            for B in direction:
+                entry = self._entry(first.row, B)
+                self._prove_one(entry, best.guarantee)
+                if entry.guarantee >= (1 - WORTH_ANOTHER_BATCH) * best.guarantee:
+                    break
+                best = entry
+            if best is not first:
+                self._run([best])
+                return [best]
+        return []
+
     def _run(self, entries: Sequence[_Entry]) -> None:
         """Gradient descent, as the yardstick, and then the most promising first."""
-        first, *others = sorted(entries, key=lambda entry: (entry.row != baseline(), entry.expected))
+        first, *others = sorted(entries, key=lambda entry: (entry.row.kind != baseline().kind, entry.expected))
         fastest = first
         to_beat: dict[object, float] = {}  # by kind and H
         for entry in (first, *others):
@@ -618,4 +666,6 @@ class _Comparison:
             run_gamma=entry.run_gamma if entry.run_rounds else None,
             step=row.method.name,
             hyper=row.hyper,
+            B=row.B,
+            collective=self.network._carrier(row),
         )

@@ -53,6 +53,11 @@ class Forecast:
         assert self.log_variances is not None and constants.L == self.constants.L
         return _of_class(constants, self.log_factors, self.log_variances)
 
+    def _accumulating(self, B: int) -> Forecast:
+        """The same method with B batches in each gradient."""
+        constants = self.constants._replace(sigma2=self.constants.sigma2 / B)
+        return replace(self, constants=constants, floors=self.floors / B)
+
     @property
     def step_sizes(self) -> np.ndarray:
         """In the units of the problem."""

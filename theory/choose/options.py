@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NotRequired, TypedDict
 from verify_rates.support import views
 from verify_rates.theory.choose._layout import Table, as_html, as_text
 from verify_rates.theory.choose._utilisation import Utilisation, percent
+from verify_rates.theory.choose.pace import TWICE_ROUNDED
 from verify_rates.theory.choose.rows import ROUNDED, Compression
 from verify_rates.theory.letters.told import Told
 from verify_rates.theory.letters.units import FLOAT_BYTES
@@ -55,6 +56,7 @@ Inputs = TypedDict(
         "places": NotRequired[list[str]],
         "H": list[int],
         "tau": list[int],
+        "B": NotRequired[list[int]],
         "target": float,
         "problem": str,
         "mu/L": float,
@@ -80,6 +82,8 @@ class Option:
     why : the reason where there is no guarantee.
     run_gamma : the step size of the run.
     step, hyper : the method's name and settings for :func:`verify_rates.simulate` and :func:`verify_rates.rate`.
+    B : the batches that are averaged for each gradient, so that its variance is sigma2/B.
+    collective : what carries out its averages.
     """
 
     method: str
@@ -98,6 +102,8 @@ class Option:
     run_gamma: float | None = None
     step: str = ""
     hyper: dict[str, float] = field(default_factory=dict, compare=False)
+    B: int = 1
+    collective: str = ""
 
     @property
     def _is_streamed(self) -> bool:
@@ -138,11 +144,13 @@ class Option:
             return f"{own_bits} bits"
         return f"{self.compression} compression" if self.compression == Compression.NATURAL else self.compression
 
+    @property
+    def _batches(self) -> str:
+        return f", B = {self.B} batches a gradient" if self.B > 1 else ""
+
     def _advice(self, message: str) -> str:
         overlap = {0: "no overlap", 1: "overlap"}.get(self.tau, f"overlap of {self.tau} rounds")
-        parts = [f"H = {self.H}", message, "overlap" if self._is_streamed else overlap]
-        if self._has_known_outer_step:
-            parts.append(f"outer rate {self.alpha:g} and momentum {self.beta:g}")
+        parts = [f"H = {self.H}{self._batches}", message, "overlap" if self._is_streamed else overlap]
         return f"{self.method} with {', '.join(parts)}"
 
     def cells(self) -> list[str]:
@@ -157,7 +165,7 @@ class Option:
     def __str__(self) -> str:
         outer = f", outer rate {self.alpha:g}, momentum {self.beta:g}" if self._has_known_outer_step else ""
         inner = f", {self.inner} inside" * self._has_known_outer_step
-        return f"{self.kind}, H = {self.H}{inner}{outer}; a step takes {duration(self.seconds_per_step)}"
+        return f"{self.kind}, H = {self.H}{self._batches}{inner}{outer}; a step takes {duration(self.seconds_per_step)}"
 
 
 def duration(seconds: float | None, way: str = ROUND_HALF_EVEN) -> str:
@@ -242,7 +250,7 @@ class Decision(Told):
         if self.safest is None:
             return self.fastest
         near = [o for o in self.options if o.guarantee and o.guarantee <= NEAR * (self.safest.guarantee or 0)]
-        return min(near, key=lambda o: (float(f"{o.seconds_per_step:.{SAME_PACE}g}"), o.guarantee))
+        return min(near, key=lambda o: (float(f"{o.seconds_per_step / o.B:.{SAME_PACE}g}"), o.guarantee))
 
     @property
     def recommended(self) -> list[Option]:
@@ -268,7 +276,7 @@ class Decision(Told):
     _repr_pretty_ = Told._repr_pretty_  # IPython would take this class's own repr before an inherited method
 
     def _repr_html_(self) -> str:
-        more = [Table(COLUMNS, [self._marked(option, option.cells()) for option in self.recommended])]
+        more = [Table([*COLUMNS, "B"], [self._marked(o, [*o.cells(), str(o.B)]) for o in self.recommended])]
         folded = f"<summary>The best rows of each kind</summary>{as_html([*more, *_reasons(self.recommended)])}"
         return f"{as_html(self._blocks())}<details>{folded}</details>"
 
@@ -294,12 +302,14 @@ class Decision(Told):
     def _headline(self) -> str:
         return f"Use {self.answer._advice(self._message)}."
 
-    def _computing(self, option: Option) -> str:
-        return percent(min(1.0, self.inputs["compute"] / option.seconds_per_step) if option.seconds_per_step else 1.0)
+    def _computing(self, option: Option) -> float:
+        """The share of the time."""
+        seconds = option.seconds_per_step
+        return min(1.0, option.B * self.inputs["compute"] / seconds) if seconds else 1.0
 
     def _advice(self) -> Iterator[str]:
         answer, safest = self.answer, self.safest
-        share = self._computing(answer)
+        share = percent(self._computing(answer))
         yield self._headline
         if answer.guarantee is None or safest is None or safest.guarantee is None:
             yield f"  No option has a guarantee here. This one has the fastest run, and computes {share} of the time."
@@ -307,9 +317,13 @@ class Decision(Told):
             near = f"within {100 * (NEAR - 1):g} % of the best guarantee"
             yield f"  Of the settings {near}, it computes most: {share} of the time."
             ratio = f"{_rounded(answer.guarantee / safest.guarantee, ROUND_CEILING, TIME_DIGITS)} times the best one"
-            gd = next((o.guarantee for o in self.options if o.method == "gd" and o != answer), None)
+            gd = next((o.guarantee for o in self.recommended if o.method == "gd" != answer.method), None)
             against_gd = f"; that of gd is {float(f'{gd / answer.guarantee:.3g}'):g} times as long" if gd else ""
             yield f"  Its guaranteed time is {'the best one' if answer == safest else ratio}{against_gd}."
+        if answer.method == "gd":
+            yield "  This is plain SGD: local steps, compression and overlap do not pay here."
+        elif answer.H == 1 and any(o.H > 1 for o in self.options if o.method == answer.method):
+            yield "  Local steps do not pay here: the best H is 1."
         yield from self._warning()
         yield from self._on_neural_networks()
 
@@ -329,33 +343,42 @@ class Decision(Told):
 
     def _on_neural_networks(self) -> Iterator[str]:
         answer = self.answer
-        caveat = "  These times are for convex problems. A neural network needs other numbers of steps"
+        caveat = (
+            "  All times are for convex problems, not for your model. A neural network needs other numbers of steps"
+        )
         if answer.step not in WITH_OUTER_OPTIMISER:
-            yield f"{caveat}, so check by a short run."
+            yield f"{caveat},"
+            yield "  so check by a short run."
             return
         is_late = answer.tau and not answer._is_streamed
         pairs = dict.fromkeys([(answer.alpha, answer.beta), *(OUTER_IF_LATE if is_late else [USUAL_OUTER])])
         listed = ", ".join(f"{rate:g}/{momentum:g}" for rate, momentum in pairs)
         risk = " With overlap, the usual {:g}/{:g} can diverge.".format(*USUAL_OUTER) if is_late else ""
-        yield f"{caveat}, and may like more momentum."
+        yield f"{caveat}."
         yield f"  On yours, try the outer rate/momentum {listed}.{risk}"
 
     def _marked(self, option: Option, cells: list[str]) -> list[str]:
         return [f"{cells[0]} {MARK}", *cells[1:]] if option == self.answer else cells
 
     def _rivals(self) -> Iterator[str | Table]:
-        """The answer, the settings to try, and the best row of each other method."""
+        """The answer, the settings to try, the runner-up, the best without compression, and each other method."""
         ratios = {setting.option: setting.ratios() for setting in self.to_try}
-        shown = list(dict.fromkeys([self.answer, *ratios, *filter(None, [self.safest])]))
+        others = [o for o in self.recommended if o.guarantee and o.kind != self.answer.kind]
+        whole = [o for o in self.recommended if o.guarantee and o.compression == Compression.NONE]
+        shown = list(dict.fromkeys([self.answer, *ratios, *filter(None, [self.safest]), *others[:1], *whole[:1]]))
         for option in self.recommended:
             if all(option.method != other.method for other in shown):
                 shown.append(option)
+        columns = list(SHOWN)
+        if any(option.B > 1 for option in shown):
+            columns.insert(columns.index("H") + 1, "B")
         rows = []
         for option in shown:
-            cells = dict(zip(COLUMNS, option.cells(), strict=True)) | {"computing": self._computing(option)}
-            rows.append(self._marked(option, [*map(cells.__getitem__, SHOWN), *ratios.get(option, ["", ""])]))
+            cells = dict(zip(COLUMNS, option.cells(), strict=True))
+            cells |= {"B": str(option.B), "computing": percent(self._computing(option))}
+            rows.append(self._marked(option, [*map(cells.__getitem__, columns), *ratios.get(option, ["", ""])]))
         yield f"The answer ({MARK}) and its rivals. The outer step is rate/momentum, and a delay of 1 round is overlap:"
-        yield Table([*SHOWN, CASES[0], CASES[-1]], rows)
+        yield Table([*columns, CASES[0], CASES[-1]], rows)
         if self.to_try:
             easier, _, harder = (f"mu = {case['mu']:g}, sigma2 = {case['sigma2']:g}" for case in self.cases)
             yield f"  Easier ({easier}), harder ({harder}): the guarantee over the best of {self.compared} rows there."
@@ -374,9 +397,20 @@ class Decision(Told):
         yield f"  on all problems with {values}."
         inner = " The local steps are SGD." * (answer.inner == "SGD")
         yield f"  Every worker's own function must have its curvature between mu and L.{inner}"
+        accumulates = max(inputs.get("B", [1])) > 1
+        if accumulates:
+            yield "  B batches divide the noise's variance by B, also in the run. In the first table, read H B for H."
         yield f"Run: one seed on {inputs['problem']}."
         places = f" in {', '.join(inputs['places'])}" if "places" in inputs else ""
-        yield f"Network: {inputs['n']} workers{places}; averages by {inputs['collective']}. Compressing takes no time."
+        averages = f"; the answer averages by {answer.collective}" if answer.collective else ""
+        yield f"Network: {inputs['n']} workers{places}{averages}. Compressing takes no time."
+        if inputs["collective"] != TWICE_ROUNDED:
+            yield (
+                f"  Whole vectors go by {inputs['collective']}. "
+                f"Rounded ones go by {TWICE_ROUNDED}, which uses every link, also the slowest."
+            )
+        if len(inputs.get("B", ())) > 1 and inputs["B"][-1] == answer.B:
+            yield f"Note: B = {answer.B} is the largest that was tried; a larger one may be faster."
         longest = max(*inputs["H"], *(option.H for option in self.options if option.kind == answer.kind))
         if longest in (answer.H, (self.safest or answer).H):
             yield f"Note: H = {longest} is the largest that was tried; a larger one may be faster."

@@ -33,7 +33,7 @@ class Network:
     size: Size
     n: int
     collective: str = "ring"
-    _paces: dict[Row, float] = field(default_factory=dict, init=False, repr=False, compare=False)
+    _paces: dict[Row, tuple[float, str]] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @property
     def slowest_link(self) -> Link:
@@ -50,15 +50,24 @@ class Network:
         >>> Network(compute=1, latency=2, bandwidth=8, size=4, n=2).seconds_per_step(baseline())
         9.0
         """
+        return self._fastest(row)[0]
+
+    def _carrier(self, row: Row) -> str:
+        """The collective that carries out the row's averages; empty if it has none."""
+        return self._fastest(row)[1] if AVERAGES & set(row.words) else ""
+
+    def _fastest(self, row: Row) -> tuple[float, str]:
         if row.compression.bits:
             plain = replace(row, compression=Compression.NONE).having(compressed=0)
-            return self._of_rounded[row.compression].seconds_per_step(plain)
+            return self._of_rounded[row.compression]._fastest(plain)
         short, steps_in_one = _shortened(row)
-        key = short.having(steps_in_one=steps_in_one)
+        batches = steps_in_one * row.B
+        key = replace(short, B=batches)
         if key not in self._paces:
             carriers = {self.collective} if row.compression is Compression.NONE else {self.collective, GATHER}
-            self._paces[key] = min(self._timed(short, steps_in_one, carrier) for carrier in carriers) / steps_in_one
-        return self._paces[key]
+            self._paces[key] = min((self._timed(short, batches, carrier), carrier) for carrier in carriers)
+        seconds, carrier = self._paces[key]
+        return seconds / steps_in_one, carrier
 
     @cached_property
     def _of_rounded(self) -> dict[Compression, Network]:
@@ -78,9 +87,10 @@ class Network:
             return row
         stride = row.H // int(row.hyper["parts"])
         delayed = [row.having(tau=stride // count) for count in DELAYS_IN_A_STRIDE if stride % count == 0]
-        return next((row for row in delayed if math.isclose(self.seconds_per_step(row), self.compute)), delayed[-1])
+        hidden = (row for row in delayed if math.isclose(self.seconds_per_step(row), row.B * self.compute))
+        return next(hidden, delayed[-1])
 
-    def _timed(self, row: Row, steps_in_one: int, collective: str) -> float:
+    def _timed(self, row: Row, batches: int, collective: str) -> float:
         width = units.number_bytes(self.size)
         d = math.ceil(units.model_bytes(self.size) / width)
         size = self.size if width != units.FLOAT_BYTES else d * width
@@ -90,7 +100,7 @@ class Network:
         return timed(
             row.method,
             row.hyper,
-            compute=steps_in_one * self.compute,
+            compute=batches * self.compute,
             latency=self.latency,
             bandwidth=self.bandwidth,
             size=size,

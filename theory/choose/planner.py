@@ -24,6 +24,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.support import views
 from verify_rates.support.later import later
+from verify_rates.theory.choose._accumulation import batches
 from verify_rates.theory.choose.choice import UNREACHED, Choice, Choices, carried, graphs_of
 from verify_rates.theory.choose.sensitivity import Sensitivity, Values, sensitivity
 from verify_rates.theory.claims import Claim, claims
@@ -111,6 +112,7 @@ def plan(
     over: Mapping[str, Sequence[float]] | None = None,
     dtype_bits: int = 32,
     collective: str | None = None,
+    accumulate: int | None = None,
 ) -> Plan:
     """The staleness, period and compression with which a method provably reaches an accuracy soonest on a network.
 
@@ -132,6 +134,8 @@ def plan(
     over : values to try for tau, H and delta, in place of the default grid.
     collective : what carries out the averages among the n workers of the problem or the letters, as in
         :func:`verify_rates.timeline`; by default each is one transfer of the whole message, whatever n is.
+    accumulate : the batches in each gradient, which multiply its time and divide sigma2.  By default there is one,
+        and a note says what the synchronous method gains from more.
 
     Errors: UsageError for bad input or where no point reaches the target.
 
@@ -148,10 +152,13 @@ def plan(
         raise UsageError(f"the target must be a positive number, not {target!r}.")
     grid = _grid(method, asked, over)
     known = {**(problem_constants(problem, asked) if problem is not None else {}), **_given(letters or {}, grid)}
+    B, *larger = batches(accumulate, known.get("sigma2", 0.0))
+    if "sigma2" in known:
+        known["sigma2"] /= B
     size = d * dtype_bits / 8
     link = at_own_size(latency, bandwidth, lambda: size / known.get("n", 2) if collective else size)
     network = {
-        "compute": units.seconds(compute, "compute"),
+        "compute": B * units.seconds(compute, "compute"),
         "latency": units.seconds(link.get("latency", latency), "latency"),
         "bandwidth": units.bits_per_second(link.get("bandwidth", bandwidth), "bandwidth"),
         "size": size,
@@ -166,6 +173,17 @@ def plan(
         steps = np.broadcast_to(steps, len(named))  # one number where nothing is varied
         shares = [None] * len(named) if shares is None else np.broadcast_to(shares, len(named)).tolist()
         return [choice(*pair, float(N), c) for pair, N, c in zip(named, steps, shares, strict=True)]
+
+    def accumulating(plain: Choice, B: int) -> float:
+        """The seconds of an uncompressed choice with B batches in each gradient."""
+        values = {**plain.hyper, "sigma2": known["sigma2"] / B}
+        steps, c = fewest(values)
+        if math.isinf(steps) or not valid({**values, "N": steps, **({} if c is None else {"c": c})}):
+            return math.inf
+        line = line_of(plain.hyper)
+        q = line.question.sending(1.0)
+        costs = replace(q.costs, compute=tuple(B * time for time in q.costs.compute))
+        return steps * EventGraph(q.tasks, costs).pace().ratio / line.steps_per_round
 
     def choice(name: str, hyper: dict[str, float], steps: float, c: float | None) -> Choice:
         steps = (
@@ -188,6 +206,7 @@ def plan(
             f"its bound stays above it for 2**{math.log2(MOST_STEPS):g} steps."
         )
     regrets = [_with_regret(rule, best) for rule in rules]
+    on_batches = _on_batches(B, {more: accumulating(rules[0], more) for more in larger}, rules[0], best)
     optimum = replace(best, name="optimum")
     shown = {k: list(map(float, v)) for k, v in grid.items()}
     return Plan(
@@ -201,8 +220,21 @@ def plan(
         shown,
         [_finite(c) for c in table],
         collective,
-        (*[BY_ROWS] * bool(link), *_changed_defaults(grid, collective, dtype_bits)),
+        (*[BY_ROWS] * bool(link), *_changed_defaults(grid, collective, dtype_bits), *on_batches),
     )
+
+
+def _on_batches(given: int, seconds: Mapping[int, float], plain: Choice, best: Choice) -> list[str]:
+    """A baseline that idles is no fair one.  ``seconds`` are its times with more batches in each gradient."""
+    if given > 1:
+        return [f"every gradient averages B = {given} batches."]
+    B = min(seconds, key=seconds.__getitem__, default=None)
+    if B is None or seconds[B] >= plain.seconds:
+        return []
+    return [
+        f"every line has one batch a gradient. With B = {B} accumulated batches, the synchronous, uncompressed method "
+        f"takes {seconds[B]:.6g} s, {seconds[B] / best.seconds:.3g} times the optimum's."
+    ]
 
 
 def _changed_defaults(grid: Mapping[str, Sequence[float]], collective: str | None, dtype_bits: int) -> list[str]:

@@ -73,6 +73,7 @@ class Row:
     name : what people call it; DiLoCo with plain averaging is local SGD.
     H : the steps of a round.
     is_walked : the guarantees of its kind are compared over H.  Of other kinds only the fastest run gets one.
+    B : the batches that are averaged for each gradient.
     """
 
     name: str
@@ -81,6 +82,7 @@ class Row:
     H: int = 1
     compression: Compression = Compression.NONE
     is_walked: bool = True
+    B: int = 1
 
     @property
     def hyper(self) -> dict[str, float]:
@@ -94,7 +96,7 @@ class Row:
 
     @property
     def kind(self) -> tuple[str, Compression, float, bool]:
-        """What the rows share that differ only in H and the outer step."""
+        """What the rows share that differ only in H, B and the outer step."""
         delay = 0 if self.is_streamed else self.hyper.get("tau", 0)
         return self.name, self.compression, delay, self.is_walked
 

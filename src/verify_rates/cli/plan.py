@@ -60,6 +60,12 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 @click.option(
     "--over", multiple=True, metavar="KEY=V|V|...", help="Values to try, as 'tau=0|2|4'; repeat for H and delta."
 )
+@click.option(
+    "--accumulate",
+    type=COUNT,
+    metavar="B",
+    help="Batches in each gradient (default: tuned for each method; 1 with METHOD).",
+)
 @click.option("--compressor", help="With METHOD: topk (the default) or randk, of which k = delta*d entries are kept.")
 @click.option("--collective", metavar="SPEC", help="What carries out an average among the n workers, as ring.")
 @click.option("--plot", type=PICTURE, metavar="FILE", help="Seconds to accuracy as a picture (PDF or PNG).")
@@ -74,7 +80,7 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensitivity, files, as_json, **options):
     """Choose the method, local steps, compression and delay for a network.
 
-    Without METHOD it gives one answer: H, bits, overlap and outer step. Of the settings within 25 % of the best
+    Without METHOD it gives one answer: H, the batch, bits and overlap. Of the settings within 25 % of the best
     guarantee, that one computes most. The guarantees are proved rates of local SGD, SCAFFOLD and DiLoCo, and the
     methods of a --from file join them.
     With METHOD it finds the settings for which a claim about that method guarantees the shortest time.

@@ -35,8 +35,11 @@ def decision_figure(decision: Decision, path: str | Path | None = None) -> Figur
     figure = new_figure(10, 4.2)
     panels = figure.subplots(1, 3 if decision.utilisation else 2)
     if decision.utilisation:
-        _shares(panels[0], decision.utilisation, decision._message, decision.answer.H)
-        _star(panels[0], decision.answer.H, 100 * min(1, decision.inputs["compute"] / decision.answer.seconds_per_step))
+        batches = decision.answer.H * decision.answer.B
+        _shares(panels[0], decision.utilisation, decision._message, batches)
+        _star(panels[0], batches, 100 * decision._computing(decision.answer))
+        if decision.answer.B > 1:
+            panels[0].set_xlabel("batches in a round, H B")
     _panel(panels[-2], decision, named, lambda option: option.guarantee, "Guarantee")
     _panel(panels[-1], decision, named, lambda option: option.run, "Run on the small problem")
     handles = [Line2D([], [], color=f"C{k}", marker=MARKERS[k], label=no_formula(kind)) for k, kind in enumerate(named)]
@@ -106,9 +109,8 @@ def _panel(axes: Axes, decision: Decision, named: Sequence[str], seconds: Second
             axes.plot(lengths, times, color=f"C{named.index(kind)}", marker=MARKERS[named.index(kind)])
         else:
             axes.plot(lengths, times, color=GREY, marker=".", zorder=1)
-    for option in shown:
-        if option.method == "gd":
-            axes.annotate("gd", (1, seconds(option) or 0), xytext=(5, 3), textcoords="offset points", fontsize=9)
+    if gd := next((option for option in shown if option.method == "gd"), None):
+        axes.annotate("gd", (1, seconds(gd) or 0), xytext=(5, 3), textcoords="offset points", fontsize=9)
     if of_answer:
         _star(axes, decision.answer.H, of_answer)
     drawn = sorted({option.H for option in shown})
