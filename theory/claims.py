@@ -22,6 +22,7 @@ from verify_rates.theory.letters._own import (
     OwnLetters,
     Texts,
     own_constants,
+    point_in_our_letters,
     require_meanings,
     translated,
     with_our_keys,
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
 with later():
     from verify_rates.solvers.method import get_method
     from verify_rates.theory import papers as folder
+    from verify_rates.theory._aliases import aliases_of
 
 KINDS = ("bound", "identity", "iff", "table", "property")
 RELATIONS = ("<=", ">=", "==")
@@ -343,12 +345,15 @@ class Claim(Typeset):
             return
         require_meanings(self.letters)
         typed = Texts(self.bound, self.lets, self.when)
-        if not (self.letters or own_constants(typed, {})):
+        listed = {name for point in (*self.grid, *self.runs) for name in point}
+        aliases = aliases_of(self.method, typed, self.letters, listed)
+        has_remainder = any("%" in str(condition) for condition in self.when)
+        if not (self.letters or aliases or has_remainder or own_constants(typed, {})):
             return
-        own = translated(typed, self.letters, get_method(self.method).hyper._fields if self.method else ())
+        own = translated(typed, self.letters, get_method(self.method).hyper._fields if self.method else (), aliases)
         fields = {"letters": own, "domain": with_our_keys(self.domain, own), **own.ours._asdict()}
         for name in ("grid", "runs"):
-            fields[name] = tuple(with_our_keys(point, own) for point in getattr(self, name))
+            fields[name] = tuple(point_in_our_letters(point, own) for point in getattr(self, name))
         for name, value in fields.items():
             object.__setattr__(self, name, value)
 

@@ -12,7 +12,8 @@ from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._seconds.law import ROUNDS, STEP, Law, renamed
 from verify_rates.theory._seconds.step_sizes import GAMMA, is_never_negative, longest_step
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.letters.symbols import parse, parse_condition
+from verify_rates.theory.letters._of_claims import parse, parse_condition, require_known
+from verify_rates.theory.letters._own import Texts
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE
 from verify_rates.theory.timeline.tasks.periods import constants, period_steps
 
@@ -33,6 +34,7 @@ def law_of_claim(claim: Claim, method: Method | None = None) -> Law:
     """
     _require_upper_bound(claim)
     method = method or get_method(getattr(claim.method, "given", claim.method))
+    require_known(Texts(claim.bound, claim.lets, claim.when), method.hyper._fields)
     lets = _definitions(claim, method)
     step = lets.get(STEP_SIZE)
     hyper = {name: value for name, value in lets.items() if name in method.hyper._fields and name != STEP_SIZE}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Collection, Mapping
+from numbers import Integral
 from typing import NamedTuple, TypeVar
 
 from verify_rates.errors import UsageError
@@ -13,6 +14,7 @@ from verify_rates.theory.letters._meanings import LETTERS
 NAME = re.compile(r"(?<![\w.])[A-Za-z]\w*+(?!\s*\()")  # of a letter, and not of a function
 MAX_CHARS = 2000  # of a text with its constants written out
 ROUNDS, WHOLE_ROUNDS = "N/H", "N == H*ceiling(N/H)"
+OF_METHOD = "_of_method"  # ends the alias of a method's parameter whose name is a standard letter
 
 Value = TypeVar("Value")
 
@@ -42,6 +44,7 @@ class OwnLetters(dict[str, str]):
 
     typed: Texts
     ours: Texts
+    aliases: Mapping[str, str] = {}  # those of them that are the method's own names of its parameters
 
 
 def own_constants(texts: Texts, letters: Mapping[str, str]) -> set[str]:
@@ -72,11 +75,14 @@ def _is_formula(text: object) -> bool:
     return True
 
 
-def translated(typed: Texts, letters: Mapping[str, str], of_method: Collection[str]) -> OwnLetters:
+def translated(
+    typed: Texts, letters: Mapping[str, str], of_method: Collection[str], aliases: Mapping[str, str]
+) -> OwnLetters:
     """All letters are replaced at once, and the paper's constants are written out.
 
-    ``of_method`` are the hyper-parameters, whose definitions stay.
+    ``of_method`` are the hyper-parameters, whose definitions stay.  Those in ``aliases`` get a definition.
     """
+    letters = {**aliases, **{name: str(_written_out(meaning, aliases)) for name, meaning in letters.items()}}
     meanings = {name: meaning.strip() for name, meaning in letters.items()}
     constants = own_constants(typed, letters)
     lets = {}
@@ -90,13 +96,28 @@ def translated(typed: Texts, letters: Mapping[str, str], of_method: Collection[s
             meanings[name] = lets[name]
     kept = constants.intersection(of_method) - LETTERS.keys()
     lets = {name: text for name, text in lets.items() if name not in constants - kept}
-    when = [_written_out(text, meanings) for text in typed.when]
+    lets = with_our_keys(lets, letters)
+    for name, alias in aliases.items():
+        is_schedule = "t" in NAME.findall(str(lets.get(alias)))
+        lets[name] = lets[alias] if is_schedule else alias
+    when = [_written_out(_without_remainder(text), meanings) for text in typed.when]
     if ROUNDS in (meaning.replace(" ", "") for meaning in letters.values()):
         when.append(WHOLE_ROUNDS)
     own = OwnLetters(letters)
-    own.typed = typed
-    own.ours = Texts(_written_out(typed.bound, meanings), with_our_keys(lets, letters), tuple(when))
+    own.typed = typed._replace(when=tuple(map(_without_remainder, typed.when)))
+    own.aliases = aliases
+    own.ours = Texts(_written_out(typed.bound, meanings), lets, tuple(dict.fromkeys(when)))
     return own
+
+
+def _without_remainder(condition: str) -> str:
+    """A condition that the parser of formulas reads.
+
+    >>> _without_remainder("T % K == 0")
+    'T == K*ceiling(T/K)'
+    """
+    divides = re.fullmatch(r" *(\w+) *% *(\w+) *== *0 *", str(condition))
+    return divides.expand(r"\1 == \2*ceiling(\1/\2)") if divides else condition
 
 
 def _written_out(text: str, meanings: Mapping[str, str]) -> str:
@@ -115,6 +136,11 @@ def _written_out(text: str, meanings: Mapping[str, str]) -> str:
     return _Translated(written) if written != text else text
 
 
+def aliases_in(letters: Mapping[str, str]) -> Mapping[str, str]:
+    """The parameters of a claim's method that its formulas hold under another name, with that name."""
+    return letters.aliases if isinstance(letters, OwnLetters) else {}
+
+
 def renamings(letters: Mapping[str, str]) -> dict[str, str]:
     """For each of our letters that a paper has changed, the name to show beside the paper's.
 
@@ -124,7 +150,7 @@ def renamings(letters: Mapping[str, str]) -> dict[str, str]:
     {'n': 'n_ours', 'H': 'n', 'L': 'H'}
     """
     named = {meaning.strip(): name for name, meaning in letters.items() if meaning.strip().isidentifier()}
-    taken = {name: f"{name}_ours" for name in letters if name not in named}
+    taken = {name: f"{name}_ours" for name in letters if name not in (*named, *aliases_in(letters))}
     return taken | named
 
 
@@ -141,10 +167,25 @@ def with_our_keys(values: Mapping[str, Value], letters: Mapping[str, str]) -> di
     return renamed
 
 
+def point_in_our_letters(point: Mapping[str, object], own: OwnLetters) -> dict[str, object]:
+    """A point of a grid or a run.  If it counts rounds, the result counts steps."""
+    name = next((name for name in point if own.get(name, "").replace(" ", "") == ROUNDS), None)
+    ours = with_our_keys({other: value for other, value in point.items() if other != name}, own)
+    if name is None:
+        return ours
+    defined = str(own.ours.lets.get("H"))
+    rounds, length = point[name], int(defined) if defined.isdecimal() else ours.get("H")
+    if "N" in ours or not (isinstance(rounds, Integral) and isinstance(length, Integral)):
+        H = renamings(own).get("H", "H")
+        raise UsageError(f"a point that counts rounds gives {name} and {H} as whole numbers, and not the steps too.")
+    return ours | {"N": int(rounds) * int(length)}
+
+
 def asks_for_whole_rounds(condition: str) -> bool:
     """Whether a condition says that N is a multiple of H.
 
     >>> asks_for_whole_rounds(WHOLE_ROUNDS), asks_for_whole_rounds("N >= H")
     (True, False)
     """
-    return condition.replace(" ", "") in (WHOLE_ROUNDS.replace(" ", ""), "N==H*floor(N/H)", "N%H==0")
+    sides = set(condition.replace(" ", "").split("=="))
+    return sides in ({"N", "H*ceiling(N/H)"}, {"N", "H*floor(N/H)"}, {"N/H", "floor(N/H)"}, {"N%H", "0"})

@@ -79,7 +79,7 @@ def _condition(node: ast.expr, text: str) -> sp.Basic:
 
 
 class _Own(ast.Name):
-    """A letter of a paper, which means nothing here."""
+    """A letter of a paper or of a method, which means nothing here."""
 
 
 def _as_typed(text: str, own: Collection[str]) -> sp.Basic:

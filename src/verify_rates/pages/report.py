@@ -57,7 +57,7 @@ from verify_rates.solvers.method import Method, methods
 from verify_rates.solvers.traced.latex import MEANINGS, Names, symbol
 from verify_rates.support.plain import no_formula
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, claims
-from verify_rates.theory.letters.symbols import parse
+from verify_rates.theory.letters._of_claims import parse
 from verify_rates.theory.symbolic.vectors.hints import in_shell
 from verify_rates.theory.worst_case.instances.instance import Instance
 

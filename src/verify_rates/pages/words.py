@@ -14,9 +14,10 @@ import sympy as sp
 from verify_rates.checks.reports._paper_letters import own_letters, paper_names
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import CONTRACTION, Claim
-from verify_rates.theory.letters._own import ROUNDS, Texts, renamings
+from verify_rates.theory.letters._of_claims import STANDARD, parse
+from verify_rates.theory.letters._own import NAME, ROUNDS, Texts, renamings
 from verify_rates.theory.letters.functions import NamedSequence
-from verify_rates.theory.letters.symbols import _as_typed, parse
+from verify_rates.theory.letters.symbols import _as_typed
 from verify_rates.theory.letters.table import LETTERS
 
 DIGITS = 4  # significant digits of a number on a page
@@ -233,7 +234,8 @@ def as_typed(claim: Claim) -> Texts:
 def typeset(claim: Claim, text: str) -> str:
     """One of those formulas as TeX."""
     own = own_letters(claim)
-    return tex(_as_typed(text, () if own is None else {*own, *own.typed.lets}))
+    of_the_method = set(NAME.findall(text)).difference(STANDARD)
+    return tex(_as_typed(text, of_the_method if own is None else {*own, *own.typed.lets, *of_the_method}))
 
 
 def renamed_in(claim: Claim) -> dict[str, str]:
@@ -281,6 +283,8 @@ def _explained(name: str, ours: str) -> str:
     """What a paper's letter means, if ``ours`` is its formula in our letters."""
     if ours in LETTERS:
         return _meaning(ours) if ours == name else f"{_meaning(ours)} (our {ours})"
+    if ours.isidentifier():
+        return "a parameter of the method"
     if ours.replace(" ", "") == ROUNDS:
         return "rounds"
     root = re.fullmatch(r"sqrt\((\w+)\)", ours)

@@ -25,7 +25,7 @@ with later():
     from verify_rates.solvers.engine.run import simulate
     from verify_rates.theory.choose.planner import bytes_shares, problem_constants, steps_needed
     from verify_rates.theory.claims import claims
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory.letters._of_claims import parse
     from verify_rates.theory.timeline import line
     from verify_rates.theory.timeline.line import timeline
     from verify_rates.theory.worst_case import solve

@@ -19,7 +19,8 @@ from verify_rates.checks.by_worst_case.scope import SQUARES
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, letters_in
-from verify_rates.theory.letters.symbols import parse, parse_condition
+from verify_rates.theory.letters._of_claims import parse, parse_condition
+from verify_rates.theory.letters._own import asks_for_whole_rounds
 from verify_rates.theory.lyapunov._prove_theorem.statement import (
     STEP_SIZE,
     NoProof,
@@ -61,6 +62,7 @@ class Reading(NamedTuple):
     ranges : the ranges that the parts assume and the claim does not state, in words.
     further : the same for their problems.  Other problems of the claim are not covered.
     steps_per_round : a number, or the letter H.
+    has_every_n : whole rounds are all the runs that the claim is about.
     scaled : the bound with L, for each size; empty if the claim is about L = 1.
     """
 
@@ -68,6 +70,7 @@ class Reading(NamedTuple):
     ranges: list[str]
     further: list[str]
     steps_per_round: sp.Expr
+    has_every_n: bool
     scaled: Mapping[Letter, list[sp.Expr]]
 
 
@@ -351,7 +354,9 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     whole = whole.where("L", sp.S.One)
     assumed_ranges = list(_assumed_ranges(whole, texts.hyper))
     whole = _summed(whole) if "H" in counts else whole
-    return Reading(_simplest(whole, texts.hyper), assumed_ranges, further, steps_per_round, scaled)
+    divisor_of_n = texts.read(H) if any(map(asks_for_whole_rounds, claim.when)) else sp.S.One
+    has_every_n = steps_per_round == 1 or (divisor_of_n / steps_per_round).is_Integer
+    return Reading(_simplest(whole, texts.hyper), assumed_ranges, further, steps_per_round, has_every_n, scaled)
 
 
 def _summed(whole: Part) -> Part:

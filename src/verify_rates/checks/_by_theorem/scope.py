@@ -74,7 +74,7 @@ class Scope(NamedTuple):
 
     Attributes
     ----------
-    is_whole : no parameter has to keep a value, and every N is covered.
+    is_whole : no parameter has to keep a value, and every N of the claim is covered.
     certificates : by the names of their parts.
     """
 
@@ -150,12 +150,13 @@ def _scope(claim: Claim, source: Source, conditions: Sequence[str]) -> Scope | N
     further = [text for reading in readings for text in reading.further]
     ranges = list(dict.fromkeys([*(text for reading in readings for text in reading.ranges), *further]))
     has_rounds = any(reading.steps_per_round != 1 for reading in readings)
+    has_every_n = all(reading.has_every_n for reading in readings)
     text = "for all parameters" + f" with {_listed(ranges)}" * bool(ranges) + f" at {', '.join(places)}" * bool(places)
     if choices := [*conditions, *(f"{name} = {float(value):g}" for name, value in proof.constants.items())]:
         text += f", where {_listed(choices)} will do"
     text += ", after whole rounds" * has_rounds
     certificates = {one.part.name: one.certificate for one in proof.proved}
-    return Scope(text, not (places or further or has_rounds), certificates)
+    return Scope(text, has_every_n and not (places or further), certificates)
 
 
 @dataclass

@@ -15,7 +15,7 @@ from verify_rates.checks.attacks.attack_domain import CASE, COUNT, FREE, NATURAL
 from verify_rates.checks.base._ties import require_ties
 from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
 from verify_rates.checks.base.ignored import LIMITS, ignored
-from verify_rates.checks.base.points import UNLIKE
+from verify_rates.checks.base.points import UNLIKE, require_letters
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks.by_runs.formula import check_formula, function_of
@@ -28,6 +28,7 @@ from verify_rates.solvers.inferred import possible_words
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.support.plain import plain
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point
+from verify_rates.theory.letters._own import OF_METHOD
 
 SPREAD = {"zeta2", "zeta2_sup", "zeta2_affine"}
 OF_THE_WORKERS = {"topology": {"n", "rho"}, "groups": {"n", "L", "mu", "L_max", "mu_min", "delta"}}
@@ -83,6 +84,7 @@ def arenas(claim: Claim) -> list[Arena]:
         return []
     if claim.check:
         return [Formula(claim)] if claim.domain or any("seed" in point for point in claim.grid) else []
+    require_letters(claim)
     require_ties(claim)
     free = _free(claim)
     has_runs = claim.relation == "<=" and (claim.runs or (claim.setting.noise and not claim.grid) or _runnable(claim))
@@ -155,13 +157,14 @@ def _free(claim: Claim) -> set[str]:
 def natural_range(claim: Claim, name: str) -> Range:
     """The usual range of a letter.  That of another hyper-parameter follows from its type and its known values."""
     hyper = get_method(claim.method).hyper
-    if name in NATURAL or name not in hyper._fields or name in ("alpha", "eta"):
+    own = name.removesuffix(OF_METHOD)
+    if name in NATURAL or own not in hyper._fields or name in ("alpha", "eta"):
         return NATURAL.get(name, FREE)
-    points = (hyper._field_defaults, *claim.grid, *claim.runs)
+    points = ({name: hyper._field_defaults.get(own)}, *claim.grid, *claim.runs)
     largest = max((point[name] for point in points if _is_usual(point.get(name))), default=1)
-    if largest and (switch := get_method(claim.method)._switches.get(name)):
+    if largest and (switch := get_method(claim.method)._switches.get(own)):
         return Range(switch[0], switch[-1], whole=True)
-    if get_type_hints(hyper)[name] in (int, bool):
+    if get_type_hints(hyper)[own] in (int, bool):
         return COUNT if largest else Range(0, 1, whole=True)
     return NATURAL["beta"] if largest < 1 else Range(largest / 10, largest * 10)
 

@@ -26,7 +26,7 @@ from verify_rates.checks.base.records import Numbers
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim, Point
-from verify_rates.theory.letters.symbols import parse
+from verify_rates.theory.letters._of_claims import parse
 from verify_rates.theory.letters.table import SYMBOLS
 
 KIND = "constant"

@@ -41,7 +41,7 @@ def require_ties(claim: Claim) -> None:
         meaning, partners = TWINS[name]
         if name == "sigma" and "sigma2" not in used:  # alone it is the noise
             continue
-        if not _is_tied(claim, name, {*partners, *(hyper if name == "eta" else ())}):
+        if not _is_tied(claim, name, {*partners, *(hyper if name in ("eta", "H") else ())}):
             raise UsageError(
                 f"claim {claim.id}: nothing ties {name} to the run of {claim.method}, whose steps are N; "
                 f"say what it is, as in letters={{'{name}': '{meaning}'}}, or give a free {name} its range in domain."

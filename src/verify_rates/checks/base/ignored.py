@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import lru_cache
 
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point, letters_in
-from verify_rates.theory.letters.symbols import parse, parse_condition
+from verify_rates.theory.letters._of_claims import parse, parse_condition
 
 ROUNDED = 1e-15  # mu = L/kappa in doubles
 

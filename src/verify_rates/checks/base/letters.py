@@ -19,9 +19,10 @@ from verify_rates.solvers._traits import Traits
 from verify_rates.solvers.kinds import check_kinds, words_that
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import Claim, Point
+from verify_rates.theory.letters._of_claims import parse, parse_condition
+from verify_rates.theory.letters._own import OF_METHOD, aliases_in
 from verify_rates.theory.letters.numbers import holds, number
 from verify_rates.theory.letters.schedules import schedule
-from verify_rates.theory.letters.symbols import parse
 from verify_rates.theory.letters.table import SYMBOLS
 
 
@@ -34,8 +35,12 @@ def define(claim: Claim, values: Values) -> Values:
 
     Raises NotApplicable where a condition of the claim fails.
     """
+    by_alias = {alias: values[name] for name, alias in aliases_in(claim.letters).items() if name in values}
+    values = by_alias | values
+    of_method = {name for name, text in claim.lets.items() if text == name + OF_METHOD}
+    letters = (SYMBOLS.keys() - of_method) | letters_in_texts(claim)
     known: Values = {
-        name: value for name, value in values.items() if isinstance(value, numbers.Real) and name in SYMBOLS
+        name: value for name, value in values.items() if isinstance(value, numbers.Real) and name in letters
     }
     schedules = {}
     for name, text in claim.lets.items():
@@ -43,8 +48,9 @@ def define(claim: Claim, values: Values) -> Values:
             schedules[name] = schedule(parse(text), known, steps_of(claim, known))
         else:
             known[name] = number(parse(text), known)
+    compared = {name: value for name, value in known.items() if name in letters}
     for condition in claim.when:
-        if not holds(condition, known):
+        if not holds(parse_condition(condition), compared):
             raise NotApplicable(f"{condition} does not hold here")
     return {**values, **known, **schedules}
 

@@ -10,9 +10,12 @@ from types import FunctionType
 from typing import TypeGuard
 
 from verify_rates.checks.base.arithmetic import hides_a_constant
+from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.errors import UsageError, nearest, real
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import RECIPE_KEYS, Claim, Name, Point
+from verify_rates.theory.letters._of_claims import require_known
+from verify_rates.theory.letters._own import Texts
 from verify_rates.theory.letters.table import SYMBOLS
 
 UNLIKE = ("topology", "groups")  # of a worst case: workers that are not all alike
@@ -39,8 +42,23 @@ def _is_shadowed(function: FunctionType) -> bool:
     return inspect.unwrap(under_its_name) is not inspect.unwrap(function)
 
 
+def require_letters(claim: Claim) -> None:
+    """Raise UsageError if a formula has an unknown name, or a parameter of the method that it would misread."""
+    parameters = get_method(claim.method).hyper._fields
+    texts = Texts(claim.bound, claim.lets, claim.when)
+    require_known(texts, parameters)
+    if "pi" in parameters and "pi" in texts.names:
+        raise UsageError(f"claim {claim.id}: pi is 3.14... in a formula; rename that parameter of {claim.method}.")
+    for name in sorted(set(parameters).intersection(claim.unknown_constants)):
+        raise UsageError(
+            f"claim {claim.id}: {name} is an unknown constant of the bound, and also a parameter of {claim.method}; "
+            "rename the parameter."
+        )
+
+
 def check_points(claim: Claim) -> None:
     """Raise UsageError if a point sets an unknown name, a name that the claim defines, or no finite number."""
+    require_letters(claim)
     _check_orders(claim)
     for point in claim.grid:
         _check_letters(claim, point, "grid", UNLIKE)
@@ -59,7 +77,7 @@ def _check_orders(claim: Claim) -> None:
 
 
 def _check_letters(claim: Claim, point: Point, where: str, further: Iterable[str]) -> None:
-    known = {*SYMBOLS, *get_method(claim.method).hyper._fields, *further}
+    known = {*SYMBOLS, *get_method(claim.method).hyper._fields, *letters_in_texts(claim), *further}
     for name, value in point.items():
         if name == "mixing" and name not in known:
             raise UsageError(f"claim {claim.id}: a {where} takes no mixing; {MIXING}.")

@@ -21,8 +21,9 @@ from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.rates import certificate_of
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import Claim, Point, letters_in
+from verify_rates.theory.letters._of_claims import parse
 from verify_rates.theory.letters.numbers import number
-from verify_rates.theory.letters.symbols import SYMBOLS, parse
+from verify_rates.theory.letters.table import SYMBOLS
 from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed, rate
 
 STARTS = {"smooth": "function_gap", "smooth_strongly_convex": "distance"}  # the D of a rate, by class
@@ -102,7 +103,7 @@ def _in_n(claim: Claim, changing: set[str]) -> sp.Expr:
     """The bound with all its dependence on N spelled out."""
     bound = parse(claim.bound)
     for name in reversed([name for name in claim.lets if name in changing - {"N"}]):
-        bound = bound.subs(SYMBOLS[name], parse(claim.lets[name]))
+        bound = bound.subs(parse(name), parse(claim.lets[name]))
     return bound
 
 

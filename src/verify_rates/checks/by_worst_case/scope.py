@@ -22,8 +22,8 @@ from verify_rates.solvers._traits import traits_of
 from verify_rates.solvers.kinds import repeats
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point, letters_in
+from verify_rates.theory.letters._of_claims import parse
 from verify_rates.theory.letters.numbers import number
-from verify_rates.theory.letters.symbols import parse
 from verify_rates.theory.sdp.backends import clarabel_dual
 from verify_rates.theory.sdp.rows import RowKind
 from verify_rates.theory.symbolic.assemble import deviations_idle

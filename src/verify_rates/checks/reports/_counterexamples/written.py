@@ -20,8 +20,8 @@ from verify_rates.solvers.traced.measure import all_graphs
 from verify_rates.solvers.words import Kind
 from verify_rates.support._rounded import rounded
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.letters._own import NAME, renamings
-from verify_rates.theory.letters.symbols import parse
+from verify_rates.theory.letters._of_claims import parse
+from verify_rates.theory.letters._own import NAME, aliases_in, renamings
 
 MOST_STEPS, MOST_NUMBERS = 3e7, 3e9  # of a script: its steps, and these times its workers; about ten minutes
 LONG_RUN = 1e5  # steps from which a script says that it will take a while
@@ -121,9 +121,10 @@ def _own_values(claim: Claim, witness: Json, example: Example) -> dict[str, floa
     if str(asked.get("initial")) in SIZE_OF_START:
         values.setdefault(SIZE_OF_START[asked["initial"]], asked["initial_value"])
     numbers = {name: value for name, value in values.items() if isinstance(value, int | float)}
+    of_the_method = {*example.hyper, *aliases_in(claim.letters).values()}
     own = {}
     for name, meaning in claim.letters.items():
-        if meaning.strip() not in example.hyper and numbers.keys() >= set(NAME.findall(meaning)):
+        if meaning.strip() not in of_the_method and numbers.keys() >= set(NAME.findall(meaning)):
             with suppress(UsageError, TypeError):  # a letter that the bound does not read may have no real value
                 formula = parse(meaning)
                 own[name] = float(formula.subs({letter: numbers[letter.name] for letter in formula.free_symbols}))
