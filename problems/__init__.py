@@ -18,7 +18,14 @@ with later():
     from verify_rates.solvers.sums import is_sum
 
 # Imported by ``compiled()`` alone, because Numba takes a second.
-_COMPILED = {"kernels", "dense_rows", "custom_kernels", "nonconvex_kernels", "_accumulated_kernels"}
+_COMPILED = {
+    "kernels",
+    "dense_rows",
+    "custom_kernels",
+    "nonconvex_kernels",
+    "_accumulated_kernels",
+    "_language_kernels",
+}
 
 
 def problems() -> dict[str, Any]:

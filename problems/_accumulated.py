@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import math
 from collections.abc import Callable
 from fractions import Fraction
@@ -63,10 +62,9 @@ def _divided(variance: float | None, B: int) -> float | None:
 
 
 def _changed(problem: _Copied, **attributes: object) -> _Copied:
-    changed = copy.copy(problem)
-    for name in _DEPEND_ON_THE_NOISE:
-        vars(changed).pop(name, None)
-    vars(changed).update(attributes)
+    shared = {name: value for name, value in vars(problem).items() if name not in _DEPEND_ON_THE_NOISE}
+    changed = object.__new__(type(problem))  # a copy would drop the compiled kernels, as a pickle does
+    vars(changed).update(shared | attributes)
     return changed
 
 

@@ -10,7 +10,7 @@ import abc
 import dataclasses
 import math
 import numbers
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
@@ -21,6 +21,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.problems.rounding import down, up
+from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers.oracle import Constants, Data
 from verify_rates.support.later import later
 from verify_rates.support.limits import require_memory
@@ -33,7 +34,7 @@ with later():
 Kernels = tuple[Callable[..., None], Callable[..., float]]  # of the gradient, and of the value
 
 FAMILIES: dict[str, Any] = {}  # classes, and the problems made by a user's file
-_LATER_NAMES = {"sigmoid"}  # an earlier release left these to users, whose problems and terms still take precedence
+_LATER_NAMES = {"sigmoid", "language"}  # a release left these to users, whose problems and terms take precedence
 ADDITIVE = ("none", "gaussian", "two_point")  # noise that does not depend on x
 HEAVY = ("student", "pareto")  # neither does this one; its variance may be infinite
 CODES = {"gaussian": 1.0, "two_point": 2.0, "student": 3.0, "pareto": 4.0}  # of the kernels
@@ -111,6 +112,7 @@ class Problem(abc.ABC):
     _accumulates = False  # its batch stands for several smaller ones, and may be drawn in a faster way
 
     def __post_init__(self) -> None:
+        self._read()
         self.n = number("n", self.n, 1, whole=True)
         self._check_noise()
         self._require_room()
@@ -158,6 +160,9 @@ class Problem(abc.ABC):
 
     # --- what a family fills in ---------------------------------------------------------------------------------------
 
+    def _read(self) -> None:  # noqa: B027  most families have no data
+        """Read the data, which may decide the number of workers."""
+
     @abc.abstractmethod
     def _check(self) -> None:
         """Validate the options and build what is needed."""
@@ -181,6 +186,25 @@ class Problem(abc.ABC):
     def _start(self) -> np.ndarray:
         """A family overrides this if its gradient at 0 is zero."""
         return np.zeros(self.d)
+
+    def _content(self) -> Iterator[object]:
+        """The arrays and plain values that determine the problem, beside its options and its start."""
+        return iter(())
+
+    @property
+    def tensor_shapes(self) -> Shapes:
+        """The shapes of the tensors of which x consists; there are none if it is a plain vector."""
+        return ()
+
+    @property
+    def model_bits(self) -> int | None:
+        """The size of a user's own model; None if the problem only stands for a larger one."""
+        return None
+
+    @property
+    def data_read(self) -> str:
+        """What data were read, and how the workers got them; empty for a problem without data."""
+        return ""
 
     @abc.abstractmethod
     def compiled(self) -> tuple[Callable[..., None], Data]:

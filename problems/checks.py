@@ -10,13 +10,16 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
+from verify_rates.problems._known import unknown
 from verify_rates.problems.local import on_ball
+from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.oracle import Constants, Oracle
 from verify_rates.solvers.own import repeats, shown
 from verify_rates.support.later import later
@@ -40,6 +43,8 @@ SIGMAS = 6.0  # standard errors of a sampled mean; a correct declaration fails w
 INDEPENDENCE_DRAWS = 400  # at each point
 REPEATED_DRAWS = 16  # two generators agree in so many draws from two samples with probability 1e-5
 CORRELATION = 0.01  # share by which the variance of the workers' mean may be off; rare outcomes may have been missed
+_SINGLE_ROUNDING = 2.0**-24
+_SINGLE_STEP, _SINGLE_RTOL = 1e-3, 0.02  # of differences of a value in float32; so long a step may cross a ReLU's kinks
 
 
 @dataclass(frozen=True)
@@ -103,9 +108,35 @@ def check_constants(
     _shapes(problem)
     where = list(_points(problem, rng, points))
     found = [f for f in _orderings(problem.constants) if f]
-    for check in (_gradients, _curvature, _on_balls, _minimum, _slope, _spread, _noise):
+    checks = [_gradients, _curvature, _on_balls, _minimum, _slope, _spread, _noise]
+    if _is_bare(problem):
+        checks = [_gradients, _minimum]
+        where = [_origin(problem) + SCALES[1] * rng.standard_normal(problem.d) for _ in range(2)]
+    for check in checks:
         found += [f for f in check(problem, where, rng, draws) if f]
     return _worst(found)
+
+
+def _is_bare(problem: Oracle) -> bool:
+    """Whether nothing is declared but perhaps f*.  Such a problem is often a network, whose gradients are costly."""
+    names = ["L", "L_max", "mu", "mu_min", "x_star", "mu_pl"]
+    names += ["sigma2_sup"] if getattr(problem, "stochastic", True) else []
+    names += ["zeta2_sup"] if problem.n > 1 else []
+    return unknown(problem, *names) == names and not hasattr(problem, "_within")
+
+
+def _origin(problem: Oracle) -> np.ndarray:
+    """The start of a user's problem, which need not be defined at 0, or of a model."""
+    has_own_start = hasattr(problem, "home") or shapes_of(problem)
+    return getattr(problem, "start", np.zeros(problem.d)) if has_own_start else np.zeros(problem.d)
+
+
+@np.errstate(all="ignore")
+def _is_single(problem: Oracle) -> bool:
+    """Whether the problem computes in float32: its numbers fit that format, and are no round ones."""
+    x = _origin(problem) + SCALES[1] * np.random.default_rng(0).standard_normal(problem.d)
+    results = np.asarray(problem.grads(x)), np.asarray(problem.value(x))
+    return any(np.all(v == v.astype(np.float32)) and np.any(v != v.astype(np.float16)) for v in results)
 
 
 def _worst(found: list[Finding]) -> list[Finding]:
@@ -149,7 +180,7 @@ def _exceeds_ratio(mu_pl: float, ratio: float, at: np.ndarray) -> Finding | None
 
 
 def _shapes(problem: Oracle) -> None:
-    x = np.zeros(problem.d)
+    x = _origin(problem)
     g = problem.grads(x)
     if getattr(g, "shape", None) != (problem.n, problem.d):
         raise UsageError(
@@ -157,20 +188,20 @@ def _shapes(problem: Oracle) -> None:
             f"not {getattr(g, 'shape', type(g).__name__)}."
         )
     if not (np.all(np.isfinite(g)) and math.isfinite(float(problem.value(x)))):
-        raise UsageError(f"value and gradients of {problem.name} must be finite at 0.")
+        raise UsageError(f"value and gradients of {problem.name} must be finite at {'the start' if x.any() else 0}.")
     repeats(f"grads of {problem.name}", g, problem.grads(x))
     repeats(f"value of {problem.name}", problem.value(x), problem.value(x))
     repeats(
         f"stochastic grads of {problem.name}",
         *(problem.grads(x, [np.random.default_rng(1)] * problem.n) for _ in range(2)),
     )
-    if np.abs(problem.grads(np.zeros((problem.n, problem.d))) - g).max() > RTOL * (1 + np.abs(g).max()):
+    if np.abs(problem.grads(np.tile(x, (problem.n, 1))) - g).max() > RTOL * (1 + np.abs(g).max()):
         raise UsageError(f"grads of {problem.name} differ between a shared point and the same point at every worker.")
 
 
 def _points(problem: Oracle, rng: np.random.Generator, points: int) -> Iterator[np.ndarray]:
-    centre = np.zeros(problem.d) if problem.constants.x_star is None else np.asarray(problem.constants.x_star)
-    yield np.zeros(problem.d)
+    centre = _origin(problem) if problem.constants.x_star is None else np.asarray(problem.constants.x_star)
+    yield _origin(problem)
     yield centre
     for k in range(points):
         yield centre + SCALES[k % len(SCALES)] * rng.standard_normal(problem.d)
@@ -199,17 +230,24 @@ def _gradients(
     problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, draws: int
 ) -> Iterator[Finding | None]:
     """Directional derivatives of the value by central differences."""
+    is_single = _is_single(problem)
+    step, rtol = (_SINGLE_STEP, _SINGLE_RTOL) if is_single else (1e-5, DIFFERENCE_RTOL)
+    if _is_bare(problem):  # it may have kinks
+        rtol = _SINGLE_RTOL
+    unit = 8 * _SINGLE_ROUNDING if is_single else 64 * 2.0**-53 * problem.d
     for x in where:
         v = rng.standard_normal(problem.d)
+        if rtol > DIFFERENCE_RTOL:  # the slope along a random direction alone would vanish in this tolerance
+            v = v / np.linalg.norm(v) + 2 * _normalised(problem.grads(x).mean(axis=0)[None])[0]
         v /= np.linalg.norm(v)
-        h = 1e-5 * (1 + float(np.linalg.norm(x)))
+        h = step * (1 + float(np.linalg.norm(x)))
         ends = [(problem.value(x + k * h * v), problem.value(x - k * h * v)) for k in (1.0, 0.5)]
         coarse, fine = ((high - low) / (2 * k * h) for (high, low), k in zip(ends, (1.0, 0.5), strict=True))
         slope, difference = (
             float(problem.grads(x).mean(axis=0) @ v),
             (4 * fine - coarse) / 3,
         )  # without the terms of h^2
-        rounding = 64 * 2.0**-53 * problem.d * (abs(ends[0][0]) + abs(ends[0][1])) / h
+        rounding = unit * (abs(ends[0][0]) + abs(ends[0][1])) / h
         L = abs(problem.constants.L)
         if math.isinf(L):  # what the gradients do along this segment
             L = float(np.linalg.norm((problem.grads(x + h * v) - problem.grads(x - h * v)).mean(axis=0))) / (2 * h)
@@ -217,7 +255,7 @@ def _gradients(
         jump = min(
             abs(coarse - fine), h * L / 2
         )  # where the curvature jumps, as in a Huber function, an error of order h remains
-        if not abs(slope - difference) <= DIFFERENCE_RTOL * size + rounding + jump:
+        if not abs(slope - difference) <= rtol * size + rounding + jump:
             told = f"the gradient along a direction is {slope:.8g}, but the value's slope is {difference:.8g}."
             yield Finding("grads", difference, slope, told, x)
 
@@ -230,9 +268,12 @@ def _curvature(
     def mean(X: np.ndarray) -> np.ndarray:
         return problem.grads(X[0]).mean(axis=0)[None, :]
 
+    extremes = partial(_extremes, rng=rng, unit=_SINGLE_ROUNDING if _is_single(problem) else 2.0**-53)
     for x in where:
-        yield from _extremes("L", "mu", c.L, c.mu, mean, x[None, :], rng)
-        yield from _extremes("L_max", "mu_min", c.L_max, c.mu_min, problem.grads, np.tile(x, (problem.n, 1)), rng)
+        if math.isfinite(c.L) or math.isfinite(c.mu):
+            yield from extremes("L", "mu", c.L, c.mu, mean, x[None, :])
+        if math.isfinite(c.L_max) or math.isfinite(c.mu_min):
+            yield from extremes("L_max", "mu_min", c.L_max, c.mu_min, problem.grads, np.tile(x, (problem.n, 1)))
 
 
 def _on_balls(
@@ -265,6 +306,7 @@ def _extremes(
     X: np.ndarray,
     rng: np.random.Generator,
     kept: Any = lambda X: X,
+    unit: float = 2.0**-53,
 ) -> Iterator[Finding | None]:
     """Search a region for each row's largest Lipschitz ratio and smallest curvature."""
     h = SEGMENT * (1 + float(np.linalg.norm(X[0])))
@@ -278,7 +320,7 @@ def _extremes(
     def curvatures(X: np.ndarray, V: np.ndarray) -> np.ndarray:
         return np.sum(V * slopes(X, V), axis=1)
 
-    rounding = 64 * 2.0**-53 * (1 + float(np.abs(grads(X)).max())) * math.sqrt(X.shape[1]) / h
+    rounding = 64 * unit * (1 + float(np.abs(grads(X)).max())) * math.sqrt(X.shape[1]) / h
     V = _iterate(lambda V: slopes(X, V), rng, X.shape)
     Y = _climb(lambda Y: ratios(Y, V), X, rng, kept)
     found = ratios(Y, _iterate(lambda V: slopes(Y, V), rng, X.shape))
@@ -320,11 +362,13 @@ def _minimum(
 ) -> Iterator[Finding | None]:
     c = problem.constants
     low, high = c.f_star
+    rtol = 64 * _SINGLE_ROUNDING if _is_single(problem) else RTOL
     if c.x_star is not None:
         value, g = problem.value(c.x_star), problem.grads(c.x_star)
         size = float(np.abs(g).max()) + 1e-300
         residual = float(np.linalg.norm(g.mean(axis=0)))
-        tol = 1e-7 * (size + min(c.L, 1e300) * (1 + float(np.linalg.norm(c.x_star))))
+        L = c.L if math.isfinite(c.L) else _secant(problem, c.x_star)
+        tol = max(1e-7, rtol) * (size + L * (1 + float(np.linalg.norm(c.x_star))))
         if not residual <= tol:
             yield Finding(
                 "x_star",
@@ -333,7 +377,7 @@ def _minimum(
                 f"x_star must be a minimiser, but the gradient there has norm {residual:.6g}.",
                 c.x_star,
             )
-        elif not value <= high + RTOL * (1 + abs(value)):
+        elif not value <= high + rtol * (1 + abs(value)):
             yield Finding(
                 "f_star",
                 high,
@@ -341,12 +385,20 @@ def _minimum(
                 f"f_star is declared as at most {high:.10g}, but f(x_star) = {value:.10g}.",
                 c.x_star,
             )
+    if not math.isfinite(low):
+        return
     for x in where:
         L = on_ball(problem, 1 + 2 * float(np.linalg.norm(x))).L
         step = 1 / L if 0 < L < math.inf else 1e-3
         for _ in range(50):
-            yield _below("f_star", low, problem.value(x), RTOL * (1 + abs(low)) if math.isfinite(low) else 0.0, x)
+            yield _below("f_star", low, problem.value(x), rtol * (1 + abs(low)), x)
             x = x - step * problem.grads(x).mean(axis=0)
+
+
+def _secant(problem: Oracle, x: np.ndarray) -> float:
+    """The change of the gradients over a random move of length 1.  It gives the scale where L is not known."""
+    move = _normalised(np.random.default_rng(0).standard_normal((1, problem.d)))[0]
+    return float(np.linalg.norm(problem.grads(x + move) - problem.grads(x)))
 
 
 def _slope(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, draws: int) -> Iterator[Finding | None]:

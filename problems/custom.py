@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import inspect
+import logging
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import ModuleType
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
+from numpy.typing import ArrayLike
 
-from verify_rates.errors import UsageError, nearest, real
+from verify_rates.errors import Unsupported, UsageError, nearest, real
 from verify_rates.problems import problems
-from verify_rates.problems.base import _LATER_NAMES, ADDITIVE, FAMILIES, Kernels, Problem, filled, host, number
-from verify_rates.problems.checks import check_constants
+from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.problems.base import _LATER_NAMES, ADDITIVE, FAMILIES, Problem, filled, host, number
+from verify_rates.problems.checks import _is_single, check_constants
+from verify_rates.solvers._tensors import Shapes, read_shapes
+from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine.arrays import to_host
 from verify_rates.solvers.method import home
 from verify_rates.solvers.oracle import Constants, Data
@@ -26,6 +31,15 @@ with later():
     from verify_rates.problems.custom_kernels import gradient_kernel, value_kernel
 
 KERNEL_RTOL = 1e-12  # a kernel may sum in another order than the array code; the engines agree to this
+_SAFE_IN_FLOAT32 = 1e9  # fourth powers of larger entries overflow, and other libraries than NumPy do not report it
+_NEARBY = 0.01  # the size of an entry of a small random move from the start
+
+
+class _Compiled(NamedTuple):
+    """The kernels of a problem, or the reason why it has none."""
+
+    kernels: tuple[Callable[..., Any], ...] = ()  # of the gradient, the value and perhaps the held-out loss
+    obstacle: str = ""
 
 
 @dataclass(kw_only=True, eq=False)
@@ -42,11 +56,19 @@ class Custom(Problem):
     kernel: Any = None
     kernel_data: Data | None = None
     value_kernel: Any = None
+    given_start: ArrayLike | None = None
+    given_shapes: object = None
+    held_out_function: Callable[[np.ndarray], float] | None = None
 
     def _check(self) -> None:
         self.name = self.label  # type: ignore[misc]
         self.d = number("d", self.dimension, 1, whole=True)
-        self._compiled: dict[str, Kernels] = {}  # copies with another level of noise share it
+        self._compiled: dict[str, _Compiled] = {}  # copies with another level of noise share it
+        self._shapes = () if self.given_shapes is None else read_shapes(self.given_shapes, self.d)
+        if self.given_start is not None:
+            self.start = _read_start(self.name, self.given_start, self.d)
+        if not (self.held_out_function is None or callable(self.held_out_function)):
+            raise UsageError(f"held_out of {self.name} must be a function that gives the held-out loss at x.")
         if self.kernel is not None and self.noise in ("gaussian", "two_point"):
             raise UsageError(
                 f"{self.name} has a kernel, which draws its own noise: give grads(x, gens) instead of sigma2."
@@ -54,6 +76,40 @@ class Custom(Problem):
 
     def _constants(self) -> Constants:
         return self.declared
+
+    def __getstate__(self) -> dict[str, object]:
+        return vars(self) | {"_compiled": {}}
+
+    @property
+    def tensor_shapes(self) -> Shapes:
+        """Those that were declared."""
+        return self._shapes
+
+    @property
+    def model_bits(self) -> int | None:
+        """A problem with shapes is a model, whose numbers count as float32."""
+        return FLOAT_BITS * self.d if self._shapes else None
+
+    @property
+    def has_held_out(self) -> bool:
+        """Whether a held-out loss was given."""
+        return self.held_out_function is not None
+
+    @property
+    def _functions(self) -> tuple[object, ...]:
+        return self.value_function, self.gradient_function, self.held_out_function
+
+    def _content(self) -> Iterator[object]:
+        """The results at one point notice what the code alone does not show, such as a file that it reads."""
+        yield fingerprint((*self._functions, self.kernel, self.value_kernel))
+        yield from self.declared
+        yield from self._slots
+        x = self._near_the_start()
+        yield self.grads(x, np.random.default_rng(0).spawn(self.n))
+        yield self.value(x), self.has_held_out and self.held_out_value(x)
+
+    def _near_the_start(self) -> np.ndarray:
+        return self.start + _NEARBY * np.random.default_rng(0).standard_normal(self.d)
 
     @property
     def home(self) -> str:
@@ -67,8 +123,45 @@ class Custom(Problem):
 
     def value(self, x: np.ndarray) -> float:
         """``f(x)``, by the user's function."""
-        what, point = f"value of {self.name}", np.array(host(x))
-        return float(vectors(what, called(what, self.value_function, point), (), point))
+        return self._number("value", self.value_function, host(x))
+
+    def held_out_value(self, x: np.ndarray) -> float:
+        """The held-out loss, by the user's function."""
+        assert self.held_out_function is not None
+        return self._number("held_out", self.held_out_function, host(x))
+
+    def _number(self, role: str, function: Callable[..., object], x: np.ndarray) -> float:
+        value = float(self._result(role, function, (), x))
+        return math.inf if math.isnan(value) else value
+
+    def _result(
+        self,
+        role: str,
+        function: Callable[..., object],
+        shape: tuple[int, ...],
+        x: np.ndarray,
+        before: Sequence[object] = (),
+        after: Sequence[object] = (),
+    ) -> np.ndarray:
+        """``function(*before, x, *after)``.  An overflow gives NaN, so that the run counts as divergent.
+
+        Any other NaN is a mistake if it occurs at the start, or if the function is declared to be smooth everywhere.
+        """
+        what = f"{role} of {self.name}"
+        overflows: list[str] = []
+        try:
+            with np.errstate(over="call", call=lambda kind, _: overflows.append(kind)):
+                given = called(what, function, *before, np.array(x), *after)  # the function may write on its copy
+        except UsageError as error:
+            is_overflow = isinstance(error.__cause__, (OverflowError, FloatingPointError)) or not np.isfinite(x).all()
+            if not is_overflow or np.all(x == self.start):
+                raise
+            return np.full(shape, math.nan)
+        found = vectors(what, given, shape, None)
+        if not np.isnan(found).any():
+            return found
+        may_diverge = overflows or math.isinf(self.declared.L) or np.abs(x).max() > _SAFE_IN_FLOAT32
+        return found if may_diverge and np.any(x != self.start) else vectors(what, found, shape, x)
 
     def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
         return self._call(x, xp, None)
@@ -78,19 +171,15 @@ class Custom(Problem):
 
     def _call(self, x: np.ndarray, xp: ModuleType, gens: Any) -> np.ndarray:
         point = host(to_host(x))
-        points = np.array(
-            point if point.ndim == 2 else np.tile(point, (self.n, 1))
-        )  # a copy: the function may write on it
+        points = point if point.ndim == 2 else np.tile(point, (self.n, 1))
+        function = self.gradient_function
         if not self.rowwise:
-            what = f"grads of {self.name}"
-            given = called(what, self.gradient_function, points, *([] if gens is None else [gens]))
-            return xp.asarray(vectors(what, given, (self.n, self.d), point))
-        what, own = f"grad of {self.name}", self.noise == "own"
+            return xp.asarray(self._result("grads", function, points.shape, points, after=[gens] if gens else []))
         rows = [
-            called(what, self.gradient_function, i, v, *([gens and gens[i]] if own else []))
+            self._result("grad", function, v.shape, v, [i], [gens and gens[i]] if self.noise == "own" else [])
             for i, v in enumerate(points)
         ]
-        return xp.asarray(np.stack([vectors(what, row, (self.d,), v) for row, v in zip(rows, points, strict=True)]))
+        return xp.asarray(np.stack(rows))
 
     def compiled(self) -> tuple[Callable[..., None], Data]:
         """The user's kernel and data, or the functions compiled; Unsupported where Numba cannot compile them."""
@@ -106,20 +195,36 @@ class Custom(Problem):
             return self.kernel_data
         return filled(params=np.array(self._noise_code()))
 
+    def compiled_held_out(self) -> Callable[..., float]:
+        """The kernel of the held-out loss."""
+        return self._kernels[2]
+
     @property
-    def _kernels(self) -> Kernels:
+    def _kernels(self) -> tuple[Callable[..., Any], ...]:
         """They are compiled again when the functions read other values, such as a changed global."""
-        version = fingerprint((self.value_function, self.gradient_function))
+        version = fingerprint(self._functions)
         if version not in self._compiled:
             self._compiled.clear()
-            self._compiled[version] = self._compile()
-        return self._compiled[version]
+            try:
+                self._compiled[version] = self._compile()
+            except Unsupported as obstacle:
+                self._compiled[version] = _Compiled(obstacle=str(obstacle))
+        if self._compiled[version].obstacle:
+            raise Unsupported(self._compiled[version].obstacle)
+        return self._compiled[version].kernels
 
-    def _compile(self) -> Kernels:
+    def _compile(self) -> _Compiled:
         gradient = self.kernel if self.kernel is not None else gradient_kernel(self)
         value = self.value_kernel if self.value_kernel is not None else value_kernel(self)
-        self._compare(gradient, self._slots, value)
-        return gradient, value
+        try:
+            self._compare(gradient, self._slots, value)
+        except UsageError:
+            if self.kernel is not None or self.value_kernel is not None or not _is_single(self):
+                raise
+            reason = "Numba rounds its float32 numbers differently"
+            raise Unsupported(f"compiled run of {self.name!r}: {reason}; engine='numpy' runs it as it is") from None
+        held_out = [value_kernel(self, held_out=True)] if self.has_held_out else []
+        return _Compiled((gradient, value, *held_out))
 
     def _noise_code(self) -> list[float]:
         return [{"gaussian": 1.0, "two_point": 2.0}.get(str(self.noise), 0.0), 0.0, *self._levels, self.p]
@@ -127,7 +232,7 @@ class Custom(Problem):
     def _compare(self, gradient: Any, data: Any, value: Any) -> None:
         """UsageError where a kernel and the function that it stands for differ at a point."""
         rng = np.random.default_rng(0)
-        x = rng.standard_normal(self.d)
+        x = self.start + rng.standard_normal(self.d)
         expected, out = self.grads(x), np.empty(self.d)
         size = KERNEL_RTOL * (1 + np.abs(expected).max())
         for i in range(self.n):
@@ -159,6 +264,9 @@ def make_problem(
     data: Data | Mapping[str, Any] | None = None,
     value_kernel: Any = None,
     check: bool = True,
+    start: ArrayLike | None = None,
+    shapes: Sequence[Sequence[int]] | Mapping[str, Sequence[int]] | None = None,
+    held_out: Callable[[np.ndarray], float] | None = None,
     **noise: Any,
 ) -> Custom:
     """Make a problem of your own functions, spot-check it, and register it under its name for ``get_problem``.
@@ -173,8 +281,8 @@ def make_problem(
     grads : in its place, all workers at once: ``grads(X) -> (n, d)``, X of shape (n, d): worker i's gradient at its own
         point X[i]; with a second parameter, ``grads(X, gens=None)``, it draws its own noise from ``gens[i]``,
         and is exact where gens is None.
-    constants : :class:`~verify_rates.solvers.oracle.Constants`, or a dict with at least L,
-        mu and f_star (a number or an interval).
+    constants : :class:`~verify_rates.solvers.oracle.Constants`, or a dict of those that you know, such as L, mu and
+        f_star (a number or an interval).  A run needs none, and whatever needs a missing one names it.
         Left out: L_max and mu_min are those of f for one worker, else inf and -inf; noise and heterogeneity unknown (0
         where there cannot be any); convex is ``mu >= 0``.
     kernel, data, value_kernel : the compiled engine compiles value and grad where Numba can (grads as well, but then
@@ -183,6 +291,10 @@ def make_problem(
         :class:`~verify_rates.solvers.oracle.Data` that they read.
         Before the first run they are compared with value and grad.
     check : spot-check gradients, constants and kernel now (:func:`~verify_rates.problems.checks.check_constants`).
+    start : (d,) the point at which runs begin; by default 0.  A neural network needs its random initial weights.
+    shapes : the shapes of the tensors that follow each other in x, each row by row.  Muon, PowerSGD and DeMo then act
+        on each tensor.
+    held_out : ``held_out(x)``, the loss on held-out data, for the measure ``held_out_loss``.
     noise : ``sigma2``, ``noise``, ``p`` for additive noise.
 
     Returns
@@ -191,7 +303,7 @@ def make_problem(
 
     Raises
     ------
-    UsageError for a taken name, missing or contradictory constants, and for the first spot check that fails.
+    UsageError for a taken name, contradictory constants, and for the first spot check that fails.
 
     Examples
     --------
@@ -204,8 +316,7 @@ def make_problem(
     >>> vr.get_problem("parabola") is f
     True
     """
-    if not isinstance(name, str) or not name.isidentifier():
-        raise UsageError(f"a problem's name must be one word of letters, digits and underscores, not {name!r}.")
+    _require_word(name)
     n = number("n", n, 1, whole=True)
     for option in noise:
         if option not in ("noise", "sigma2", "p"):
@@ -222,10 +333,13 @@ def make_problem(
         value_function=value,
         gradient_function=function,
         rowwise=rowwise,
-        declared=_declared(name, n, own, constants),
+        declared=_declared(name, n, own, {} if constants is None else constants),
         kernel=kernel,
         kernel_data=data if isinstance(data, Data) else filled(**(data or {})),
         value_kernel=value_kernel,
+        given_start=start,
+        given_shapes=shapes,
+        held_out_function=held_out,
         **({"noise": "own"} if own else noise),
     )
     _free(name, problem.home)
@@ -233,6 +347,11 @@ def make_problem(
         _spot_check(problem)
     FAMILIES[name] = problem
     return problem
+
+
+def _require_word(name: object) -> None:
+    if not isinstance(name, str) or not name.isidentifier():
+        raise UsageError(f"a problem's name must be one word of letters, digits and underscores, not {name!r}.")
 
 
 def _free(name: str, file: str) -> None:
@@ -260,21 +379,17 @@ def _gradient(name: str, grads: Any, grad: Any) -> tuple[Any, bool, bool]:
     return function, rowwise, count > least
 
 
-def _declared(name: str, n: int, own: bool, constants: Constants | Mapping[str, Any] | None) -> Constants:
-    if constants is None:
-        raise UsageError(
-            f"{name} needs its constants, at least L, mu and f_star, as in constants={{'L': 1, 'mu': 0.1, 'f_star': "
-            "0}."
-        )
+def _declared(name: str, n: int, own: bool, constants: Constants | Mapping[str, Any]) -> Constants:
     if not isinstance(constants, (Constants, Mapping)):
         raise UsageError(f"constants of {name} must be a Constants or a dict, not {type(constants).__name__}.")
     given = dict(constants._asdict() if isinstance(constants, Constants) else constants)
     for key in given:
         if key not in Constants._fields:
             raise nearest(key, Constants._fields, "constant")
-    missing = [key for key in ("L", "mu", "f_star") if key not in given]
-    if missing:
-        raise UsageError(f"constants of {name} lack {', '.join(missing)}; L, mu and f_star are needed.")
+    given = {key: value for key, value in given.items() if value is not None or getattr(NOTHING_KNOWN, key) is None}
+    given.setdefault("L", given.get("L_max", NOTHING_KNOWN.L))
+    given.setdefault("mu", given.get("mu_min", 0.0 if given.get("convex") else NOTHING_KNOWN.mu))
+    given.setdefault("f_star", NOTHING_KNOWN.f_star)
     for key in ("L", "mu", "L_max", "mu_min", "sigma2_star", "sigma2_sup", "zeta2_star", "zeta2_sup", "mu_pl"):
         if given.get(key) is not None:
             given[key] = _bound(key, given[key])
@@ -322,3 +437,30 @@ def _spot_check(problem: Custom) -> None:
         raise UsageError(f"{problem.name} fails a spot check: {finding}")
     if problem.kernel is not None:
         problem.compiled()  # compares it with the functions
+    if problem.given_start is None and not problem.declared.convex:
+        _warn_of_a_saddle(problem)
+
+
+def _warn_of_a_saddle(problem: Custom) -> None:
+    """A neural network that starts at 0 trains only its last bias."""
+    at_zero, nearby = (problem.grads(x).any(axis=0).sum() for x in (problem.start, problem._near_the_start()))
+    if 2 * at_zero < nearby:
+        logging.getLogger("verify_rates").warning(
+            "warning: runs of %s start at 0, where only %d of its %d entries have a gradient; "
+            "give make_problem a start, such as a network's random initial weights.",
+            problem.name,
+            at_zero,
+            problem.d,
+        )
+
+
+def _read_start(name: str, given: ArrayLike, d: int) -> np.ndarray:
+    try:
+        start = np.asarray(given, dtype=float).copy()
+    except (TypeError, ValueError, RuntimeError):  # PyTorch raises the last for a tensor that has a gradient
+        raise UsageError(f"start of {name} must be one vector of {d} plain numbers.") from None
+    if start.shape != (d,):
+        raise UsageError(f"start of {name} must have shape ({d},), not {start.shape}.")
+    if not np.isfinite(start).all():
+        raise UsageError(f"start of {name} must be finite.")
+    return start

@@ -26,9 +26,9 @@ def gradient_kernel(problem: Any) -> Any:
     return fixed(GRAD, kernel, f"problem {problem.name!r}")
 
 
-def value_kernel(problem: Any) -> Any:
+def value_kernel(problem: Any, held_out: bool = False) -> Any:
     """The kernel of a problem's value function: f(x) for every worker, whose mean is f(x)."""
-    f = compiled(problem.value_function)
+    f = compiled(problem.held_out_function if held_out else problem.value_function)
 
     def kernel(data, i, x):
         return float(f(x.copy()))

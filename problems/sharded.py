@@ -5,6 +5,7 @@ from __future__ import annotations
 import abc
 import dataclasses
 import os
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, ClassVar
@@ -19,6 +20,12 @@ from verify_rates.support.limits import require_memory
 
 EMBEDDABLE = 100_000  # entries of given arrays that a description may carry
 _VECTORS = 12  # of length d, which a run or the search for L holds at once
+SPLITS = {
+    "homogeneous": "at random; the problem's option shards=label makes the workers differ more",
+    "label": "by label",
+    "dirichlet": "by Dirichlet proportions of each label",
+    "copies": "as full copies",
+}
 
 
 @dataclass(kw_only=True, eq=False)
@@ -81,6 +88,16 @@ class Sharded(Family):
         self.offsets = np.concatenate([[0], np.cumsum([len(part) for part in parts])])
         self._weights = 1.0 / (self.n * np.repeat(self._sizes, self._sizes))
         self._prepare()
+
+    @property
+    def data_read(self) -> str:
+        """The samples, and how the workers got them."""
+        source = f" of {self.data}" if isinstance(self.data, str) else ""
+        return f"{len(self.y)} samples{source}, given to the workers {SPLITS[self.shards]}"
+
+    def _content(self) -> Iterator[object]:
+        yield from (self.y, self.offsets)
+        yield from [self.A] if isinstance(self.A, np.ndarray) else (self.A.data, self.A.indices, self.A.indptr)
 
     def _prepare(self) -> None:
         """Written by the families that have options of their own, or more unknowns than features."""

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from verify_rates.errors import found
+from verify_rates.errors import UsageError, found
+from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers._operators.measures import measure_of, size_of
 from verify_rates.solvers.traced.measure import TracedMeasure
 from verify_rates.solvers.traced.program import is_ours
@@ -116,4 +117,6 @@ def get_measure(measure: str | Callable[..., Any]) -> Callable[..., Any]:
         return measure if trusted else TracedMeasure(measure)
     if size_of(measure):
         return measure_of(measure)
+    if measure in list(LOSSES):
+        raise UsageError(f"only a run can measure {measure}; a bound is about function_gap, grad_norm or distance.")
     return MEASURES[found(measure, MEASURES, "measure")]

@@ -122,7 +122,9 @@ class SumOracle(Oracle, Protocol):
 class Compressor(Protocol):
     """A map ``R^d -> R^d`` with its class and its message size."""
 
-    name: str
+    @property
+    def name(self) -> str:
+        """That of its class."""
 
     def constants(self, d: int) -> dict[str, float]:
         """Of ``delta`` (contractive: ``E||C(v)-v||^2 <= (1-delta)||v||^2``), ``omega`` (unbiased: ``E||C(v)-v||^2 <=

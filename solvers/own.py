@@ -20,6 +20,7 @@ with later():
 SHOWN = 8  # entries of a vector that a sentence shows
 MODERATE = 1e50  # fourth powers of such entries do not overflow, so a NaN is the function's fault
 
+_READ_ALL_VARIABLES = frozenset({"locals", "vars", "eval", "exec", "f_locals"})
 _WORDS = tuple(
     f"verify_rates.solvers.{name}" for name in ("words", "engine.arrays", "traced.tracer", "traced.stand_ins")
 )
@@ -105,10 +106,10 @@ def called(what: str, fn: Callable[..., Any], *args: Any, **named: Any) -> Any:
         raise UsageError(f"{what} failed{where} with {told}.") from error
 
 
-def vectors(what: str, given: Any, shape: tuple[int, ...], at: np.ndarray) -> np.ndarray:
+def vectors(what: str, given: Any, shape: tuple[int, ...], at: np.ndarray | None) -> np.ndarray:
     """Convert the result of a user's function to floats.
 
-    A wrong shape, or NaN at a moderate input, raises UsageError.
+    A wrong shape, or NaN at a moderate input ``at``, raises UsageError.
     """
     try:
         found = np.asarray(given, dtype=np.float64)
@@ -116,7 +117,7 @@ def vectors(what: str, given: Any, shape: tuple[int, ...], at: np.ndarray) -> np
         raise UsageError(f"{what} must return numbers of shape {shape}, not {type(given).__name__}.") from None
     if found.shape != shape:
         raise UsageError(f"{what} must return shape {shape}, not {found.shape}.")
-    if np.isnan(found).any() and np.abs(at).max(initial=0.0) <= MODERATE:  # a comparison with NaN is false
+    if at is not None and np.isnan(found).any() and np.abs(at).max(initial=0.0) <= MODERATE:
         raise UsageError(f"{what} returns NaN at the finite vector {shown(at)}.")
     return found
 
@@ -137,12 +138,11 @@ def reads(fn: Callable[..., Any], position: int) -> bool:
     (False, True)
     """
     code = getattr(getattr(fn, "py_func", fn), "__code__", None)
-    if code is None or hasattr(fn, "__wrapped__") or position >= code.co_argcount:
+    if code is None or hasattr(fn, "__wrapped__") or inspect.ismethod(fn) or position >= code.co_argcount:
         return True
     name = code.co_varnames[position]
-    used = (
-        i.argval if isinstance(i.argval, tuple) else (i.argval,)
-        for i in dis.get_instructions(code)
-        if i.opname.startswith("LOAD")
-    )
-    return any(name in names for names in used)
+    if name in code.co_cellvars or not _READ_ALL_VARIABLES.isdisjoint(code.co_names):
+        return True
+    # Every version of Python has other instructions, so any that names the parameter counts as a use.
+    operands = (one.argval for one in dis.get_instructions(code))
+    return any(name in operand if isinstance(operand, tuple) else name == operand for operand in operands)

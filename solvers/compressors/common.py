@@ -67,8 +67,11 @@ class TopK(_Kept, BaseCompressor):
     def rows(self, v: np.ndarray, gens: Sequence[np.random.Generator], xp: ModuleType) -> np.ndarray:
         size = xp.abs(v)
         d = v.shape[1]
-        ordered = np.partition(size, d - self.k, axis=1) if xp is np else xp.sort(size, axis=1)
+        on_host = xp.__name__.startswith("numpy")
+        ordered = np.partition(size, d - self.k, axis=1) if on_host else xp.sort(size, axis=1)
         level = ordered[:, d - self.k : d - self.k + 1]
+        if on_host and np.count_nonzero(dropped := size < level) == len(v) * (d - self.k):  # no tie must be broken
+            return np.where(dropped, 0, v)
         above, tied = size > level, size == level
         index = xp.arange(d)
         room = self.k - xp.sum(xp.where(above, xp.ones_like(index), xp.zeros_like(index)), axis=1, keepdims=True)

@@ -9,7 +9,7 @@ import numpy as np
 from numba import njit
 
 from verify_rates.solvers.chunks import largest_divisor, sampled_selection
-from verify_rates.solvers.kernels.bits import BLOCK, bits_of, floats, halves
+from verify_rates.solvers.kernels.bits import BLOCK, bits_of, dot, floats, halves
 from verify_rates.solvers.kernels.kept import kept
 from verify_rates.solvers.kernels.sorting import ENTRIES, LANES, RANKS, largest_keys
 
@@ -190,21 +190,54 @@ def block_topk(v, params, gen, out):
 
 
 @kept()
-def dct_topk(v, params, gen, out):
-    s = divisor(v.size, int(params[1]))
-    basis, coded, kept = np.empty((s, s)), np.zeros(v.size), np.empty(v.size)
-    for k in range(s):
-        for j in range(s):
-            basis[k, j] = np.sqrt((1 if k == 0 else 2) / s) * np.cos(np.pi * (j + 0.5) * k / s)
-    for i in range(v.size):
+def _cosine_basis(s):
+    """The orthonormal DCT-II.  Its s*s entries take only s different sizes, so it needs only s cosines."""
+    wave = np.zeros(4 * s + 1)
+    for m in range(s):
+        wave[m] = wave[4 * s - m] = np.sqrt(2 / s) * np.cos(np.pi * m / (2 * s))
+        wave[2 * s - m] = wave[2 * s + m] = -wave[m]
+    basis = np.empty((s, s))
+    basis[0, :] = np.sqrt(1 / s)
+    for k in range(1, s):
+        m = k
+        mirror = -1.0 if k % 2 else 1.0
+        for j in range((s + 1) // 2):
+            basis[k, j] = wave[np.uint64(m)]
+            basis[k, np.uint64(s - 1 - j)] = mirror * wave[np.uint64(m)]
+            m += 2 * k
+            m -= 4 * s * (m >= 4 * s)
+    return basis
+
+
+@kept(_nrt=False)
+def _encode(basis, v, coded):
+    s = len(basis)
+    for first in range(0, v.size, s):
+        piece = v[first : first + s]
         for k in range(s):
-            coded[i - i % s + k] += basis[k, i % s] * v[i]
-    bits = block_topk_into(coded, int(params[0]), s, kept)
+            coded[first + k] = dot(basis[k], piece)
+
+
+@kept(_nrt=False)
+def _decode(basis, coded, out):
+    s = len(basis)
     out[:] = 0.0
-    for i in range(v.size):
-        if kept[i] != 0.0:
-            for j in range(s):
-                out[i - i % s + j] += basis[i % s, j] * kept[i]
+    for first in range(0, out.size, s):
+        piece = out[first : first + s]
+        for k in range(s):
+            weight = coded[first + k]
+            if weight != 0.0:
+                for j in range(s):
+                    piece[j] += weight * basis[k, j]
+
+
+@kept()
+def dct_topk(v, params, gen, out):
+    basis = _cosine_basis(divisor(v.size, int(params[1])))
+    largest = np.empty(v.size)
+    _encode(basis, v, out)
+    bits = block_topk_into(out, int(params[0]), len(basis), largest)
+    _decode(basis, largest, out)
     return bits
 
 

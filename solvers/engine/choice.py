@@ -15,8 +15,9 @@ import numpy as np
 from numpy.typing import ArrayLike, DTypeLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers.compressors._by_tensor import ByTensor
+from verify_rates.solvers.engine._by_tensor import world_for
 from verify_rates.solvers.engine._curves import Stop
-from verify_rates.solvers.engine._device import world_on
 from verify_rates.solvers.engine.arrays import Run, Tick, measure, run_trial, state_of, world_of
 from verify_rates.solvers.engine.plan import Plan, Progress, Seed, Trial
 from verify_rates.solvers.engine.streamed import streamed_world, streams
@@ -43,19 +44,26 @@ _NOTHING_COMPILED: Notes = {"compile_seconds": 0.0, "from_cache": False}
 
 
 def run_on(
-    engine: str | ModuleType, dtype: DTypeLike, plan: Plan, seeds: list[Seed], jobs: int | None, progress: Progress
+    engine: str | ModuleType,
+    dtype: DTypeLike | None,
+    plan: Plan,
+    seeds: list[Seed],
+    jobs: int | None,
+    progress: Progress,
 ) -> Outcome:
     """Run all trials on the engine."""
+    if (obstacle := _needs_arrays(plan)) and engine == "numba":
+        raise Unsupported(f"compiled code {obstacle}; use engine='numpy'")
+    if obstacle and engine == "auto":
+        engine = "numpy"
+    if dtype is None:
+        dtype = getattr(plan.problem, "usual_dtype", "float64")
     precision = getattr(dtype, "__name__", str(dtype))
     if precision not in ("float64", "float32"):
         raise UsageError(f"dtype must be float64 or float32, not {dtype!r}.")
     is_double = precision == "float64"
     if engine == "numba" and not is_double:
         raise UsageError("the engine numba computes in float64 only; float32 needs the engine numpy or cupy.")
-    if plan.downlink and engine == "numba":
-        raise Unsupported("compiled code with a compressor for each link; use engine='numpy'")
-    if plan.downlink and engine == "auto":
-        engine = "numpy"
     notes: Notes = {"engine": engine if isinstance(engine, str) else engine.__name__, "dtype": precision}
 
     if engine in ("numba", "auto") and is_double and streams(plan):
@@ -76,9 +84,18 @@ def run_on(
     xp = _library(engine) if is_double else Float32(_library(engine))
     with _room_on_the_device():
         if plan.until is not None:
-            return _on_arrays([Run(plan, seed, xp, world_on) for seed in seeds], Stop(plan), progress), notes
+            return _on_arrays([Run(plan, seed, xp, world_for) for seed in seeds], Stop(plan), progress), notes
         ticks = [_ticker(progress, k, len(seeds), plan) for k in range(len(seeds))]
-        return [run_trial(plan, seed, xp, tick, world_on) for seed, tick in zip(seeds, ticks, strict=True)], notes
+        return [run_trial(plan, seed, xp, tick, world_for) for seed, tick in zip(seeds, ticks, strict=True)], notes
+
+
+def _needs_arrays(plan: Plan) -> str:
+    """What keeps the job from compiled code, as far as that is known without compiling."""
+    if plan.downlink:
+        return "with a compressor for each link"
+    if getattr(plan.problem, "runs_on_arrays", False):
+        return "for a PyTorch model"
+    return "that acts on each tensor" if plan.method.shapes or isinstance(plan.compressor, ByTensor) else ""
 
 
 @contextmanager

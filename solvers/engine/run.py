@@ -34,12 +34,12 @@ def simulate(
     compressor: object = None,
     topology: object = None,
     x0: ArrayLike | None = None,
-    measures: Measures = ("function_gap",),
+    measures: Measures | None = None,
     every: int | None = None,
     track: Iterable[str] = (),
     keep_states: bool = False,
     engine: str | ModuleType = "numba",
-    dtype: DTypeLike = "float64",
+    dtype: DTypeLike | None = None,
     jobs: int | None = None,
     progress: Progress = None,
     sampled: int | None = None,
@@ -68,14 +68,16 @@ def simulate(
     seed : number that all trials share.
     x0 : (d,) start; the problem's own (0, or beside 0 where that is a saddle) if not given.
     measures : names or functions ``measure(s, w, h) -> number``, evaluated with full gradients.
+        By default "held_out_loss" if there are held-out data, else "function_gap", or "loss" if f* is not known.
         ``"running_mean(grad_norm)"`` records a measure's mean over the earlier steps, which nonconvex theorems bound.
         It sees the steps that ``means`` sees; ``means``, ``best`` and ``at_average`` are those of the measure itself.
-    every : steps between two records; by default as few as give at most 200 records.
+    every : steps between two records; by default as few as give at most 200 records, or 17 for a model with tensors.
         Steps 0 and T are always recorded.
     track : of ``"mean"``, ``"best"``, ``"average"``: those of the history's ``means``, ``best`` and ``at_average`` that
         must see every step; the others see the recorded steps (a measure at every step can cost more than the run).
     keep_states : also keep every recorded state.
     dtype : "float64", or "float32" on the array engines.  ``settings["dtype"]`` records it.
+        By default it is float64, except for a PyTorch model in a shorter format.
     jobs : threads of the compiled engine, one trial each; by default all processors.
     progress : called with the finished share of the work, from 0 to 1; it is 0 while code is compiled.
     sampled : every step draws so many workers.  ``sample`` and ``each`` see them, or else ``mean`` does.

@@ -46,6 +46,8 @@ def streams(plan: Plan) -> bool:
     """Whether the job is large and can be done worker by worker."""
     if plan.d < MIN_DIMENSION or plan.n * plan.d < MIN_TOTAL_ENTRIES or hasattr(plan.problem, "terms"):
         return False
+    if plan.method.shapes:
+        return False
     if "prox" in check_kinds(plan.method, plan.hyper(0)):  # it iterates on all workers together
         return False
     parts = [part for part in (plan.problem, plan.compressor) if part is not None]
@@ -272,6 +274,8 @@ class Recorder(World):
         return self.tape.given(self.w.optimum(), per_worker=False)
 
     def gap(self, x: Value) -> Value:
+        if not self.w._knows_f_star:
+            raise TypeError("the array world names the missing constant")
         kernel = self.w.problem.compiled_value()
         _, data = self.w.problem.compiled()
         point = self._of_kind(x, per_worker=False)

@@ -24,6 +24,8 @@ def compiled(fn: Any) -> Any:
     """
     if hasattr(fn, "py_func"):
         return fn
+    if not isinstance(fn, FunctionType):
+        raise Unsupported(f"compiled run of a {type(fn).__name__}: Numba takes plain functions; engine='numpy' runs it")
     return njit(nogil=True, error_model="numpy")(snapshot(fn))
 
 

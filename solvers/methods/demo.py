@@ -95,6 +95,9 @@ def demo_muon(s, w, h, t):
 def demo_v1(s, w, h, t):
     """DeMo as released (first version): cosine coefficients are averaged over the workers that sent them,
     then the sign; use block_topk.
+
+    If the problem has tensors, every matrix is cut into tiles of chunk by chunk entries, as the released code does.
+    A plain vector is cut into pieces of chunk entries, so the same k keeps chunk times as much of it.
     """
     x = (1 - h.gamma * h.wd) * s.x
     c = dct(w, h.beta * s.m + h.gamma * grad(w, s.x), h.chunk)

@@ -14,6 +14,7 @@ from verify_rates.pages.report import write_html as write_html
 from verify_rates.pages.write import write_pages as write_pages
 from verify_rates.plots.files import figures as figures
 from verify_rates.problems import get_problem as get_problem
+from verify_rates.problems._torch import torch_problem as torch_problem
 from verify_rates.problems.checks import check_constants as check_constants
 from verify_rates.problems.custom import make_problem as make_problem
 from verify_rates.problems.local import on_ball as on_ball
@@ -255,6 +256,7 @@ __all__ = [
     "timeline",
     "times",
     "topology",
+    "torch_problem",
     "total",
     "traffic",
     "tree_mean",
@@ -693,6 +695,7 @@ def traffic(
     dtype_bits: int = ...,
     value_bits: int | None = ...,
     sampled: int | None = ...,
+    shapes: object = ...,
     workers: object = ...,
 ) -> Traffic:
     """Bits that one worker sends and receives per step and per communication round."""

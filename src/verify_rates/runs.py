@@ -10,7 +10,9 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._models import compressors_on, method_on
 from verify_rates.solvers._sampling import with_sampled_means
+from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.compressors import _of_each_link, get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.engine import run
@@ -32,6 +34,7 @@ from verify_rates.theory.timeline.traffic import Sent, message_of, sent_by, traf
 
 with later():
     from verify_rates.problems import data
+    from verify_rates.problems._known import unknown
     from verify_rates.problems.sharded import Sharded
 
 REPEATED = ("seeds", "seed", "dtype", "jobs", "sampled", "delays")  # arguments that a repeated run keeps
@@ -41,7 +44,7 @@ def simulate(
     method: str | Method, problem: Any, hyper: Any = None, *, steps: int, engine: Any = "auto", **options: Any
 ) -> History:
     problem, _, topology = run.objects(problem, None, options.pop("topology", None))
-    compressor = options.pop("compressor", None)
+    compressor: Any = compressors_on(shapes_of(problem), options.pop("compressor", None), problem.d)
     if links := _of_each_link(compressor, problem.d):
         compressor = links
     elif isinstance(compressor, str):
@@ -49,16 +52,19 @@ def simulate(
     history = run.simulate(
         method, problem, hyper, steps=steps, engine=engine, compressor=compressor, topology=topology, **options
     )
+    method = get_method(method)
+    if shapes := shapes_of(problem):
+        method = method_on(shapes, method, method.hypers(**history.settings["hyper"]))
     try:
-        bits, counted = _bits(history, get_method(method), links.uplink if links else compressor, topology)
+        bits, counted = _bits(history, method, links.uplink if links else compressor, topology)
     except (UsageError, Unsupported) as why:
         bits, counted = history.bits, f"{history.settings['bits']} ({str(why).rstrip('.')})"
     settings = history.settings | {"bits": counted, "problem_facts": problem_facts(problem)}
     x0 = options.get("x0")
-    measures = options.get("measures", ("function_gap",))
+    measures = list(history.values) if options.get("measures") is None else options["measures"]
     measures = [measures] if isinstance(measures, str) or callable(measures) else measures
     setup = Setup(
-        method=get_method(method),
+        method=method,
         hyper=settings["hyper"],
         problem=problem,
         compressor=compressor,
@@ -94,28 +100,22 @@ _arguments = [p.replace(default="auto") if p.name == "engine" else p for p in _s
 vars(simulate)["__signature__"] = _shown.replace(parameters=_arguments)
 
 
-SPLITS = {
-    "homogeneous": "at random; the problem's option shards=label makes the workers differ more",
-    "label": "by label",
-    "dirichlet": "by Dirichlet proportions of each label",
-    "copies": "as full copies",
-}
-
-
 def problem_facts(problem: Any) -> dict[str, str]:
     """The data, constants and noise of a problem, as texts.
 
     Constants can be slow to find, so none is computed only for this.
     """
     base, facts = getattr(problem, "base", None) or problem, {}
+    if read := getattr(base, "data_read", ""):
+        facts["data"] = read
     if isinstance(base, Sharded):
-        source = f" of {base.data}" if isinstance(base.data, str) else ""
-        facts["data"] = f"{len(base.y)} samples{source}, given to the workers {SPLITS[base.shards]}"
-        if source and base.data in data.EMBEDDED:
+        if isinstance(base.data, str) and base.data in data.EMBEDDED:
             facts[base.data] = data.EMBEDDED[base.data]
         facts["regulariser"] = f"weight lam = {base.lam:g}"
     if isinstance(getattr(type(problem), "constants", None), cached_property) and "constants" not in vars(problem):
         facts["constants"] = "not computed, because this run does not use them"
+    elif len(unknown(problem, "L", "mu", "f_star")) == 3:
+        facts["constants"] = "L, mu and f* are not known"
     else:
         c = {k: "unknown" if (v := getattr(problem.constants, k)) is None else f"{v:.6g}" for k in ("L", "mu", "L_max")}
         whose = f"the term {problem.first}" if hasattr(problem, "terms") else "the mean function f"

@@ -70,7 +70,8 @@ def test_a_run_describes_its_problem(problem, says):
 
 @pytest.mark.parametrize("name", sorted(name for name, family in problems().items() if isinstance(family, type)))
 def test_every_problem_can_be_described(name):
-    assert "without noise" in problem_facts(vr.get_problem(name))["gradients"]
+    says = "batch = 256" if name == "language" else "without noise"
+    assert says in problem_facts(vr.get_problem(name))["gradients"]
 
 
 class State(NamedTuple):

@@ -80,6 +80,7 @@ WITH_FEW_METHODS = {
         {"n": 3, "symmetric": False, "rows": 3, "columns": 2, "sigma2": 0.01},
     ],
     "hard": [{"n": 3, "d": 7, "zeta2_star": 0.5, "sigma2": 0.01}, {"n": 3, "zeta2_star": 0.01, "zeta2_sup": 0.02}],
+    "language": [{"n": 3, "samples": 30, "vocabulary": 5, "context": 2, "width": 2, "hidden": 3, "batch": 4}],
     "mixture": [{"n": 3, "m": 8, "batch": 3}],
     "network": [{"data": (DENSE, LABELS), "n": 3, "hidden": 2, "batch": 4}],
     "phase_retrieval": [{"n": 3, "d": 4, "batch": 3}],

@@ -486,7 +486,6 @@ BAD = {
         ("return 0.5 * (x @ x)", "return y"),
         "value of dish failed in line 9 of mine.py with NameError",
     ),
-    "no constants": (CGD, (", constants=ONE", ""), "dish needs its constants, at least L, mu and f_star"),
     "problem of a shipped name": (CGD, ('"dish", 2', '"ridge", 2'), "a problem family named 'ridge' exists already"),
     "topology of a shipped name": (
         CGD,

@@ -98,8 +98,13 @@ def same_catalogue_afterwards():
 
 
 @pytest.mark.parametrize(
-    "name", [name for name in modules() if name != "verify_rates"]
-)  # it only hands on the names of others
+    "name",
+    [
+        pytest.param(name, marks=[pytest.mark.slow] if "._torch" in name else [])
+        for name in modules()
+        if name != "verify_rates"  # it only hands on the names of others
+    ],
+)
 @pytest.mark.usefixtures("same_catalogue_afterwards")
 def test_examples_in_docstrings(name):
     module = importlib.import_module(name)

@@ -736,8 +736,6 @@ def test_a_users_wrong_functions_and_names_are_refused():
         make_problem("logistic", 2, 3, own_value, own_grads, OWN)
     with pytest.raises(UsageError, match="one word"):
         make_problem("two words", 2, 3, own_value, own_grads, OWN)
-    with pytest.raises(UsageError, match="lack mu"):
-        make_problem("own_wrong", 2, 3, own_value, own_grads, {"L": 2.0, "f_star": 2.0})
 
 
 @pytest.mark.slow

@@ -26,6 +26,8 @@ from verify_rates.theory.timeline.tasks.rounds import periodic_tasks
 with later():
     from scipy.stats import binom
 
+    from verify_rates.solvers._models import compressors_on, method_on
+    from verify_rates.solvers._tensors import read_shapes
     from verify_rates.solvers.compressors import _of_each_link, get_compressor
     from verify_rates.solvers.topologies import get_topology
     from verify_rates.theory.timeline.coins import begin, explore
@@ -102,6 +104,7 @@ def traffic(
     dtype_bits: int = 32,
     value_bits: int | None = None,
     sampled: int | None = None,
+    shapes: Iterable[Iterable[int]] | None = None,
 ) -> Traffic:
     """Bits that one worker sends and receives per step and per communication round.
 
@@ -127,6 +130,7 @@ def traffic(
     dtype_bits : bits of one number of a dense vector.
     value_bits : bits of a number that a compressor keeps; by default ``dtype_bits``.
     sampled : every step draws so many workers, as in :func:`verify_rates.simulate`.  All workers receive the result.
+    shapes : those of the model's tensors, with d entries in all.  PowerSGD and DeMo then compress each tensor.
 
     Returns
     -------
@@ -147,6 +151,10 @@ def traffic(
     d, n, dtype_bits = whole(d, "d"), whole(n, "n"), whole(dtype_bits, "dtype_bits")
     h = constants(method, hyper)
     check_kinds(method, h)
+    if shapes is not None:
+        tensors = read_shapes(shapes, d)
+        method = method_on(tensors, method, h)
+        compressor = cast("CompressorSpec", compressors_on(tensors, compressor, d))
     if sampled is not None:
         sampled = sample_size(sampled, n)
         method = with_sampled_means(method, h, sampled, n)

@@ -16,6 +16,7 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers import words
 from verify_rates.solvers.chunks import largest_divisor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
+from verify_rates.solvers.compressors.kernels import _cosine_basis, _decode, _encode
 from verify_rates.solvers.engine.arrays import TOO_MANY_FLIPS
 from verify_rates.solvers.engine.compiler.machine import (
     _early,
@@ -275,19 +276,12 @@ def _coordinate_mean(w, v):
 
 def _by_chunks(v, chunk, inverse):
     s = divisor(v.shape[v.ndim - 1], int(chunk))
-    out = np.zeros(v.size)
-    basis = np.empty((s, s))
-    for k in range(s):
-        for j in range(s):
-            basis[k, j] = np.sqrt((1 if k == 0 else 2) / s) * np.cos(np.pi * (j + 0.5) * k / s)
     flat = v.copy().reshape(v.size)
-    for c in range(0, v.size, s):
-        for k in range(s):
-            for j in range(s):
-                if inverse:
-                    out[c + j] += basis[k, j] * flat[c + k]
-                else:
-                    out[c + k] += basis[k, j] * flat[c + j]
+    out = np.empty(v.size)
+    if inverse:
+        _decode(_cosine_basis(s), flat, out)
+    else:
+        _encode(_cosine_basis(s), flat, out)
     return out.reshape(v.shape)
 
 

@@ -36,6 +36,7 @@ NEGATIVE, ABSOLUTE, FLOOR, CEILING, TRUNCATED, NEAREST = range(11, 17)
 HYPER, TIME, CHANCE, FUNCTION, JUMP_UNLESS, END = range(17, 23)
 # From vectors to a register:
 GAP, SQNORM = range(23, 25)
+_LOSS, _HELD_OUT_LOSS = 1, 2  # with these details, GAP subtracts no f*
 # To a vector:
 COMBINE, SCALE, SHRINK, COPY, ITEM, PUSH, GRAD, FULL_GRAD, MEAN_GRAD, MEAN_FULL_GRAD = range(25, 35)
 COMPRESS, MEAN, SPREAD, GOSSIP, OPTIMUM, WORD = range(35, 41)
@@ -377,7 +378,9 @@ def execute(state, w, hyper, at):
             return alpha
         elif op == GAP:
             x = shaped(spare, _start(row[2], state_end), (size,))
-            registers[target] = call_value(w.value, w, x) - w.f_star if w.value != 0 else np.nan
+            function = w.held_out if detail == _HELD_OUT_LOSS else w.value
+            value = call_value(function, w, x) if function != 0 else np.nan
+            registers[target] = value if detail else value - w.f_star
         else:
             v = shaped(spare, _start(row[2], state_end), (size,))
             total = 0.0

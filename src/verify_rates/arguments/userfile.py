@@ -6,6 +6,7 @@ import ast
 import contextlib
 import hashlib
 import importlib.util
+import inspect
 import sys
 import traceback
 from collections.abc import Callable, Iterable
@@ -20,6 +21,7 @@ from verify_rates.support.later import later
 
 with later():
     from verify_rates.problems import base, terms
+    from verify_rates.solvers import _losses
     from verify_rates.solvers.compressors import base as base_compressor
     from verify_rates.solvers.topologies import fixed_graphs as topologies
 
@@ -116,7 +118,16 @@ def loaded_modules() -> list[ModuleType]:
 
 def measure(name: str, modules: Iterable[ModuleType]) -> Any:
     """The function of that name in the user's files, else the name."""
-    return next((vars(m)[name] for m in modules if callable(vars(m).get(name))), name)
+    functions = [vars(m)[name] for m in modules if callable(vars(m).get(name))]
+    if name in _losses.LOSSES:  # a file with a model often has a loss(outputs, targets), which is no measure(s, w, h)
+        functions = [function for function in functions if _needs_three_arguments(function)]
+    return next(iter(functions), name)
+
+
+def _needs_three_arguments(function: Callable[..., object]) -> bool:
+    with contextlib.suppress(ValueError):  # a built-in function has no signature
+        return sum(p.default is p.empty for p in inspect.signature(function).parameters.values()) == 3
+    return False
 
 
 def module_name(path: str | Path) -> str:

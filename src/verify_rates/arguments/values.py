@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 with later():
     from verify_rates.problems import get_problem
+    from verify_rates.solvers._models import compressors_on
+    from verify_rates.solvers._tensors import shapes_of
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.compressors._two_way import two_way
     from verify_rates.theory import sums
@@ -467,12 +469,24 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
         return {}
     made: Any = given.get("problem")
     known = made.constants._asdict() | {"n": made.n} | letters
+    _require_known(given, [name for name in PROBLEM if not _is_number(known[name])])
     steps = dict.fromkeys(("N", "T"), given.get("steps"))
     return (
         {k: v for k, v in known.items() if k in PROBLEM}
         | steps
-        | _constants(given.get("compressor"), made.d, given["hyper"])
+        | _constants(compressors_on(shapes_of(made), given.get("compressor"), made.d), made.d, given["hyper"])
     )
+
+
+def _require_known(given: Mapping[str, Any], missing: Iterable[str]) -> None:
+    """Refuse a formula that needs one of the problem's missing constants."""
+    of_the_method = get_method(given["method"]).hyper._fields if "method" in given else ()
+    for key, text in given["hyper"].items():
+        letters = re.findall(r"[A-Za-z]\w*", text) if isinstance(text, str) else []
+        for name in sorted(set(missing).intersection(letters).difference(of_the_method)):
+            raise UsageError(
+                f"{key}={text} needs {name}, but no finite {name} of {given['problem'].name} is known; give a number."
+            )
 
 
 def _members(classes: Mapping[str, Any]) -> str:

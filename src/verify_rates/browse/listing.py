@@ -21,6 +21,7 @@ from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
 from verify_rates.solvers import words
+from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers._operators import built_in
 from verify_rates.solvers._operators.measures import EXAMPLES, measure_of
 from verify_rates.solvers.inferred import possible_words
@@ -205,7 +206,7 @@ def _measures(extra: Iterable[ModuleType]) -> dict[str, Any]:
     """The package's measures, and those of the user's claims."""
     used = (f for module in extra for c in collect(module) for f in (c.measure, c.initial) if callable(f))
     sizes = {spec: measure_of(spec) for spec in EXAMPLES}
-    return {**MEASURES, **sizes, **{f.__name__: f for f in used}}
+    return {**MEASURES, **LOSSES, **sizes, **{f.__name__: f for f in used}}
 
 
 def _words_of_a_step() -> dict[str, Callable[..., Any]]:
@@ -437,9 +438,8 @@ def _show_own_problem(name: str, p: Any) -> Entry:
         "made in": Path(p.home).name,
         **declared,
     }
-    return Entry(
-        "problem", name, _doc(p), facts, source="\n".join(map(source_of, (p.value_function, p.gradient_function)))
-    )
+    functions = (p.value_function, p.gradient_function) if hasattr(p, "value_function") else ()
+    return Entry("problem", name, _doc(p), facts, source="\n".join(map(source_of, functions)))
 
 
 def _default(f: Any) -> str:

@@ -69,15 +69,14 @@ NO_GUARANTEE = 4
     help="numpy, numba (compiled), cupy (GPU), or auto: compile only long runs.",
 )
 @click.option(
-    "--dtype", default="float64", show_default=True, help="float64, or float32 with the engines numpy and cupy."
+    "--dtype", help="float64, or float32 with the engines numpy and cupy (default: float64, or a PyTorch model's)."
 )
 @click.option(
     "--measure",
     "measures",
     multiple=True,
-    default=["function_gap"],
-    show_default=True,
-    help="What to record, as distance or 'running_mean(grad_norm)'; may be repeated.",
+    help="What to record, as distance, loss or 'running_mean(grad_norm)'; may be repeated "
+    "(default: held_out_loss if there are held-out data, else function_gap).",
 )
 @click.option("--every", type=COUNT, help="Steps between two records (default: at most 200 records).")
 @click.option("--jobs", type=COUNT, help="Threads (default: all processors).")
@@ -116,7 +115,7 @@ def simulate(
         claim = catalogue[found(claim, catalogue, "claim")]
     if given["zeta2_star"] is None:
         del given["zeta2_star"]
-    given |= {"n": workers, "data": data, "measures": [measure(m, modules) for m in measures]}
+    given |= {"n": workers, "data": data, "measures": [measure(m, modules) for m in measures] or None}
     doing("preparing the run")
     history = verify_rates.simulate(method, problem, split(pairs), progress=_progress, **given)
     proved = None

@@ -4,6 +4,14 @@
 """
 
 FORMER_CONSTANTS: dict[str, dict[str, object]] = {
+    "runs": {
+        "SPLITS": {
+            "homogeneous": "at random; the problem's option shards=label makes the workers differ more",
+            "label": "by label",
+            "dirichlet": "by Dirichlet proportions of each label",
+            "copies": "as full copies",
+        }
+    },
     "checks.attack": {
         "OUTSIDE": 300,
         "REFUSED": 40,

@@ -69,6 +69,8 @@ def class_of(setup: Setup) -> ClassOfRun:
     for name, value in setup.hyper.items():
         if isinstance(value, list):
             raise Unmet(f"a guarantee needs constant hyper-parameters, and {name} follows a schedule")
+    if setup.method.shapes:
+        raise Unmet(f"a rate takes the model for one matrix, but here {setup.method.name} acts on each tensor")
     problem = setup.problem
     words = check_kinds(setup.method, setup.method.hypers(**setup.hyper))
     try:
@@ -116,6 +118,8 @@ def _down(value: float) -> float:
 def _class_of_workers(problem: Oracle) -> ClassOfTerm:
     """A rate is about each worker's function, so the constants of their mean do not count."""
     constants = problem.constants
+    if math.isinf(constants.L_max) and hasattr(problem, "declared"):
+        raise Unmet(f"a rate needs L_max, the smoothness of every worker's function, and {problem.name} declares none")
     if not 0 < constants.L_max < math.inf:
         raise Unmet(f"a rate needs smooth functions, and {problem.name} has no finite, positive L on the whole space")
     L = _up(constants.L_max)
@@ -203,5 +207,5 @@ def _start(setup: Setup, convex: bool) -> float:
         return _up(float(np.sum((setup.x0 - constants.x_star) ** 2)))
     lowest = constants.f_star[0]
     if not math.isfinite(lowest):
-        raise Unmet(f"a rate needs a function that is bounded below, and no such bound of {problem.name} is known")
+        raise Unmet(f"a rate needs a function that is bounded below, and no f_star of {problem.name} is known")
     return _up(max(0.0, problem.value(setup.x0) - lowest))

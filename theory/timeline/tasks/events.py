@@ -182,6 +182,7 @@ class EventWorld(ThroughOperate):
     sent: dict[Atom, Sent] = field(default_factory=dict)  # the last averaged sum with that atom
     gossiped: dict[Atom, Sent] = field(default_factory=dict)  # the last mixed sum, with one arrival for each worker
     uses: tuple[str, ...] = ()  # the method's words
+    shapes: tuple[tuple[int, ...], ...] = ()  # of the model's tensors
     coins: Sequence[bool] | None = None  # outcomes of the coins; None refuses coins
     tossed: list[float] = field(default_factory=list)  # the probabilities of heads of the coins so far
 
@@ -423,7 +424,7 @@ class EventWorld(ThroughOperate):
     def low_rank_mean(self, v, q, rank, rows):
         self.fetch(v)
         for side in (0, 1):
-            ready = self._average(self.join(v.ready + q.ready), Load(0, True, factor=(rank, rows, side)))
+            ready = self._average(self.join(v.ready + q.ready), Load(0, True, factor=(rank, self.shapes or rows, side)))
             self.fetch(q := Value(self, (ready,), shared=True, held=self.average()))
         return q, q
 
@@ -545,6 +546,7 @@ class EventWorld(ThroughOperate):
         All workers know it, unless the method reads no gradient: then their vectors are its data.
         """
         self.uses = words_used(method, hyper)
+        self.shapes = method.shapes
         tau = int(getattr(hyper, "tau", 0))
 
         def value(kind: Kind) -> Any:

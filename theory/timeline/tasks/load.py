@@ -5,12 +5,14 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import NamedTuple
 
+from verify_rates.solvers._tensors import Shapes, share_of_factor
 from verify_rates.solvers.chunks import largest_divisor
 from verify_rates.support.later import later
 from verify_rates.theory.letters.units import FLOAT_BYTES
 from verify_rates.theory.symbolic.vectors.hints import Hint
 
 with later():
+    from verify_rates.solvers.compressors._by_tensor import ByTensor
     from verify_rates.solvers.compressors.base import BaseCompressor
     from verify_rates.solvers.compressors.blocks import BlockTopK, DctTopK
     from verify_rates.solvers.compressors.common import Identity, RandK, TopK
@@ -33,9 +35,8 @@ class Load(NamedTuple):
     part: Fraction | None = None  # the bucket's share of the gradient
     between: tuple[int, int] | None = None  # sender and receiver of a transfer
     of: int = 1  # the vector is cut into this many parts, and this is one of them
-    factor: tuple[int, int, int] | None = (
-        None  # of a low-rank matrix: the rank, the most rows, and 0 for the left factor, 1 for the right
-    )
+    # Of a low-rank matrix: the rank, the most rows or the model's shapes, and 0 for the left factor, 1 for the right.
+    factor: tuple[int, int | Shapes, int] | None = None
     chance: float = 1.0  # probability that a worker sends it
     summands: int = 1  # workers whose messages are added up in it
     coarse: bool = False  # it is short because its entries have few bits; those of a sum have more
@@ -50,8 +51,11 @@ class Load(NamedTuple):
         bits = dense if self.of == 1 else dense / self.of
         if self.factor:
             (rank, most, side), d = self.factor, max(1, round(dense / width))
-            shape = (rows := largest_divisor(d, most)), d // rows
-            bits = dense * min(rank, *shape) / shape[1 - side]
+            if isinstance(most, tuple):
+                bits = dense * share_of_factor(most, int(rank), is_left=side == 0)
+            else:
+                shape = (rows := largest_divisor(d, most)), d // rows
+                bits = dense * min(rank, *shape) / shape[1 - side]
         if not self.dense:
             bits = self.messages * message + self.masked * (message if values is None else values)
             bits = bits if self.messages + self.masked == 1 else min(bits, dense)
@@ -83,6 +87,8 @@ def mask_entries(compressor: BaseCompressor, d: int) -> int | None:
 
 def kept_values(compressor: BaseCompressor, d: int) -> int:
     """How many numbers a message carries as they are.  A quantiser and a user's compressor have their own format."""
+    if isinstance(compressor, ByTensor):
+        return compressor.values(d)
     if isinstance(compressor, Identity):
         return d
     if isinstance(compressor, BlockTopK):

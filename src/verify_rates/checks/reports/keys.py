@@ -144,7 +144,8 @@ def _of_problem(spec: Values) -> Hashes:
         if isinstance(term, terms.Term) and term.own:
             yield f"term {name} {term.kind} {term.L} {term.mu}", _hash_of(*term.own)
         problem = problems().get(name)
-        if problem is not None and hasattr(problem, "home"):
+        if problem is not None and hasattr(problem, "declared"):
+            yield f"start of {problem.name}", repr((problem.start.tolist(), problem.tensor_shapes))
             yield f"problem {problem.name}", _hash_of(problem.value_function, problem.gradient_function)
             declared = [constant.tolist() if hasattr(constant, "tolist") else constant for constant in problem.declared]
             yield f"constants of {problem.name}", repr(declared)

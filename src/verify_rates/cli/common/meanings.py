@@ -41,9 +41,10 @@ def of_measure(name: str) -> str:
     >>> of_measure("function_gap")
     'f(x) - f* at the mean model'
     """
-    if name not in measures.MEASURES:
+    known = measures.MEASURES | measures.LOSSES
+    if name not in known:
         return name
-    line = (measures.MEASURES[name].__doc__ or name).splitlines()[0].rstrip(".")
+    line = (known[name].__doc__ or name).splitlines()[0].rstrip(".")
     return re.sub(r"`` \((.*)\)$", r" \1", line).replace("``", "")
 
 

@@ -1,0 +1,90 @@
+"""Which files hold the data, and what bytes they contain."""
+
+from __future__ import annotations
+
+import bz2
+import codecs
+import glob
+import gzip
+import hashlib
+import lzma
+import os
+import re
+import zlib
+from collections.abc import Callable
+
+from verify_rates.errors import UsageError
+
+PACKED: dict[bytes, Callable[[bytes], bytes]] = {  # by their first bytes
+    b"\x1f\x8b": gzip.decompress,
+    b"BZh": bz2.decompress,
+    b"\xfd7zXZ": lzma.decompress,
+}
+ZIP = b"PK\x03\x04"
+NO_PICKLES = "is a pickle, which could run any code when it is loaded"
+_NO_TEXT = {
+    (ZIP, b"\xd0\xcf\x11\xe0"): "is a spreadsheet or an archive",
+    (b"\x80\x02", b"\x80\x03", b"\x80\x04", b"\x80\x05"): NO_PICKLES,
+    (b"\x89HDF",): "is in the format HDF5",
+    (b"%PDF",): "is a PDF",
+}
+_CONTROL_BYTES = re.compile(rb"[\x00-\x06\x0e-\x19]")
+_LOOKED_AT = 4096  # bytes that tell whether a file is text
+_NO_DATA = re.compile(r"[._~]|(readme|licen[cs]e|thumbs\.db|desktop\.ini)\b", re.IGNORECASE)  # how such names begin
+
+
+def files_in(given: object) -> list[str] | None:
+    """The files of a folder, of a pattern such as ``site_*.csv``, or of a list of paths.  None for anything else."""
+    if isinstance(given, (list, tuple)) and given and all(isinstance(item, (str, os.PathLike)) for item in given):
+        return [file for item in given for file in files_in(item) or [os.fspath(item)]]
+    if not isinstance(given, (str, os.PathLike)) or os.path.isfile(given):
+        return None
+    path = os.fspath(given)
+    if os.path.isdir(path):
+        paths = [os.path.join(path, name) for name in os.listdir(path) if not _NO_DATA.match(name)]
+        nothing = f"{path} is a folder without a data file."
+    elif "*" in path:
+        paths = glob.glob(path)
+        nothing = f"no file matches {path!r}."
+    else:
+        return None
+    files = sorted(filter(os.path.isfile, paths), key=natural_order)
+    if not files:
+        raise UsageError(nothing)
+    return files
+
+
+def natural_order(name: str) -> tuple[str, str]:
+    """A key that sorts client2 before client10."""
+    return re.sub(r"[0-9]+", lambda digits: digits[0].zfill(30), name), name
+
+
+def unpacked(path: str) -> tuple[bytes, str]:
+    """The bytes of a file, decompressed if need be, and the SHA-256 of the file itself."""
+    try:
+        with open(path, "rb") as file:
+            raw = file.read()
+        content = next((unpack(raw) for start, unpack in PACKED.items() if raw.startswith(start)), raw)
+    except IsADirectoryError:
+        raise UsageError(f"{path} is a folder, not a LIBSVM file.") from None
+    except (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError) as error:
+        raise UsageError(f"{path} cannot be read: {error}.") from None
+    return content, hashlib.sha256(raw).hexdigest()
+
+
+def text_bytes(path: str, content: bytes, wanted: str = "CSV") -> bytes:
+    """The content without UTF-16, a byte order mark and carriage returns.  UsageError if it is no text."""
+    for starts, kind in _NO_TEXT.items():
+        if content.startswith(starts):
+            raise UsageError(f"{path} cannot be read: it {kind}; save the samples as {wanted}.")
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        try:
+            content = content.decode("utf-16").encode()
+        except ValueError as error:
+            raise UsageError(f"{path} cannot be read: {error}.") from None
+    if _CONTROL_BYTES.search(content[:_LOOKED_AT]):
+        raise UsageError(f"{path} cannot be read: it is a binary file; save the samples as {wanted} in UTF-8.")
+    content = content.removeprefix(codecs.BOM_UTF8).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
+    if not content.strip():
+        raise UsageError(f"{path} is empty.")
+    return content

@@ -1,0 +1,53 @@
+"""Fits a method and a compressor to a model that consists of tensors.  Without shapes, both stay as they are."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import cast
+
+from verify_rates.solvers._tensors import TENSOR_WORDS, Shapes
+from verify_rates.solvers.compressors import get_compressor, low_rank
+from verify_rates.solvers.compressors._by_tensor import InFactors, InTiles
+from verify_rates.solvers.compressors._two_way import TwoWay, two_way
+from verify_rates.solvers.compressors.blocks import BlockTopK, DctTopK
+from verify_rates.solvers.kinds import every_word
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.oracle import Compressor
+from verify_rates.solvers.specs import split_spec
+from verify_rates.solvers.traced.graph import Hyper
+
+
+def method_on(shapes: Shapes, method: Method, hyper: Hyper) -> Method:
+    """The method with these shapes, if it has an operation on matrices.  Runs, traffic and time lines read them."""
+    if not shapes or TENSOR_WORDS.isdisjoint(every_word(method, hyper)):
+        return method
+    return replace(method, shapes=shapes)
+
+
+def compressor_on(shapes: Shapes, given: object, d: int, share: float | None = None) -> Compressor:
+    """The compressor of a text or an object.  ``share`` replaces the k of one that works in tiles."""
+    flat = get_compressor(given, d) if isinstance(given, str) else given
+    if shapes and type(flat) in (BlockTopK, DctTopK):
+        return InTiles(cast(BlockTopK, flat), shapes, _share_in(given) if share is None else share)
+    if shapes and isinstance(flat, low_rank):
+        flat.constants(d)  # it refuses a rank below 1
+        return InFactors(flat, shapes, vars(flat)["rank"])
+    return cast(Compressor, flat)
+
+
+def compressors_on(shapes: Shapes, given: object, d: int) -> object:
+    """The same for an argument that may also be None, or name a compressor for each link."""
+    if not shapes or given is None:
+        return given
+    if links := two_way(given):
+        return TwoWay(compressor_on(shapes, links.uplink, d), compressor_on(shapes, links.downlink, d))
+    return compressor_on(shapes, given, d)
+
+
+def _share_in(given: object) -> float | None:
+    """The share in a text such as ``dct_topk:1%``."""
+    if not isinstance(given, str):
+        return None
+    _, unnamed, named = split_spec(given, "compressor")
+    k = unnamed[0] if unnamed else named["k"]
+    return float(k[:-1]) / 100 if k.endswith("%") else None
