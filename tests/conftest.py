@@ -1,4 +1,4 @@
-"""For all tests: one thread for the linear algebra, and a counted clock.  Both are set before the package loads."""
+"""For all tests: one thread for the linear algebra, which is set before the package loads."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import gc
 import os
 
 import case_seconds
-import counted_time
 import listed_skips
 import pytest
 import resuming
@@ -15,7 +14,6 @@ for _name in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"):
     os.environ.setdefault(_name, "1")
 os.environ["VERIFY_RATES_PROOF_SECONDS"] = "0"  # most claims of the tests are about something else
 os.environ["VERIFY_RATES_PROGRESS"] = "0"  # what a command prints must not depend on the speed of the machine
-counted_time.install()
 
 pytest_plugins = ["pytester"]
 

@@ -9,11 +9,13 @@ from __future__ import annotations
 import json
 import sys
 import tomllib
+import warnings
 from fractions import Fraction
 from pathlib import Path
 from typing import NamedTuple
 
 import verify_rates as vr
+from verify_rates.theory.formulas._work import TOO_SLOW
 from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
 from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex
 from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
@@ -110,16 +112,14 @@ def search(name: str) -> bool:
     _, hyper, problem = ROWS[row]
     problem = {"n": 4, "sigma2": 1} | CLASSES[kind] | problem
     rate = vr.rate(row.partition(".")[0], {"gamma": 0.005} | hyper, **problem)
-    formula = rate.formula(SECONDS.get(name))
+    with warnings.catch_warnings():
+        warnings.filterwarnings("error", TOO_SLOW)  # such a machine must not store a weaker theorem
+        formula = rate.formula(SECONDS.get(name))
     return store(formula, FOLDER / f"{name}.json")
 
 
 def store(formula: RateFormula, file: Path) -> bool:
-    """Whether the file now holds a theorem.  A slow or busy machine must not replace it with a weaker one."""
-    if formula.cut_short and file.exists():
-        print(f"{file.stem}: the search ran out of time, so the stored theorem stays")
-        print(f"To replace it, delete its file and run: python website/complexities.py {file.stem}")
-        return True
+    """Whether there was a theorem to write."""
     if not formula.certificate:
         print(f"{file.stem}: no theorem was proved")
         return False

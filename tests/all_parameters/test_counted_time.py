@@ -1,52 +1,78 @@
-"""The tests' searches count their work, and a user's search reads the real clock."""
+"""A search counts its work, so its theorem does not depend on the speed of the machine."""
 
-import subprocess
-import sys
-import time
+from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
-import counted_time
 import pytest
-from waiting import HUNG
 
+import verify_rates as vr
 from verify_rates.checks._by_theorem.scope import Source
+from verify_rates.solvers.kernels.cache import kernel_key
+from verify_rates.solvers.kernels.kept import kept
+from verify_rates.theory.formulas import _work
 from verify_rates.theory.formulas.field import OutOfTime, Quotient, check_time, time_limit
 from verify_rates.theory.lyapunov._find_theorem.clock import Clock
 
-SECONDS = 0.01
+
+@pytest.fixture
+def cpu(monkeypatch):
+    fake = SimpleNamespace(now=0.0, thread_time=lambda: fake.now)
+    monkeypatch.setattr(_work, "time", fake)
+    return fake
 
 
-def use_the_cpu(seconds):
-    until = time.process_time() + seconds
-    while time.process_time() < until:
-        pass
-
-
-def test_only_a_look_at_the_clock_moves_it():
-    for begin in (lambda: Clock(SECONDS), lambda: Source({}, SECONDS)):
-        clock = begin()
-        use_the_cpu(2 * SECONDS)
-        assert clock.left == pytest.approx(SECONDS - counted_time.OTHER_WORK)
+def test_only_its_own_work_moves_a_clock(cpu):
+    clocks = Clock(3), Source({}, 3)
+    cpu.now += 20
+    with ThreadPoolExecutor() as pool:
+        pool.submit(_work.count, _work.SECOND)
+    _work.count(_work.SECOND)
+    assert [clock.left for clock in clocks] == [2, 2]
 
 
 def test_arithmetic_ends_after_a_fixed_number_of_quotients():
     gamma = Quotient.of("gamma").numerator
-    with time_limit(3.5 * counted_time.QUOTIENT):
+    with time_limit(3.5 * _work.QUOTIENT / _work.SECOND):
         for _ in range(3):
             Quotient(gamma, gamma)
         with pytest.raises(OutOfTime):
             Quotient(gamma, gamma)
 
 
-def test_a_process_that_a_test_starts_counts_too(tmp_path):
-    code = "import time; print(type(time.process_time).__name__)"
-    printed = subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, text=True, timeout=HUNG)
-    assert printed.strip() == "CountedTime"
-
-
-def test_the_real_clock_ends_a_search(monkeypatch):
-    monkeypatch.setattr(time, "process_time", counted_time.real_time)
-    clock = Clock(SECONDS)
-    with pytest.raises(OutOfTime), clock.limit():
-        use_the_cpu(2 * SECONDS)
+def test_a_very_slow_machine_ends_a_search_and_says_so(cpu):
+    clock = Clock(1)
+    with pytest.warns(match="a faster machine"), pytest.raises(OutOfTime), clock.limit():
+        cpu.now += 71
         check_time()
     assert clock.cut_short
+
+
+def test_a_reserve_is_there_when_the_time_is_over():
+    clock = Clock(60)
+    assert clock.with_reserve().left == 60
+    _work.count(60 * _work.SECOND)
+    assert (clock.left, clock.with_reserve().left) == (0, 15)
+
+
+@pytest.mark.slow
+def test_a_search_that_is_cut_short_repeats_exactly():
+    def searched():
+        budget = _work.Budget(100)
+        formula = vr.rate("ef_sgd", {"gamma": 0.01}, functions="smooth", delta=0.5, sigma2=1, n=1).formula(1)
+        assert formula.cut_short
+        return str(formula), budget.left
+
+    assert searched() == searched()
+
+
+def test_the_order_of_a_set_of_options_does_not_change_a_kernels_key():
+    class Backwards(set):
+        def __iter__(self):
+            return reversed(list(super().__iter__()))
+
+    def twice(x):
+        return 2 * x
+
+    flags = {"reassoc", "contract"}
+    same, reordered, other = (kernel_key(kept(fastmath=one)(twice)) for one in (flags, Backwards(flags), {"reassoc"}))
+    assert same == reordered != other

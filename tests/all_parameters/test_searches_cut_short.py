@@ -1,17 +1,15 @@
 """A search whose time ran out names the stage, and the option that gives it more.  The clock here is a fake one."""
 
 import json
-from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory.formulas import field
+from verify_rates.theory.formulas import _work, field
 from verify_rates.theory.formulas.formula import Formula, Standing
 from verify_rates.theory.lyapunov import rate_result
-from verify_rates.theory.lyapunov._find_theorem import clock
 from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
 
 SGD = "rate gd gamma=0.1 --mu 0.1 --sigma2 1 --workers 1 --formula"
@@ -26,9 +24,14 @@ class FakeTime:
         self.slow = None
         self.stage = None
 
-    def process_time(self):
+    @property
+    def work(self):
         self.now += 3600 * (self.slow is not None and self.stage is self.slow)
-        return self.now
+        return self.now * _work.SECOND
+
+    @work.setter
+    def work(self, _):
+        """Real work is free."""
 
 
 @pytest.fixture
@@ -41,8 +44,7 @@ def time(monkeypatch):
         return during(self, stage)
 
     monkeypatch.setattr(Clock, "during", entering)
-    for module in (clock, field):
-        monkeypatch.setattr(module, "time", SimpleNamespace(process_time=fake.process_time))
+    monkeypatch.setattr(_work, "_done", fake)
     return fake
 
 

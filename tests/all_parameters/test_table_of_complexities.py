@@ -68,7 +68,7 @@ def test_the_communications_of_scaffnew_show_the_square_root():
     assert r"\tilde O\bigl(\frac{L^{1/2}}{\mu^{1/2}}\bigr)" in remarks
 
 
-def test_a_search_that_ran_out_of_time_replaces_no_stored_theorem(tmp_path, capsys):
+def test_a_search_that_used_all_its_work_replaces_the_stored_theorem(tmp_path):
     file = tmp_path / "gd.strong.json"
 
     def after(certificate, cut_short):
@@ -76,6 +76,5 @@ def test_a_search_that_ran_out_of_time_replaces_no_stored_theorem(tmp_path, caps
         return file.read_text()
 
     assert "first" in after({"first": 1}, ("a lower floor",))
-    assert "first" in after({"weaker": 1}, ("a lower floor",))
-    assert "ran out of time" in capsys.readouterr().out
+    assert "second" in after({"second": 1}, ("a lower floor",))
     assert "finished" in after({"finished": 1}, ())

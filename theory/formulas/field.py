@@ -6,13 +6,13 @@ import contextlib
 import contextvars
 import math
 import numbers
-import time
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import NamedTuple, TypeVar
 
 from flint import fmpq, fmpq_mpoly, fmpq_mpoly_ctx
 
+from verify_rates.theory.formulas import _work
 from verify_rates.theory.symbolic.vectors.rationals import _InParameters
 
 HYPER_LETTERS = ("h0", "h1", "h2")  # for hyper-parameters besides the step size
@@ -26,26 +26,27 @@ POINT_DIGITS = 9
 Point = Mapping[str, fmpq]
 Key = TypeVar("Key", bound=Hashable)
 _UNIT = RING.constant(1)
-_DEADLINE = contextvars.ContextVar("deadline", default=math.inf)
+_BUDGET: contextvars.ContextVar[_work.Budget | None] = contextvars.ContextVar("budget", default=None)
 
 
 class OutOfTime(Exception):
-    """The CPU time of a search is used up."""
+    """The budget of a search is used up."""
 
 
 @contextlib.contextmanager
 def time_limit(seconds: float) -> Iterator[None]:
-    """Arithmetic raises OutOfTime after so much CPU time."""
-    token = _DEADLINE.set(time.process_time() + seconds)
+    """Arithmetic raises OutOfTime after so many seconds of counted work."""
+    token = _BUDGET.set(_work.Budget(seconds))
     try:
         yield
     finally:
-        _DEADLINE.reset(token)
+        _BUDGET.reset(token)
 
 
 def check_time() -> None:
     """OutOfTime if the limit has passed."""
-    if time.process_time() > _DEADLINE.get():
+    budget = _BUDGET.get()
+    if budget and not budget.left:
         raise OutOfTime
 
 
@@ -66,6 +67,7 @@ class Quotient(_InParameters):
 
     def __init__(self, numerator: fmpq_mpoly, denominator: fmpq_mpoly = _UNIT) -> None:
         if not denominator.is_one():
+            _work.count(_work.QUOTIENT)
             check_time()
             common = numerator.gcd(denominator) * denominator.leading_coefficient()
             numerator = numerator / common

@@ -23,7 +23,7 @@ from verify_rates.theory.formulas.written import Notation, as_text, blocks_of
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.text import Latex
 
-MAX_SECONDS = 30.0  # of CPU time
+MAX_SECONDS = 30.0  # of counted work
 POINTS = 24  # random ones, at which the same instance is the slowest
 MAX_DRAWS = 1500
 LEAST_POINTS = 5  # of a conjecture
@@ -199,7 +199,7 @@ def _improving(nothing: Formula, ends: Ends) -> Iterator[Formula]:
 
 
 def formula_of(statement: Statement, ends: Ends, seconds: float | None = None) -> Formula:
-    """The formula that holds around the numbers of a statement.  The search ends after so many seconds of CPU time."""
+    """The formula that holds around the numbers of a statement.  The search ends after so many seconds of work."""
     seconds = MAX_SECONDS if seconds is None else real(seconds)
     if not seconds > 0:
         raise UsageError(f"the time for a formula must be a positive number of seconds, not {seconds:g}.")

@@ -9,6 +9,7 @@ import numpy as np
 import scipy.linalg
 import scipy.sparse as sp
 
+from verify_rates.theory.formulas import _work
 from verify_rates.theory.formulas.field import ONE, Combination, Point, Quotient, check_time
 from verify_rates.theory.formulas.forms import Form, Part
 from verify_rates.theory.formulas.reading import LetterRound, Role, Unknown
@@ -69,6 +70,7 @@ class PointProgram:
 
     def solve(self, support: Sequence[int], equations: Sequence[Equation]) -> np.ndarray | None:
         """The coefficients with the widest margin, or None.  Only those in ``support`` may differ from 0."""
+        _work.count(_work.SMALL_SDP)
         check_time()
         rows = np.array([np.zeros(self.count), *map(self._row, equations)])[:, support]
         if not (np.isfinite(rows).all() and np.isfinite(self.remainders).all()):

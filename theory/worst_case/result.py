@@ -135,7 +135,7 @@ class WorstCase(Told):
         return Latex.of(worst_case_theorem(Statement(self.statement), self.lower, self.upper))
 
     def formula(self, seconds: float | None = None) -> Formula:
-        """The worst case as a formula, proved in a region or conjectured.  It takes at most 30 CPU ``seconds``."""
+        """The worst case as a formula, proved in a region or conjectured.  It gets 30 ``seconds`` of work."""
         require_bound(self.ok, self)
         return formula_of(Statement(self.statement), Ends(self.lower, self.upper, is_worst_case=True), seconds)
 

@@ -51,7 +51,7 @@ def law_for(
 ) -> Law:
     """The law for "strong" (strongly convex) or "nonconvex" functions.  Unsupported, with the reason, for none.
 
-    ``hyper`` fixes hyper-parameters.  A search takes at most so many CPU ``seconds``; with 0 there is none.
+    ``hyper`` fixes hyper-parameters.  A search takes at most so many ``seconds`` of work; with 0 there is none.
 
     >>> law_for("local_sgd", "nonconvex").settings
     ('H',)

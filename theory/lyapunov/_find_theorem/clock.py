@@ -1,20 +1,21 @@
-"""The CPU time of a search, and the stages in which it ran out.
+"""The time of a search, and the stages in which it ran out.
 
-A search that no limit has stopped gives the same theorem on a slower machine.  Any other says so in its answer.
+Time is counted work, so the theorem does not depend on the speed of the machine.
 """
 
 from __future__ import annotations
 
 import copy
 import enum
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from verify_rates.support._progress import doing
+from verify_rates.theory.formulas import _work
 from verify_rates.theory.formulas.field import time_limit
 
 GAVE_UP = "gave up after"
+RESERVE = 0.25  # of the whole time
 
 
 class Stage(enum.StrEnum):
@@ -44,12 +45,12 @@ class Clock:
 
     def start(self) -> None:
         """Count from now on."""
-        self._end = time.process_time() + self.seconds
+        self._budget = _work.Budget(self.seconds)
 
     @property
     def left(self) -> float:
         """In seconds."""
-        return max(0.0, self._end - time.process_time())
+        return self._budget.left
 
     def during(self, stage: Stage) -> Clock:
         """The same time, for this stage."""
@@ -63,6 +64,12 @@ class Clock:
         part.seconds = min(self.left, share * self.seconds)
         part.start()
         return part
+
+    def with_reserve(self) -> Clock:
+        """For a stage that gets some time even if the earlier ones have left none."""
+        own = copy.copy(self)
+        own._budget = _work.Budget(max(self.left, RESERVE * self._whole.seconds))
+        return own
 
     def share_of_rest(self, share: float) -> Clock:
         """For a part that gets this share of the time that is left."""

@@ -4,7 +4,7 @@
 2. In either, as many numbers as possible become letters (``widest.py``); tau is one of them.
 3. The floor gets a lower order (``lower_floor.py``), and the limit becomes a minimum of several (``sharper.py``).
 4. If H or tau has stayed a number, the same theorem at other values of it.
-5. With the time that is left, a server step becomes a letter (``server_step.py``).
+5. A server step becomes a letter (``server_step.py``).
 6. Then come the full progress of a linear rate, and a better constant in the limit (``constants.py``).
 7. Last, terms get factors such as 1 - delta, so that they vanish with their cause (``vanishing.py``).
 """
@@ -113,13 +113,21 @@ def _best(sketch: Sketch, clock: Clock) -> Found:
     return found._replace(kept={"H": why, **found.kept})
 
 
+def _sharpened(finding: Finding, clock: Clock) -> Finding:
+    return sharper(lowered(finding, clock), clock) if finding.certificate else finding
+
+
 def _improved(attempts: Attempts, clock: Clock, share: float = 1.0) -> Found:
     """The first theorem must come within this share of the time.  The rest makes it sharper and wider."""
     first = clock.part(share)
-    finding = attempts.best(first)
-    best = sharper(lowered(finding, clock), clock) if finding.certificate else finding
-    if wider := attempts.wider(finding, clock if finding.certificate else first):
-        finding, best = wider, sharper(lowered(wider, clock), clock)
+    finding = attempts.best(first, clock)
+    if not finding.certificate or "tau" in attempts.kept(finding):  # every tau matters more than a sharper bound
+        finding = attempts.wider(finding, clock if finding.certificate else first) or finding
+        best = _sharpened(finding, clock.with_reserve())
+    else:
+        best = _sharpened(finding, clock)
+        if wider := attempts.wider(finding, clock):
+            finding, best = wider, _sharpened(wider, clock)
     if not best.certificate:
         return Found(best, {}, attempts.kept(best))
     name = integer_of(attempts.first.question)

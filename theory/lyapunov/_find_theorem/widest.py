@@ -169,9 +169,13 @@ class Attempts:
             self.tried, self.conjectures, self.failures = [], [], []
         return plain
 
-    def best(self, clock: Clock) -> Finding:
-        """The theorem with the most parameters, or else the widest conjecture.  NoProof if there is neither."""
-        plain = self._early_plain(clock)
+    def best(self, first: Clock, whole: Clock) -> Finding:
+        """The theorem with the most parameters, or else the widest conjecture.  NoProof if there is neither.
+
+        Once the plain theorem is secured within the ``first`` time, no fallback needs the rest of the ``whole``.
+        """
+        plain = self._early_plain(first)
+        clock = whole if plain else first
         crude = None if plain else self._crude(clock.share_of_rest(SHARE_OF_SKETCH))
         narrow = None
         for variant, freed in itertools.product(_variants(self.first), freedoms(self.first)):

@@ -116,7 +116,7 @@ class Contraction(LyapunovAnswer):
         return Latex.of(contraction_theorem(Statement(self.statement), self.lower, self.upper, self.checked))
 
     def formula(self, seconds: float | None = None) -> Formula:
-        """The factor as a formula, proved in a region or conjectured.  The search takes at most 30 CPU ``seconds``."""
+        """The factor as a formula, proved in a region or conjectured.  The search gets 30 ``seconds`` of work."""
         require_bound(self.ok, self)
         return formula_of(Statement(self.statement), Ends(self.lower, self.upper), seconds)
 

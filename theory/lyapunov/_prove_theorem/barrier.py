@@ -19,6 +19,7 @@ from scipy import sparse
 from scipy.linalg import blas, lapack, qr
 
 from verify_rates.support.later import later
+from verify_rates.theory.formulas import _work
 from verify_rates.theory.formulas.field import check_time
 
 with later():
@@ -136,6 +137,7 @@ class _Newton:
         self.padded = point.values
         self.values = point.values[program.is_used]
         self.scaled = program.scaled(point.scalings)
+        _work.count(_work.NEWTON_STEP + _work.SCALED_ENTRY * self.scaled.size)
         self.here = program.with_diagonals(self.values)
         self.gap = float(self.values @ self.values)
         self.mu = self.gap / len(self.values)
@@ -272,4 +274,5 @@ def interior_point(
 @cache
 def load_solver() -> None:
     """Its first use on a machine compiles it, which a search must not pay for out of its own time."""
-    interior_point(Blocks([1], sparse.csr_array([[1.0, 1.0]])), cost=np.ones(1))
+    with _work.uncounted():
+        interior_point(Blocks([1], sparse.csr_array([[1.0, 1.0]])), cost=np.ones(1))

@@ -44,7 +44,7 @@ from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
 from verify_rates.theory.worst_case.solution import one_thread
 
-MAX_SECONDS = 60.0  # of CPU time
+MAX_SECONDS = 60.0  # of counted work
 MAX_NEEDED_CUTS = 6  # in a row, for the limits of the step size
 MAX_FURTHER_CUTS = 2  # in a row, for sizes that are no monomials
 MAX_FAILURES = 2  # of the polynomials of one form, at ever shorter steps

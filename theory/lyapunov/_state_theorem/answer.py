@@ -41,7 +41,7 @@ with later():  # they rest on this folder
     from verify_rates.theory._seconds import proved
     from verify_rates.theory._seconds.network import Network
 
-MAX_SECONDS = 60.0  # of CPU time
+MAX_SECONDS = 60.0  # of counted work
 FILL_MEMORIES = "if a memory of gradients starts at 0, let the first step fill it, as in v = g if t == 0 else s.v"
 
 
@@ -250,7 +250,7 @@ def formula_from(found: Found) -> RateFormula:
 
 
 def rate_formula(proof: Proof, seconds: float | None = None) -> RateFormula:
-    """The theorem behind a proof at numbers.  The search ends after so many seconds of CPU time."""
+    """The theorem behind a proof at numbers.  The search ends after so many seconds of work."""
     return _searched(proof.program.round, proof.program.shape.take, seconds)
 
 

@@ -8,7 +8,7 @@ import os
 from verify_rates.errors import UsageError
 
 VARIABLE = "VERIFY_RATES_PROOF_SECONDS"
-SECONDS = {"quick": 10.0, "full": 60.0}  # of CPU time, for one claim
+SECONDS = {"quick": 10.0, "full": 60.0}  # of counted work, for one claim
 
 
 def seconds_for(suite: str) -> float:

@@ -7,7 +7,6 @@ method is traced again, and their theorems are shown to imply the claim.
 from __future__ import annotations
 
 import itertools
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -45,6 +44,7 @@ from verify_rates.proofs_check._writers.theorems import certificate_of, require_
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.checker import read as read_certificate
 from verify_rates.theory.claims import Claim
+from verify_rates.theory.formulas import _work
 from verify_rates.theory.lyapunov._prove_theorem.prover import prove
 from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, NoProof, Range, substituted, symbol
 from verify_rates.theory.lyapunov.proof.rate_program import Take
@@ -85,16 +85,18 @@ class Scope(NamedTuple):
 
 @dataclass
 class Source:
-    """The certificates of a claim's parts: the kept ones, and those that a search finds within so many CPU seconds."""
+    """The certificates of a claim's parts: the kept ones, and those that a search finds within so many seconds."""
 
     kept: Mapping[str, Path]
     seconds: float = 0.0
-    began: float = field(default_factory=time.process_time)
+
+    def __post_init__(self) -> None:
+        self._budget = _work.Budget(self.seconds)
 
     @property
     def left(self) -> float:
         """Seconds."""
-        return self.seconds - (time.process_time() - self.began)
+        return self._budget.left
 
     def candidates(self, part: Part) -> Iterator[Json]:
         """Certificates that may serve."""

@@ -30,7 +30,9 @@ OPTIONS = (
     ),
     click.option("--proof", is_flag=True, help="The page must have a proof. Without --latex it is printed."),
     click.option("--formula", is_flag=True, help="Find the answer as a formula, and the region in which it holds."),
-    click.option("--formula-seconds", type=NUMBER, metavar="S", help="CPU time for --formula (default: 30, noisy 60)."),
+    click.option(
+        "--formula-seconds", type=NUMBER, metavar="S", help="Seconds of work for --formula (default: 30, noisy 60)."
+    ),
 )
 
 
