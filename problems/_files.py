@@ -1,14 +1,12 @@
-"""Which files hold the data, and what bytes they contain."""
+"""The bytes of a data file, which may be compressed, and whether they are text."""
 
 from __future__ import annotations
 
 import bz2
 import codecs
-import glob
 import gzip
 import hashlib
 import lzma
-import os
 import re
 import zlib
 from collections.abc import Callable
@@ -30,33 +28,6 @@ _NO_TEXT = {
 }
 _CONTROL_BYTES = re.compile(rb"[\x00-\x06\x0e-\x19]")
 _LOOKED_AT = 4096  # bytes that tell whether a file is text
-_NO_DATA = re.compile(r"[._~]|(readme|licen[cs]e|thumbs\.db|desktop\.ini)\b", re.IGNORECASE)  # how such names begin
-
-
-def files_in(given: object) -> list[str] | None:
-    """The files of a folder, of a pattern such as ``site_*.csv``, or of a list of paths.  None for anything else."""
-    if isinstance(given, (list, tuple)) and given and all(isinstance(item, (str, os.PathLike)) for item in given):
-        return [file for item in given for file in files_in(item) or [os.fspath(item)]]
-    if not isinstance(given, (str, os.PathLike)) or os.path.isfile(given):
-        return None
-    path = os.fspath(given)
-    if os.path.isdir(path):
-        paths = [os.path.join(path, name) for name in os.listdir(path) if not _NO_DATA.match(name)]
-        nothing = f"{path} is a folder without a data file."
-    elif "*" in path:
-        paths = glob.glob(path)
-        nothing = f"no file matches {path!r}."
-    else:
-        return None
-    files = sorted(filter(os.path.isfile, paths), key=natural_order)
-    if not files:
-        raise UsageError(nothing)
-    return files
-
-
-def natural_order(name: str) -> tuple[str, str]:
-    """A key that sorts client2 before client10."""
-    return re.sub(r"[0-9]+", lambda digits: digits[0].zfill(30), name), name
 
 
 def unpacked(path: str) -> tuple[bytes, str]:

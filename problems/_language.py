@@ -14,11 +14,11 @@ from typing import ClassVar, NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.problems._files import files_in
+from verify_rates.problems._clients import held_by
 from verify_rates.problems._known import NOTHING_KNOWN
 from verify_rates.problems._text import INSTALLED, TOKENS, installed_text, numbered, read_text
 from verify_rates.problems.base import Family, Kernels, choice, host, number
-from verify_rates.problems.shards import _clients_in_words, _workers_for
+from verify_rates.solvers._data_paths import files_in
 from verify_rates.solvers._tensors import Shapes, tensors_in
 from verify_rates.solvers.oracle import Constants
 from verify_rates.support.later import later
@@ -103,7 +103,12 @@ class Language(Family):
         self._sources = files or [INSTALLED]
         clients = len(self._sources) if len(self._sources) > 1 else 0
         self.shards = choice("shards", self.shards or ("client" if clients else "homogeneous"), tuple(SPLITS))
-        self.n = _workers_for(self.n, self.shards, clients, WORKERS)
+        self.n = (clients or WORKERS) if self.n is None else self.n
+        if self.shards == "client" and self.n != len(self._sources):
+            raise UsageError(
+                f"language has n = {self.n} workers for {self._source}; give one file for each worker, "
+                "or deal the text anew with the option shards=homogeneous."
+            )
 
     def _check(self) -> None:
         self.seed = number("seed", self.seed, 0, whole=True)
@@ -168,7 +173,7 @@ class Language(Family):
         """The text, and how the workers got it."""
         dealt = f"given to {self.n} workers {SPLITS[str(self.shards)]}"
         if self.shards == "client":
-            dealt = _clients_in_words(np.diff(self.offsets).tolist())
+            dealt = held_by(np.diff(self.offsets).tolist())
         samples = f"{len(self._held_out)} held-out samples and {self.offsets[-1]} training samples"
         return f"{len(self._text)} {self.tokens} of {self._source} (checksum {self.sha256[:8]}): {samples}, {dealt}"
 

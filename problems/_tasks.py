@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import os
-
 import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.problems.data import get_data
+from verify_rates.problems.data import Dataset, get_data
 from verify_rates.problems.rounding import gram_norm
 from verify_rates.solvers.oracle import Oracle
 
@@ -22,8 +20,8 @@ BATCH = 8
 RIDGES = {"logistic": 2e-4, "sigmoid": 5e-5}
 
 
-def default_tasks(data: str | os.PathLike[str] | None = None, workers: int | None = None) -> list[Oracle]:
-    """Logistic regression and the sigmoid loss, with the samples sorted by label before they are dealt.
+def default_tasks(data: object = None, workers: int | None = None) -> list[Oracle]:
+    """Logistic regression and the sigmoid loss.  Samples stay with their clients, or else are dealt by label.
 
     Other data, a name or a file, keep their features, so that sparse rows stay sparse.  The ridges grow with their
     largest second moment instead.  So the condition number is like that on the digits, whatever the unit of the data.
@@ -31,19 +29,20 @@ def default_tasks(data: str | os.PathLike[str] | None = None, workers: int | Non
     >>> [(task.name, task.n, task.d) for task in default_tasks()]
     [('logistic', 4, 128), ('sigmoid', 4, 128)]
     """
-    scale = 1.0 if data is None else _largest_moment(data) / _largest_moment(DATA)
+    found = get_data(DATA if data is None else data)
+    scale = 1.0 if data is None else _largest_moment(found) / _largest_moment(get_data(DATA))
+    n = (found.client_count or WORKERS) if workers is None else workers
     shared = {
         "data": DATA if data is None else data,
-        "n": WORKERS if workers is None else workers,
+        "n": n,
         "batch": BATCH,
-        "shards": "label",
+        "shards": "client" if found.client_count >= n else "label",
     }
     return [get_problem(name, lam=float(f"{ridge * scale:.2g}"), **shared) for name, ridge in RIDGES.items()]
 
 
-def _largest_moment(data: str | os.PathLike[str]) -> float:
+def _largest_moment(found: Dataset) -> float:
     """The largest eigenvalue of the mean of ``a a'`` over the samples."""
-    found = get_data(data)
     if not abs(found.A).max():
         raise UsageError(f"every feature of {found.name} is 0, so there is nothing to learn.")
     return gram_norm(found.A, np.full(len(found.y), 1 / len(found.y)))

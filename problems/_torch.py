@@ -13,12 +13,12 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.problems._clients import held_by
 from verify_rates.problems._known import NOTHING_KNOWN
 from verify_rates.problems._torch_data import Samples, is_array
 from verify_rates.problems._torch_model import Model
 from verify_rates.problems.base import FAMILIES, Problem, number
 from verify_rates.problems.custom import _free, _require_word
-from verify_rates.problems.shards import _clients_in_words
 from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers.engine.arrays import to_host
 from verify_rates.solvers.oracle import Constants, Data
@@ -57,7 +57,7 @@ class TorchProblem(Problem):
         """The numbers of samples and clients."""
         sizes = [samples.size for samples in self.clients]
         held_out = f"{self.held_out.size} held-out samples and " if self.held_out else ""
-        return f"{held_out}{sum(sizes)} training samples, {_clients_in_words(sizes)}"
+        return f"{held_out}{sum(sizes)} training samples, {held_by(sizes)}"
 
     @property
     def tensor_shapes(self) -> Shapes:

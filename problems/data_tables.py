@@ -11,11 +11,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.errors import UsageError, found
+from verify_rates.errors import UsageError
+from verify_rates.problems._table_columns import LABEL_NAMES, Column, roles_of
 from verify_rates.support.textfiles import Row, Text
 
-_LABEL_NAMES = ("label", "labels", "target", "class", "y")
-_ROW_NAMES = ("", "id", "unnamed: 0")  # a first column of this name numbers the rows, as pandas and R write it
 _TITLE_ROWS = 50  # the header must be within this many rows
 _SEPARATORS = ("\t", ";", ",")
 _SPACES = r"\s+"
@@ -31,6 +30,10 @@ class Samples(NamedTuple):
     y: np.ndarray
     classes: tuple[str, ...]
     how: str
+    label: str = ""  # the name of its column
+    columns: tuple[str, ...] = ()  # the names of the features, if they have any
+    clients: np.ndarray | None = None  # (N,) the name of each sample's client
+    client_column: str = ""
 
 
 def separator_of(text: str) -> str | None:
@@ -49,9 +52,9 @@ def separator_of(text: str) -> str | None:
     return _SPACES if separator is None and mostly(r"\d\s+[-+.]?[\d?]") and not mostly(":") else separator
 
 
-def samples_in(file: Text, separator: str, label: str | int | None) -> Samples:
+def samples_in(file: Text, separator: str, label: Column, client: Column = None) -> Samples:
     """Read a table.  ``label`` is a column's name, its number from 1, "first" or "last";
-    None looks for a usual name.
+    None looks for a usual name.  The same holds for ``client``.
     """
     if separator == _SPACES:
         rows = _between_spaces(file, label)
@@ -65,24 +68,44 @@ def samples_in(file: Text, separator: str, label: str | int | None) -> Samples:
         raise UsageError(f"{file.path} has no samples.")
     first = rows[0][1]
     words = sum(not _is_number(cell) and cell.lower() not in _MISSING for cell in first)
-    has_header = words > 1 or (words == 1 and _has_label(first, label))
+    names_by_place = isinstance(client, int) or client in ("first", "last")  # then a sample may have two words
+    most_words = 1 + bool(client and names_by_place and words < len(first))
+    has_header = words > most_words or (words > 0 and _has_label(first, label))
     names = first if has_header else [f"column {j + 1}" for j in range(len(first))]
     rows = rows[has_header:]
     for line, cells in rows:
         if len(cells) != len(names):
             raise file.fault(line, f"the row has {len(cells)} cells, but the first one has {len(names)}.")
-    target = _label_column(file, names, label)
-    features = [j for j in range(len(names)) if j != target and not (j == 0 and names[0].lower() in _ROW_NAMES)]
+    target, holder, features = roles_of(str(file.path), names, label, client)
     rows, left_out = _complete(file, rows, {j: names[j] for j in (*features, target)})
+    clients = None if holder is None else _clients(file, rows, holder)
+    rows = [(line, ["" if j == holder else cell for j, cell in enumerate(cells)]) for line, cells in rows]
     mark = _decimal_mark(file, rows, separator)
     A = np.array([[_number(file, line, names[j], cells[j], mark) for j in features] for line, cells in rows])
     how = f"a table whose label is {names[target]!r}, features as they are{left_out}"
     labels = [cells[target] for _, cells in rows]
     if any(_is_number(cell) or not cell for cell in labels):
         y = np.array([_number(file, line, names[target], cells[target], mark) for line, cells in rows])
-        return Samples(A.reshape(len(rows), len(features)), y, (), how)
-    classes, y = np.unique(labels, return_inverse=True)
-    return Samples(A.reshape(len(rows), len(features)), y, tuple(map(str, classes)), how)
+        classes = np.empty(0)
+    else:
+        classes, y = np.unique(labels, return_inverse=True)
+    return Samples(
+        A=A.reshape(len(rows), len(features)),
+        y=y,
+        classes=tuple(map(str, classes)),
+        how=how,
+        label=names[target],
+        columns=tuple(names[j] for j in features),
+        clients=clients,
+        client_column="" if holder is None else names[holder],
+    )
+
+
+def _clients(file: Text, rows: Sequence[Row], column: int) -> np.ndarray:
+    """The client of every row.  3 and 3.0 are the same one, and so are North and north."""
+    for line in (line for line, cells in rows if cells[column].lower() in ("", "?", "n/a", "nan")):  # NA is a region
+        raise file.fault(line, "the client is missing; name it in every row.")
+    return np.array([re.sub(r"^(\d+)[.,]00?$", r"\1", cells[column].casefold()) for _, cells in rows])
 
 
 def _between_spaces(file: Text, label: str | int | None) -> list[Row]:
@@ -117,7 +140,7 @@ def _complete(file: Text, rows: Sequence[Row], names: dict[int, str]) -> tuple[l
 
 def _has_label(cells: Sequence[str], label: str | int | None) -> bool:
     """Whether a row is a header with the label's name.  A sample of the class y has numbers beside it."""
-    named = label in cells or any(cell.lower() in _LABEL_NAMES for cell in cells)
+    named = label in cells or any(cell.lower() in LABEL_NAMES for cell in cells)
     return named and (not any(map(_is_number, cells)) or "y" not in map(str.lower, cells))
 
 
@@ -127,24 +150,6 @@ def _without_empty_columns(rows: Sequence[Row]) -> list[Row]:
         (line, [cell.replace("\N{MINUS SIGN}", "-") for j, cell in enumerate(cells) if j in used])
         for line, cells in rows
     ]
-
-
-def _label_column(file: Text, names: Sequence[str], label: str | int | None) -> int:
-    if label is None:
-        usual = [j for j, name in enumerate(names) if name.lower() in _LABEL_NAMES]
-        if len(usual) == 1:
-            return usual[0]
-        raise UsageError(
-            f"{file.path} is a table without exactly one column called label, target, class or y; "
-            "choose it in the problem, as in logistic(label=NAME) or logistic(label=last)."
-        )
-    if str(label) not in names and label in ("first", "last"):
-        return 0 if label == "first" else len(names) - 1
-    if str(label) not in names and isinstance(label, int):
-        if not 1 <= label <= len(names):
-            raise UsageError(f"label must be a column of {file.path}, from 1 to {len(names)}, not {label}.")
-        return label - 1
-    return names.index(found(str(label), names, f"column of {file.path}"))
 
 
 def _is_number(cell: str) -> bool:

@@ -57,7 +57,7 @@ class Network(Sharded, LocallySmooth):
 
     name: ClassVar[str] = "network"
     data: Any = "digits10"
-    shards: str = "label"
+    _usual_shards: ClassVar[str] = "label"
     hidden: int = 8
     initial: float = 1.0
 

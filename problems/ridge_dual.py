@@ -55,6 +55,7 @@ class RidgeDual(Sharded):
 
     name: ClassVar[str] = "ridge_dual"
     noises: ClassVar[tuple[str, ...]] = (*ADDITIVE, *HEAVY)
+    _weighted: ClassVar[str] = "sample"
 
     def _targets(self, found: Dataset) -> np.ndarray:
         return found.y

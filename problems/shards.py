@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 import numpy as np
 
 from verify_rates.errors import UsageError
@@ -68,28 +66,3 @@ def _dirichlet(y: np.ndarray, order: np.ndarray, n: int, alpha: float, rng: np.r
             richest = int(np.argmax([len(part) for part in dealt]))
             dealt[i], dealt[richest] = dealt[richest][-1:], dealt[richest][:-1]
     return dealt
-
-
-def _workers_for(n: int | None, shards: str, clients: int, usual: int) -> int:
-    """The number of workers, for data of so many clients.  With ``shards="client"``, every client is one."""
-    if shards != "client":
-        return (clients or usual) if n is None else n
-    if not clients:
-        raise UsageError(
-            "shards=client needs data by client: one file for each, or a table whose column client=NAME names them."
-        )
-    if n is not None and number("n", n, 1, whole=True) != clients:
-        raise UsageError(
-            f"the data have {clients} clients, not {n}; leave out the number of workers, "
-            "or deal the samples anew with the option shards=homogeneous."
-        )
-    return clients
-
-
-def _clients_in_words(sizes: Sequence[int]) -> str:
-    """How many clients there are, and how they are weighted."""
-    if len(sizes) == 1:
-        return "held by one client"
-    if min(sizes) == max(sizes):
-        return f"held by {len(sizes)} clients with {sizes[0]} each"
-    return f"held by {len(sizes)} clients with {min(sizes)} to {max(sizes)} each; every client has the same weight"

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers._data_paths import paths_in
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.specs import split_spec
 from verify_rates.solvers.traced.graph import Path
@@ -188,5 +189,7 @@ def names_in_problem(spec: Mapping[str, Any]) -> list[str]:
         terms = terms_of(given) if is_sum(given) else []
     with suppress(UsageError):  # one problem with its options
         terms += [_term("f", given)] if isinstance(given, str) else []
-    names = [given, spec.get("data"), *(name for term in terms for name in (term.kind, term.options.get("data")))]
-    return [str(name) for name in names if name is not None]
+    data = [spec.get("data"), *(term.options.get("data") for term in terms)]
+    files = [path for name in (given, *data) for path in paths_in(name)]  # a sweep passes its data as the name
+    names = [given, *(term.kind for term in terms), *data, *files]
+    return list(dict.fromkeys(str(name) for name in names if name is not None))

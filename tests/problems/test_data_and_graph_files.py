@@ -49,7 +49,7 @@ def test_tables_of_samples(saved, text, encoding, label):
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        (CLEAN.replace("label", "kind"), r"logistic\(label=NAME\)"),
+        (CLEAN.replace("label", "kind"), r"FILE\(label=NAME\)"),
         (CLEAN.replace("0.2", "low"), "line 3: height is 'low'"),
         (CLEAN.replace("0.2", "inf"), "line 3: height is 'inf'"),
         (CLEAN.replace("0.2", "0,2"), "line 3: the row has 4 cells"),
@@ -70,7 +70,7 @@ def test_blanks_after_the_colons_of_libsvm(saved):
 
 def test_several_classes_have_a_way_on():
     file = str(FILES / "data_classes.svm")
-    with pytest.raises(vr.UsageError, match=r"logistic\(positive=1\)"):
+    with pytest.raises(vr.UsageError, match=r"NAME\(positive=1\)"):
         vr.get_problem("logistic", data=file, n=2)
     assert sorted(vr.get_problem("logistic(positive=1)", data=file, n=2).y) == [-1] * 6 + [1] * 3
     assert sorted(vr.get_problem("logistic(positive=1|3)", data=file, n=2).y) == [-1] * 3 + [1] * 6

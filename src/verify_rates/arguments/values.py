@@ -47,7 +47,7 @@ _SPELLINGS = {  # what the arguments mean that the reading of texts adds
     "omega": "the compressor is unbiased, with ``E||C(v) - v||^2 <= omega ||v||^2``.",
     "n": "the number of workers, for a problem that is given by its name.",
     "d": "the dimension of such a problem.",
-    "data": "the name of a data set, or a file.  Without a problem, it is logistic regression on these data.",
+    "data": "a data set, a file, or a list with each client's.  Without a problem, it is logistic regression on them.",
     "functions": "in place of a problem, a class of functions or a sum of classes.  The run takes random members.",
     "L": "the smoothness constant of the problem or the class.",
     "mu": "its constant of strong convexity.",

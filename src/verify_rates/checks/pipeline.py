@@ -27,6 +27,7 @@ from verify_rates.checks.reports.report import Report
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.store import Store, remembered
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
+from verify_rates.solvers._data_paths import paths_in
 from verify_rates.support._progress import shown as with_bar
 from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, claims, collect, papers
@@ -284,7 +285,7 @@ def _from_cluster(ids: list[str], settings: Json, fresh: bool, scheduler: str) -
     def work(task: tuple[str, str]) -> Result | _Failure:
         return _on_worker(*task, settings)
 
-    files = [name for name in (*settings["files"], settings["data"]) if name]
+    files = [*settings["files"], *paths_in(settings["data"])]
     for (claim_id, entry), outcome in side_by_side(work, list(entries.items()), 1, scheduler, files):
         if isinstance(outcome, Result):
             Store().put(entry, outcome)

@@ -11,7 +11,18 @@ from verify_rates.arguments.userfile import load_all, measure
 from verify_rates.arguments.values import split
 from verify_rates.cli.common.meanings import of_measure
 from verify_rates.cli.common.measured import Measured
-from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, FUNCTIONS, NATURAL, NUMBER, OBJECTIVE, PAIRS, PICTURE
+from verify_rates.cli.common.options import (
+    _DATA,
+    AS_JSON,
+    COUNT,
+    FROM,
+    FUNCTIONS,
+    NATURAL,
+    NUMBER,
+    OBJECTIVE,
+    PAIRS,
+    PICTURE,
+)
 from verify_rates.cli.common.output import print_facts, print_json, print_rows, say
 from verify_rates.cli.common.waiting import doing
 from verify_rates.cli.front import main
@@ -48,7 +59,7 @@ NO_GUARANTEE = 4
 @click.option("--mu", type=NUMBER, help="Strong convexity, likewise.")
 @click.option("--zeta2-star", metavar="NUMBER|any", help="Variance of the workers' gradients at x*, likewise.")
 @click.option("--d", type=COUNT, help="Dimension, likewise.")
-@click.option("--data", metavar="FILE", help="LIBSVM file, breast_cancer or digits, for a problem on data.")
+@_DATA
 @click.option("--compressor", help="A compressor, as topk:10 or topk:1%. See 'list compressors'.")
 @click.option("--topology", help="A graph for gossip, as ring or 'torus(rows=2)'.")
 @click.option("--workers", type=COUNT, help="Number of workers n.")

@@ -157,7 +157,7 @@ def _bits(m: Method) -> str:
     sample, told = _at(m)
     used = check_kinds(m, m.hypers(**sample))
     compressor, topology = "topk(k=10)" if "compress" in used else None, "ring" if "gossip" in used else None
-    found = traffic(m, m.hypers(**sample), compressor=compressor, topology=topology, **EXAMPLE)
+    found = traffic(m, m.hypers(**sample), compressor=compressor, topology=topology, d=EXAMPLE["d"], n=EXAMPLE["n"])
     parts = [_many(found.messages_per_round, "compressed message"), _many(found.dense_per_round, "vector of d numbers")]
     sent = " and ".join(p for p in parts if p)
     assert found.up_per_round is not None and found.down_per_round is not None

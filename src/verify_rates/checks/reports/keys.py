@@ -21,6 +21,7 @@ from verify_rates.checks._by_theorem.budget import seconds_for
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import SCHEMA_VERSION
 from verify_rates.errors import UsageError
+from verify_rates.solvers._data_paths import paths_in
 from verify_rates.solvers.kernels.cache import function_key, values_key
 from verify_rates.solvers.method import methods
 from verify_rates.solvers.specs import split_spec
@@ -70,7 +71,7 @@ def key(
         "suite": suite,
         "seconds": seconds_for(suite),
         "seed": seed,
-        "data": None if data is None else _file_digest(Path(data)),
+        "data": None if data is None else " ".join(_file_digest(Path(path)) for path in paths_in(data)),
     }
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
 

@@ -72,6 +72,14 @@ COUNT, NATURAL, NUMBER, WORKERS = (
 HETEROGENEITY = Heterogeneity()
 OUTPUT, PICTURE = Output(), Output(picture=True)
 PAIRS = click.argument("pairs", nargs=-1, metavar="[KEY=VALUE]...")
+_DATA = click.option(
+    "--data",
+    metavar="FILE",
+    multiple=True,
+    callback=lambda context, option, given: list(given) if len(given) > 1 else next(iter(given), None),
+    help="A name such as digits, or a file: LIBSVM, CSV, Parquet, LEAF's JSON, .npy or .npz. For one file a client, "
+    "repeat it or give their folder. Columns are named as in 'visits.csv(label=Outcome, client=site)'.",
+)
 FROM = click.option(
     "--from",
     "files",

@@ -1,0 +1,74 @@
+"""Which files a name of data stands for.  Both the readers and the keys of kept results need to know."""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TypeGuard
+
+from verify_rates.errors import UsageError
+from verify_rates.solvers.specs import option, split_spec
+
+_NO_DATA = re.compile(r"[._~]|(readme|licen[cs]e|thumbs\.db|desktop\.ini)\b", re.IGNORECASE)  # how such names begin
+_WITH_OPTIONS = re.compile(r"(.+?)\s*(\(\s*\w+\s*=.*\))\s*")
+
+
+def without_options(given: object) -> tuple[object, dict[str, object]]:
+    """The data, and the options that follow their name.  In a list, those of any item are for all.
+
+    >>> without_options("visits (2).csv(label=Outcome, client=1)")
+    ('visits (2).csv', {'label': 'Outcome', 'client': 1})
+    """
+    if _is_list_of_paths(given):
+        split = list(map(without_options, given))
+        options = {key: value for _, own in split for key, value in own.items()}
+        if not all(own.items() <= options.items() for _, own in split):
+            raise UsageError("the files have different options; give the options once, and they hold for all files.")
+        return [path for path, _ in split], options
+    if not isinstance(given, str) or os.path.exists(given) or not (parts := _WITH_OPTIONS.fullmatch(given)):
+        return given, {}
+    _, unnamed, named = split_spec(f"data{parts[2]}", "the data")
+    if unnamed:
+        raise UsageError(f"{unnamed[0]!r} in {given!r} is not of the form key=value, as in FILE(label=NAME).")
+    return parts[1], {key: option(text) for key, text in named.items()}
+
+
+def paths_in(given: object) -> list[str]:
+    """All files that these data are read from."""
+    with suppress(UsageError, OSError):  # reading the data reports it
+        data, _ = without_options(given)
+        return files_in(data) or ([os.fspath(data)] if isinstance(data, (str, os.PathLike)) else [])
+    return []
+
+
+def _is_list_of_paths(given: object) -> TypeGuard[Sequence[str | os.PathLike[str]]]:
+    return isinstance(given, (list, tuple)) and bool(given) and all(isinstance(v, (str, os.PathLike)) for v in given)
+
+
+def files_in(given: object) -> list[str] | None:
+    """The files of a folder, of a pattern such as ``site_*.csv``, or of a list of paths.  None for anything else."""
+    if _is_list_of_paths(given):
+        return [file for item in given for file in files_in(item) or [os.fspath(item)]]
+    if not isinstance(given, (str, os.PathLike)) or os.path.isfile(given):
+        return None
+    path = os.fspath(given)
+    if os.path.isdir(path):
+        paths = [os.path.join(path, name) for name in glob.glob("*", root_dir=path) if not _NO_DATA.match(name)]
+        nothing = f"{path} is a folder without a data file."
+    elif "*" in path:
+        paths = glob.glob(path)
+        nothing = f"no file matches {path!r}."
+    else:
+        return None
+    files = sorted(filter(os.path.isfile, paths), key=natural_order)
+    if not files:
+        raise UsageError(nothing)
+    return files
+
+
+def natural_order(name: str) -> tuple[str, str]:
+    """A key that sorts client2 before client10."""
+    return re.sub(r"[0-9]+", lambda digits: digits[0].zfill(30), name), name
