@@ -101,6 +101,8 @@ OF_MINIMISER = ("secant_error_bound", "convex_quadratic_growth", "smooth_lojasie
 LINEAR = {"quadratic": 1, "symmetric_operator": 1, "skew_operator": -1, "linear_operator": 0}
 CLASSES = {**CURVATURES, **RELATIONS, **LINEAR}
 NO_MU = (*FLAT, "smooth", "weakly_convex", "cocoercive", "lipschitz_operator", "negatively_comonotone")
+_SETS = ("indicator", "bounded_indicator")
+_WITH_CORNERS = (*FLAT, "strongly_convex", "weakly_convex", "monotone", "negatively_comonotone", "secant_error_bound")
 PLAIN = ("smooth_strongly_convex", "smooth", "convex", "strongly_convex")  # said in words
 
 # Inequalities whose multipliers may be negative.  Those of the spectrum are a semidefinite matrix.
@@ -601,6 +603,16 @@ class Statement:
         elif self.mixing is not None and not one_worker:
             least, most = self.mixing
             text += f", mixed by any symmetric W with eigenvalues in [{least}, {most}] on deviations, one for all steps"
+        return text + self._calls_in_words()
+
+    def _calls_in_words(self) -> str:
+        """The coordinates have one subgradient for a point, and the inequalities of a set hold only inside it."""
+        classes = {kind.known for kind in self.workers}
+        text = ""
+        if classes.intersection(_WITH_CORNERS):
+            text += ", where a call for a subgradient gets the one that is known at its point, if there is one"
+        if classes.intersection(_SETS):
+            text += ", and where each point at which a set is evaluated lies in that set"
         return text
 
     def _term_in_words(self, f: str, kinds: list[int]) -> str:

@@ -28,7 +28,7 @@ from verify_rates.theory.letters._own import (
     with_our_keys,
 )
 from verify_rates.theory.sources import Erratum, Reading, Source
-from verify_rates.theory.sums import classes_of, letters_in_sum
+from verify_rates.theory.sums import _warn_of_dropped_constants, classes_of, letters_in_sum
 from verify_rates.theory.symbolic.assumptions.classes import class_names
 
 if TYPE_CHECKING:
@@ -150,7 +150,9 @@ class Setting:
         if self.functions == SMOOTH_CONVEX or not (
             isinstance(self.functions, str) and self.functions.isidentifier()
         ):  # kept as a text
-            object.__setattr__(self, "functions", " + ".join(map(str, self.terms)))
+            text = " + ".join(map(str, self.terms))
+            _warn_of_dropped_constants(self.functions)
+            object.__setattr__(self, "functions", text)
         if self.objective is not None:
             names = [term.name for term in self.terms]
             object.__setattr__(

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers.specs import comma_parts
 from verify_rates.solvers.sums import Written, terms_of
+from verify_rates.support._ignored import warn_of_ignored
 from verify_rates.theory.symbolic.assumptions.classes import get_class
 
 USUAL = {"L": 1, "mu": 0}
@@ -36,6 +37,17 @@ def classes_of(functions: Any) -> list[Written]:
                 raise UsageError(f"the class {term.kind!r} has no {key}; leave it out.")
         made.append(term._replace(options={key: term.options.get(key, USUAL[key] if made else key) for key in takes}))
     return made
+
+
+def _warn_of_dropped_constants(functions: object) -> None:
+    """A class refuses a constant that it lacks, unless that has its usual value.  A tuple cannot leave it out."""
+    for term in terms_of(functions):
+        if isinstance(functions, Mapping) and not isinstance(functions[term.name], str):
+            continue
+        kind = get_class(term.kind)
+        for key, is_taken in (("L", kind.takes_L), ("mu", kind.takes_mu)):
+            if key in term.options and not is_taken:
+                warn_of_ignored(f"{key} of {term.name} is ignored, since the class {term.kind!r} has none")
 
 
 def letters_in_sum(functions: Any) -> set[str]:

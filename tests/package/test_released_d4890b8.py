@@ -22,6 +22,7 @@ FOLDER = Path(__file__).parents[1] / "data" / "released" / "d4890b8"
 REPLAYED = 1e-9
 SOLVED = 5e-6  # relative width of a solve
 # The release did not say that a bound with a coin holds in expectation.
+REUSED = ", where a call for a subgradient gets the one that is known at its point, if there is one"  # it was silent
 COINS = ", in expectation over the method's coins"
 
 
@@ -32,7 +33,7 @@ def stored(name):
 @pytest.mark.parametrize("name", stored("certificates"))
 def test_certificates_and_chains_prove_the_same(name):
     sample = stored("certificates")[name]
-    assert confirm(sample["certificate"]).replace(COINS, "") == sample["sentence"]
+    assert confirm(sample["certificate"]).replace(COINS, "").removesuffix(REUSED) == sample["sentence"]
 
 
 @pytest.mark.parametrize("name", stored("instances"))

@@ -461,7 +461,7 @@ def test_several_functions(second):
         "measure": "distance",
     }
     made = certify(method, {"gamma": S}, bound=(1 - MU / 2) ** 4, **problem)
-    assert confirm(read(json.dumps(made)), method).endswith(" h; x* minimises f + h")
+    assert " h; x* minimises f + h" in confirm(read(json.dumps(made)), method)
     with pytest.raises(Refused):
         certify(method, {"gamma": S}, bound=(1 - MU / 2) ** 4 * F(999, 1000), inflate=0, **problem)
     f, h = made["workers"]

@@ -13,6 +13,7 @@ import numpy as np
 from scipy.optimize import minimize, minimize_scalar
 
 from verify_rates.errors import UsageError, nearest, real
+from verify_rates.solvers._unused import unused_in_words
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.support._progress import doing
 from verify_rates.support.later import later
@@ -22,6 +23,7 @@ from verify_rates.theory.letters.told import UNCHECKED, Told
 from verify_rates.theory.lyapunov.contraction import Contraction, contraction
 from verify_rates.theory.lyapunov.numerical.programs import round_of
 from verify_rates.theory.symbolic.assumptions.inputs import setting_of, whole
+from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.worst_case.result import WorstCase
 from verify_rates.theory.worst_case.solve import worst_case
 
@@ -96,6 +98,10 @@ class Tuned(Told):
         return "\n  ".join([headline, *self._remarks(headline), *self._caveats()])
 
     def _caveats(self) -> Iterator[str]:
+        if self.best:
+            statement = Statement(self.best.statement)
+            yield from statement._of_calls
+            yield from filter(None, [unused_in_words(statement._unused)])
         if self.best and self.best.ok and not (isinstance(self.best, Contraction) and self.best.checked):
             yield UNCHECKED
 

@@ -193,12 +193,18 @@ class Job:
             yield replace(self, one_matrix=True)
         if self.ahead is None and scripted.period + scripted.tau <= SHORT_ROUND:
             yield replace(self, ahead=1)
-        setting = self.asked.setting
-        if setting.functions.takes_L and setting.mu > setting.L * NEARLY_L and not self.as_claimed:
-            wider = self.asked.assuming(mu=setting.L * NEARLY_L)  # it holds the given class
-            yield from replace(self, asked=wider).attempts(hyper)
+        if wider := self._for_a_wider_class:
+            yield from wider.attempts(hyper)
         if scripted.gains_in_the_long_run:
             yield replace(self, long_run=True)
+
+    @property
+    def _for_a_wider_class(self) -> Job | None:
+        """The job for a class that holds the given one, if that leaves little room to round a proof."""
+        setting = self.asked.setting
+        if setting.functions.takes_L and setting.mu > setting.L * NEARLY_L and not self.as_claimed:
+            return replace(self, asked=self.asked.assuming(mu=setting.L * NEARLY_L))
+        return None
 
     def _in_fractions(self, hyper: Hyper, factor: float | None) -> Rate:
         for job in self.attempts(hyper):
@@ -207,7 +213,17 @@ class Job:
             answer = rate_of(bounds, hyper, proofs)
             if answer.status is not Status.NO_BOUND or bounds.quadratics.drift_apart:
                 break
-        return job._or_in_the_long_run(answer)
+        return job._or_in_the_long_run(job._or_of_a_wider_class(answer) if factor is None else answer)
+
+    def _or_of_a_wider_class(self, answer: Rate) -> Rate:
+        """Where the fast proofs of a narrow class fail to round, only a slow one is left."""
+        wider = self._for_a_wider_class
+        if not (wider and answer.ok and self.take is Take.LAST):
+            return answer
+        if 1 - answer.factor >= NEARLY_L * (1 - (answer.factor_lower or 0)):
+            return answer
+        other = wider._in_fractions(answer.hyper, None)
+        return other if other.factor < answer.factor and self._cost(other) < self._cost(answer) else answer
 
     def _or_in_the_long_run(self, answer: Rate) -> Rate:
         """Adam's lower floor makes the bound worse for small k, so only rounds or a target can prefer it."""

@@ -10,6 +10,7 @@ from typing import Any
 from verify_rates.solvers.method import Method
 from verify_rates.theory.lyapunov._noiseless.contraction import Contraction, best_contraction
 from verify_rates.theory.lyapunov.numerical.descent import best_candidate
+from verify_rates.theory.lyapunov.numerical.lower_end import on_quadratics
 from verify_rates.theory.lyapunov.numerical.programs import pose, question_without_noise, round_of
 
 
@@ -98,4 +99,6 @@ def quick_rate(method: str | Method, hyper: dict[str, Any], **problem: Any) -> f
     """
     one_round = round_of(method, hyper, **problem)
     candidate = best_candidate(pose(one_round)) if one_round.reached.rests else None
-    return candidate.rate if candidate else math.inf
+    if candidate is None:
+        return math.inf
+    return max(candidate.rate, on_quadratics(one_round))  # the solver can report a factor that a quadratic refutes

@@ -15,6 +15,7 @@ from verify_rates.theory.symbolic.interpreters.steps import at_exact
 from verify_rates.theory.symbolic.interpreters.world import PepWorld
 from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.symbolic.vectors.records import PlainData
+from verify_rates.theory.worst_case._of_calls import told_of_unused
 from verify_rates.theory.worst_case.ends import Ends, meet
 from verify_rates.theory.worst_case.instances.factoring import SolvedRun, record
 from verify_rates.theory.worst_case.instances.instance import Instance
@@ -70,7 +71,11 @@ def _statement(question: Question, world: PepWorld) -> PlainData:
     statement = question.statement | told_of(world.operator_calls.operators, question.setting.d)
     if any(part.asked_again and has_corners(part.functions.name) for part in world.parts.values()):
         statement[Key.ASKS_AGAIN] = True
-    return statement
+    if sets := [part.name for part in world.parts.values() if part.asked_anew and part.functions.indicator]:
+        statement[Key.NORMALS] = sets
+    if world.has_requirements:
+        statement[Key.REQUIRES] = True
+    return statement | told_of_unused(question)
 
 
 def _size(program: Program) -> PlainData:

@@ -31,7 +31,7 @@ from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov
 from verify_rates.theory.symbolic.vectors.algebra import exact
 from verify_rates.theory.symbolic.vectors.named import _NamedMethod
 from verify_rates.theory.symbolic.vectors.records import Hyper, Measure, PlainData
-from verify_rates.theory.worst_case._subgradients import told_of_subgradients
+from verify_rates.theory.worst_case._of_calls import told_of_calls
 from verify_rates.theory.worst_case.chain_search import best_chain
 from verify_rates.theory.worst_case.links import Chain
 from verify_rates.theory.worst_case.question import MAX_STEPS_READ, Question, functions_told, question_of
@@ -192,7 +192,7 @@ def potential(
         "measure": _name(measure),
         "take": take,
     }
-    statement |= told_of_subgradients(question, initial, measure)
+    statement |= told_of_calls(question, initial, measure)
     if setting.random_compressor:
         statement[Key.RANDOM_COMPRESSOR] = True
     if setting.mixing is not None:

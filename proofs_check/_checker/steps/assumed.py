@@ -66,6 +66,8 @@ def needed_by_proof(problem: Problem, in_bound: Collection[str]) -> list[Assumed
     used = {use.clause for use in problem.used}
     needed = []
     for clause in assumed_in(problem):
+        if _is_about_no_call(problem, clause.name) and clause.name not in (*used, *in_bound):
+            continue
         may_be_weakened = clause.name in OF_CONDITIONS_ALONE and problem.constants[clause.name] != 0
         if may_be_weakened and clause.name not in (*used, *in_bound):
             continue
@@ -76,6 +78,18 @@ def needed_by_proof(problem: Problem, in_bound: Collection[str]) -> list[Assumed
         else:
             needed.append(clause)
     return needed
+
+
+def _is_about_no_call(problem: Problem, name: str) -> bool:
+    """A script also has no call for an exact compressor, or for a matrix with one eigenvalue.  Those clauses stay."""
+    if name in (*OF_COMPRESSORS, "one compressor"):
+        constants = problem.constants
+        is_exact = constants.get("delta") == 1 or 0 in (constants.get("omega"), constants.get("Delta2"))
+        return not (is_exact or problem.downlink) and problem.words.isdisjoint(COMPRESSIONS)
+    if name in ("mixing", "gossip") and problem.mixing:
+        least, most = problem.mixing
+        return least != most and problem.words.isdisjoint(MIXINGS)
+    return False
 
 
 def in_one_phrase(clauses: Sequence[str]) -> str:

@@ -18,6 +18,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.solvers.specs import comma_parts, option
 from verify_rates.solvers.sums import SMOOTH_CONVEX, objective_of, require_names
 from verify_rates.support._docstrings import with_parameters
+from verify_rates.support._ignored import Default
 from verify_rates.support._progress import shown
 from verify_rates.support.later import later
 from verify_rates.theory.symbolic.assumptions._table import TABLE, Written
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from sympy import Expr
 
 with later():
+    from verify_rates.arguments._ignored import warn_of_constants, warn_of_parts_of_a_run
     from verify_rates.problems import get_problem
     from verify_rates.solvers._models import compressors_on
     from verify_rates.solvers._tensors import shapes_of
@@ -233,6 +235,8 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             if "n" in given:
                 raise UsageError("workers and n say the same thing; give one of them.")
             given["n"] = given.pop("workers")
+        as_typed = given
+        given = {name: float(value) if isinstance(value, Default) else value for name, value in given.items()}
         known = letters(given)
         for name in () if takes_any else sorted(given.keys() - parameters.keys()):
             raise UnknownArgument(str(nearest(name, signature(read).parameters, f"argument of {function.__name__}")))
@@ -242,13 +246,18 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             )
         try:
             with shown(function.__name__):
-                return asked(function, given) if letters is over_a_class else function(**given)
+                answer = asked(function, given) if letters is over_a_class else function(**given)
         except Nonlinear as error:
             if letters is over_a_class:
                 error.args = (
                     f"{error}; simulate, timeline, traffic, figures and claims about runs still accept this operation.",
                 )
             raise
+        if letters in (over_a_class, on_a_problem):
+            warn_of_constants(as_typed)
+        if letters is on_a_problem:
+            warn_of_parts_of_a_run(given, answer.setup.method, answer.setup.hyper)
+        return answer
 
     vars(read)["__signature__"] = _with_spellings(signature(function), letters)
     added = [name for name in signature(read).parameters if name not in parameters]

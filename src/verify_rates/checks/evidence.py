@@ -67,7 +67,7 @@ def _told(result: Result) -> Result:
     claim, checks = result.claim, result.checks
     if claim.unknown_constants:
         return replace(result, message=checks[-1].message)
-    sentences = [_message(result), shared(claim, checks), without_start(claim), unused(claim, checks)]
+    sentences = [_message(result), result._proviso, shared(claim, checks), without_start(claim), unused(claim, checks)]
     if claim.chooses_points and result.verdict is not Verdict.REFUTED:
         sentences.append(chosen_points(checks))
     return replace(result, message="; ".join(filter(None, sentences)))

@@ -32,7 +32,7 @@ from verify_rates.theory.symbolic.reachable.reach import first_state
 from verify_rates.theory.symbolic.vectors.algebra import Form, Vec
 from verify_rates.theory.symbolic.vectors.hints import Hint
 from verify_rates.theory.symbolic.vectors.records import Hyper, PlainData, State
-from verify_rates.theory.worst_case._subgradients import told_of_subgradients
+from verify_rates.theory.worst_case._of_calls import told_of_calls
 from verify_rates.theory.worst_case.result import WorstCase
 
 SUMMED = ("function_gap", "grad_norm", "distance", "residual")  # the proof needs a measure that is never negative
@@ -85,7 +85,7 @@ def sublinear_of(one_round: Round, measure: str) -> Sublinear:
     )
     is_standard = summed.start == "standard"
     D = "||x_0 - x*||^2" if is_standard else "the squared distance of the first state to the fixed point"
-    statement = one_round.statement | told_of_subgradients(one_round.question, measure)
+    statement = one_round.statement | told_of_calls(one_round.question, measure)
     return replace(answer, statement=statement | {"measure": measure, "D": D})
 
 

@@ -17,6 +17,7 @@ from verify_rates.theory.lyapunov._state_theorem.attack import KNOWN, Attack, Tr
 from verify_rates.theory.lyapunov._state_theorem.page import theorem_of_page
 from verify_rates.theory.lyapunov._state_theorem.read_back import printed_in
 from verify_rates.theory.lyapunov._state_theorem.wording import Wording
+from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.typeset.text import Latex
 from verify_rates.theory.worst_case.solution import one_thread
 
@@ -82,7 +83,7 @@ class Theorem(Wording):
 
     def _attacks(self, notes: Iterable[str]) -> list[Attack]:
         """There are none if parabolas may not meet the assumptions, or lack the measure."""
-        if not KNOWN.issuperset(assumption.name for assumption in self.statement.assumptions):
+        if not KNOWN.issuperset({assumption.name for assumption in self.statement.assumptions} - {Key.UNUSED}):
             return []
         try:
             theorem, *laws = printed_in(self.text(notes), self.statement.data["method"])

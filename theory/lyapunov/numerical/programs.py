@@ -35,7 +35,7 @@ from verify_rates.theory.symbolic.reachable.features import Features, Lyapunov, 
 from verify_rates.theory.symbolic.reachable.reach import Reach, outputs, reach
 from verify_rates.theory.symbolic.vectors.algebra import Form
 from verify_rates.theory.symbolic.vectors.records import Hyper, PlainData, State
-from verify_rates.theory.worst_case._subgradients import told_of_subgradients
+from verify_rates.theory.worst_case._of_calls import told_of_calls
 from verify_rates.theory.worst_case.answer import answer_of
 from verify_rates.theory.worst_case.ends import ends_of
 from verify_rates.theory.worst_case.program import program_of
@@ -141,7 +141,7 @@ class Round:
         statement |= {key: whole[key] for key in ("read", "block_L", Key.RANDOM_COMPRESSOR) if key in whole}
         if self.ahead:
             statement["ahead"] = self.ahead
-        statement |= told_of_subgradients(question)
+        statement |= told_of_calls(question)
         return statement | (whole["compressor"] or {}) | told(question.setting) | {"mixing": whole["mixing"]}
 
 

@@ -24,6 +24,7 @@ from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.symbolic.assumptions._table import Analysis, parsed, taken_by
 from verify_rates.theory.symbolic.assumptions.inputs import with_sample_read
 from verify_rates.theory.symbolic.reachable.reach import period
+from verify_rates.theory.worst_case._of_calls import told_of_unused
 from verify_rates.theory.worst_case.question import Question, question_of, told_by_words
 
 OF_SCRIPTS = frozenset(name for name, row in taken_by(Analysis.RATE).items() if row.of_scripts)
@@ -86,7 +87,7 @@ def statement_of(question: Question, take: str) -> dict[str, object]:
     if callable(question.measure) and MEASURES.get(name, question.measure) is not question.measure:
         statement["measure"] = f"your {name}"  # it must not be printed as ours
     words = every_word(question.method, question.hyper)
-    statement |= told_by_words(question.setting, words)
+    statement |= told_by_words(question.setting, words) | told_of_unused(question)
     if has_corners(question.setting.functions.name) and any("grad" in word for word in words):
         statement[Key.SUBGRADIENTS] = True
         if "optimum" in words:

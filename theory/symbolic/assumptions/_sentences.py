@@ -324,6 +324,18 @@ def known_subgradients(record: Record) -> Iterator[Sentence]:
         )
 
 
+def points_in_sets(record: Record) -> Iterator[Sentence]:
+    """A set has no normal vector at a point outside it, so a run that asks for one there is not covered."""
+    for name in record.data.get(Key.NORMALS, ()):
+        yield Sentence(f"every point at which grad is called for the set {name} lies in that set, even at the start")
+
+
+def requirements(record: Record) -> Iterator[Sentence]:
+    """The runs that violate them are not covered."""
+    if record.data.get(Key.REQUIRES):
+        yield Sentence("the run meets every condition that the step or a measure states with require or require_in")
+
+
 def sample(record: Record) -> Iterator[Sentence]:
     """Who sees the drawn workers."""
     if not record.data.get("sampled"):

@@ -336,6 +336,8 @@ TABLE = (
     Declared(Key.SUBGRADIENTS, says=say.one_subgradient),
     Declared(Key.READS_OPTIMUM, says=say.optimal_subgradients),
     Declared(Key.ASKS_AGAIN, says=say.known_subgradients),
+    Declared(Key.NORMALS, says=say.points_in_sets),
+    Declared(Key.REQUIRES, says=say.requirements),
     Declared(Key.STATED, says=say.stated_conditions),
     Declared(
         "G2",

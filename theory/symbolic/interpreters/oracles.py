@@ -49,6 +49,7 @@ class Oracles(Unknowns):
     coefficients: Matrix | None = None
     slopes: dict[str, Fraction] = field(default_factory=dict)
     centred: bool = True
+    has_requirements: bool = field(default=False, init=False)  # a step or a measure has excluded some runs
     _freed: bool = False  # a word has let the worst case pick a vector
 
     def __post_init__(self) -> None:

@@ -58,6 +58,7 @@ class Part:
     adjoints: list[tuple[Vec, Vec]] = field(default_factory=list)  # the same under its adjoint
     valued: set[Hashable] = field(default_factory=set)  # the keys of points of which only the value was read
     asked_again: bool = False  # a call got a gradient that an earlier call, an implicit step or x* had fixed
+    asked_anew: bool = False  # a call got the first gradient at its point
 
     @property
     def functions(self) -> FunctionClass:
@@ -73,6 +74,8 @@ class Part:
         """A step or a measure is about to ask for the gradient at x."""
         if x.key in self.known and x.key not in self.valued:
             self.asked_again = True
+        else:
+            self.asked_anew = True
         self.valued.discard(x.key)
 
 

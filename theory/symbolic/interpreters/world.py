@@ -108,6 +108,7 @@ class PepWorld(Operating):
 
     def require(self, a: Any, relation: str, b: Any) -> None:
         self.needs_whole("require")
+        self.has_requirements = True
         self.plain = False
         difference = excess(a, relation, b)
         label = f"condition {len(self.constraints) + len(self.equalities)}"
@@ -124,6 +125,7 @@ class PepWorld(Operating):
 
     def require_in(self, x: Vec, of: str) -> None:
         self.needs_whole("require_in")
+        self.has_requirements = True
         part = self._part(of)
         if not part.functions.indicator:
             raise UsageError(

@@ -9,10 +9,11 @@ from verify_rates.checks.base.trust import Broken
 from verify_rates.checks.base.verdicts import Check
 from verify_rates.solvers.method import get_method
 from verify_rates.support.later import later
-from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, letters_in
+from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, claims, letters_in
 
 with later():
     from verify_rates.solvers._operators.measures import size_of
+    from verify_rates.solvers._unused import unused_in_words, unused_parts
     from verify_rates.solvers.kinds import check_kinds, may_need_dimension
 
 ALWAYS_READ = {"N", "n", "sampled", "zeta2_star", "problem", "compressor", "topology", "seeds", "x0", "groups"}
@@ -82,9 +83,35 @@ def without_start(claim: Claim) -> str:
 
 
 def unused(claim: Claim, checks: Iterable[Check]) -> str:
-    """A warning about letters that the claim sets and nothing reads; empty if there are none."""
+    """A warning about what the claim sets or assumes, and nothing reads; empty if there is no such thing."""
     if claim.check or claim.not_checkable:
         return ""
+    checks = list(checks)
+    return "; ".join(filter(None, (_unused_letters(claim, checks), _unused_parts(claim, checks))))
+
+
+def _unused_parts(claim: Claim, checks: list[Check]) -> str:
+    """A claim with listed points is about the hyper-parameters there."""
+    has_graph = claim.setting.one_matrix or any(point.get("topology") for point in (*claim.grid, *claim.runs))
+    is_given = {"compressor": claim.setting.compressor, "graph": has_graph, "noise": claim.setting.noise}
+    parts = list(filter(is_given.get, is_given))
+    if not parts or _is_built_in(claim):
+        return ""
+    method = get_method(claim.method)
+    listed = [check.parameters["hyper"] for check in checks if "hyper" in check.parameters]
+    if claim.chooses_points or not listed:
+        return unused_in_words(unused_parts(parts, method))
+    for hyper in listed:
+        parts = parts and unused_parts(parts, method, method.hypers(**hyper))
+    return unused_in_words(parts)
+
+
+def _is_built_in(claim: Claim) -> bool:
+    """Such a claim's stored result is shown without tracing its step."""
+    return claims().get(claim.id) == claim
+
+
+def _unused_letters(claim: Claim, checks: list[Check]) -> str:
     read = ALWAYS_READ | _names(claim.bound, *claim.when)
     read.update(get_method(claim.method).hyper._fields, letters_in(claim.measure), letters_in(claim.initial))
     for check in checks:

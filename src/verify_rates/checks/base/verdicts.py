@@ -33,7 +33,12 @@ LEVEL = 1e-6
 
 _LIMITED_SIDES = {"<=": (True, False), ">=": (False, True), "==": (True, True)}  # above, below
 _SEARCHES = {"constant": "search for a constant", "terms": "search term by term"}  # kinds that have no single point
-_OPTIONAL = ("every_n", "conditional_on", "tested")  # fields of a check that JSON leaves out where they are empty
+_OPTIONAL = (
+    "every_n",
+    "conditional_on",
+    "assumes",
+    "tested",
+)  # fields of a check that JSON leaves out where they are empty
 _NOT_FINITE = {"inf": math.inf, "-inf": -math.inf, "nan": math.nan}  # JSON has them as texts
 
 
@@ -102,6 +107,7 @@ class Check:
     evidence_against : for samples, the e-value against "the mean stays within the bound" (None: deterministic).
     every_n : the bound is proved for every N that is a multiple of this number (0: for the point's own N).
     conditional_on : the user's operators on whose declared inequalities ``upper`` rests.
+    assumes : what ``upper`` assumes of the step's calls, beyond the claim's setting.
     tested : for a search on parabolas, what its runs did and did not test; ``schema.json`` describes it.
     """
 
@@ -125,6 +131,7 @@ class Check:
     every_n: int = 0
     conditional_on: list[str] = field(default_factory=list)
     tested: Json | None = None
+    assumes: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "status", str(self.status))

@@ -43,7 +43,9 @@ def with_contraction(
     stated = Statement(proved.statement)
     ends = f"the factor {stated.period} lies in [{lower:.9g}, {proved.upper:.9g}]"
     message = ", ".join(filter(None, (ends, stated.expectation, f"the claim says {check.bound:.9g}")))
-    check = replace(check, lower=lower, upper=proved.upper, seconds=proved.seconds, message=message)
+    check = replace(
+        check, lower=lower, upper=proved.upper, seconds=proved.seconds, message=message, assumes=stated._of_calls
+    )
     if not proved.statement.get(Key.BOUNDS_X, True):
         message = f"a Lyapunov function falls by {proved.upper:.9g}, but it does not show that x nears x*"
         return replace(check, upper=math.inf, message=message)

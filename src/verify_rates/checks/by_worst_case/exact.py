@@ -185,6 +185,7 @@ def _as_solved(claim: Claim, point: Point, solved: _Solved) -> Check:
         seconds=worst.seconds,
         message=", ".join(filter(None, remarks)),
         conditional_on=list(worst.statement.get(CONDITIONAL, ())),
+        assumes=Statement(worst.statement)._of_calls,
     )
     return check if worst.instance is None else _with_witness(check, point, worst.instance.to_dict())
 

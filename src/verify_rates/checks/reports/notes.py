@@ -130,6 +130,8 @@ def on_coverage(results: Sequence[Result], attacked: bool) -> Iterator[str]:
     passed = [result for result in results if result.verdict in PASSES]
     if small_starts := [result for result in passed if without_start(result.claim)]:
         yield f"Without V0 in the bound, a claim covers only starts with V0 <= 1: {_ids(small_starts)}."
+    for proviso in dict.fromkeys(filter(None, (result._proviso for result in passed))):
+        yield f"{_ids([result for result in passed if result._proviso == proviso])}: {proviso}."
     consistent = [result for result in passed if result.verdict is Verdict.CONSISTENT]
     parts = {result.claim.id: check.message for result in consistent for check in result.checks if check.kind == PART}
     if len(parts) <= MOST_EXPLAINED:

@@ -80,6 +80,14 @@ class Result(Typeset):
         return f", if {' and '.join(operators)} {'is' if len(operators) == 1 else 'are'} as declared"
 
     @property
+    def _proviso(self) -> str:
+        """What the worst cases of a passing claim assume, and its setting does not say."""
+        assumed = dict.fromkeys(text for check in self.checks for text in check.assumes)
+        return (
+            f"the worst cases assume that {', and that '.join(assumed)}" if assumed and self.verdict in PASSES else ""
+        )
+
+    @property
     def loose(self) -> str:
         """A warning if the claim calls its bound exact and a worst case stays below it."""
         check = next(filter(_has_room, self.checks), None) if self.claim.tight else None

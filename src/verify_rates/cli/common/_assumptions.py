@@ -6,8 +6,10 @@ from collections.abc import Callable
 from typing import TypeVar
 
 import click
+from click.core import ParameterSource
 
 from verify_rates.cli.common.options import COUNT, HETEROGENEITY, NUMBER, WORKERS
+from verify_rates.support._ignored import Default
 from verify_rates.theory.symbolic.assumptions._table import Analysis, Declared, Written, taken_by
 
 Command = TypeVar("Command", bound=Callable[..., object])
@@ -30,7 +32,15 @@ def _option(row: Declared) -> Callable[[Command], Command]:
         return click.option(*names, is_flag=True, default=None, help=row.help)
     if row.written is Written.TEXTS:
         return click.option(*names, multiple=True, help=row.help)
-    return click.option(*names, type=TYPES.get(row.written), default=row.default, show_default=True, help=row.help)
+    return click.option(
+        *names, type=TYPES.get(row.written), default=row.default, show_default=True, help=row.help, callback=_marked
+    )
+
+
+def _marked(context: click.Context, option: click.Parameter, value: object) -> object:
+    """A class that ignores a constant warns only if it was typed."""
+    is_default = context.get_parameter_source(str(option.name)) is ParameterSource.DEFAULT
+    return Default(value) if is_default and isinstance(value, float) else value
 
 
 def assumptions_of(analysis: Analysis) -> Callable[[Command], Command]:
