@@ -14,6 +14,7 @@ from numpy import ndarray
 from verify_rates.solvers.chunks import largest_divisor
 
 ROUNDED_ZERO = 1e-10  # a singular value below this share of the largest one is what rounding left of a 0
+ROUNDED_IN_FLOAT32 = 1e-5
 
 
 def workers_on_the_left(n: int, group: int) -> int:
@@ -61,6 +62,6 @@ class OnFactors:
         xp = self.xp
         left, s, right = self._decomposed(v, rows)
         by_left, by_right = (xp.mean(changes, axis=0) for changes in self._by_factor(x - v, rows, group))
-        is_kept = s > ROUNDED_ZERO * s[0]
+        is_kept = s > (ROUNDED_ZERO if s.dtype == xp.float64 else ROUNDED_IN_FLOAT32) * s[0]
         inverse = xp.where(is_kept, 1 / xp.where(is_kept, s, xp.ones_like(s)), xp.zeros_like(s))
         return self.mean(x) + xp.reshape(((by_left @ right.T) * inverse) @ (left.T @ by_right), v.shape)

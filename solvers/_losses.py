@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
-import numpy as np
+if TYPE_CHECKING:
+    import numpy as np
 
-from verify_rates.solvers.oracle import Oracle
+    from verify_rates.solvers.oracle import Oracle
 
 
 class HasHeldOut(Protocol):

@@ -20,9 +20,10 @@ from verify_rates.solvers._operators.declared import BuiltIn
 from verify_rates.solvers.chunks import dct_basis, largest_divisor
 from verify_rates.solvers.engine.arrays import ArrayWorld, to_host, world_of
 from verify_rates.solvers.engine.plan import Plan, Seed
-from verify_rates.solvers.engine.proximal import MAX_SQUARED_RESIDUAL, MAX_STEPS, NOT_SOLVED
+from verify_rates.solvers.engine.proximal import MAX_STEPS, NOT_SOLVED
 from verify_rates.solvers.layouts import ITERATIONS, NEGLIGIBLE, QUINTIC, TINY, irregular
 
+NEGLIGIBLE_IN_FLOAT32 = 1e-4  # like NEGLIGIBLE, about the root of the rounding error
 SPARE_STEPS = 8  # of a proximal step, beyond what the last one needed, before it looks whether it is done
 
 
@@ -123,7 +124,7 @@ class DeviceWorld(ArrayWorld):
             for earlier in done:
                 p = p - xp.sum(earlier * p) * earlier
             length = self._length(p)
-            is_new = length > NEGLIGIBLE * self._length(P[k, :])
+            is_new = length > (NEGLIGIBLE if p.dtype == xp.float64 else NEGLIGIBLE_IN_FLOAT32) * self._length(P[k, :])
             done.append(xp.where(is_new, p / self._one_for_zero(length), xp.zeros_like(p)))
         return xp.stack(done)
 
@@ -140,7 +141,7 @@ class DeviceWorld(ArrayWorld):
             for _ in range(count):
                 search = self._proximal_step(search, v, gamma)
             taken += count
-            flags = (search.goes_on, self.sqnorm(search.residual) > MAX_SQUARED_RESIDUAL * size)
+            flags = (search.goes_on, self.sqnorm(search.residual) > self._proximal_tolerance(v) * size)
             report = xp.stack([*(xp.where(flag, one, 0 * one) for flag in flags), search.steps])
             goes_on, is_unsolved, steps = to_host(report).tolist()
         if is_unsolved:

@@ -9,10 +9,11 @@ from verify_rates.solvers.words import World, full_grad, sqnorm
 
 MAX_STEPS = 100_000  # enough for gamma*L up to about 1000
 MAX_SQUARED_RESIDUAL = 1e-18  # relative to the squared terms; rounding leaves about 1e-30
+_IN_FLOAT32 = 1e-9  # the same where rounding leaves about 1e-14
 NOT_SOLVED = "a proximal step of the run was not solved; it needs smooth functions, and may need a smaller gamma."
 
 
-def proximal(w: World, v: np.ndarray, gamma: float) -> np.ndarray:
+def proximal(w: World, v: np.ndarray, gamma: float, tolerance: float = MAX_SQUARED_RESIDUAL) -> np.ndarray:
     """Every worker's x with ``x + gamma*grad f_i(x) = v``.
 
     It takes exact gradient steps, and halves their length when the residual does not fall.
@@ -32,6 +33,6 @@ def proximal(w: World, v: np.ndarray, gamma: float) -> np.ndarray:
             residual = new_residual
         else:
             length /= 2
-    if sqnorm(w, residual) > MAX_SQUARED_RESIDUAL * size:
+    if sqnorm(w, residual) > tolerance * size:
         raise UsageError(NOT_SOLVED)
     return x

@@ -14,6 +14,7 @@ from verify_rates.errors import UsageError, found, whole
 from verify_rates.solvers.method import home
 from verify_rates.solvers.specs import split_spec
 from verify_rates.solvers.topologies._directed import DIRECTED, directed
+from verify_rates.solvers.topologies._weights import matrix_on_edges
 from verify_rates.solvers.topologies.edge_files import read_edges
 from verify_rates.solvers.topologies.fixed_graphs import GRAPHS, MOST_WORKERS, OWN_GRAPHS, fixed
 from verify_rates.solvers.topologies.switching import SWITCHING, named
@@ -85,6 +86,7 @@ def get_topology(spec: Any, n: int | None = None, *, mixing: str | None = None) 
         changing one, ``one_peer``, ``alternating(graph=ring)``, ``random_matchings(graph=torus, p=0.5)``; a file with
         one edge a line; a networkx graph; edges ``[(0, 1), (1, 2)]``; an (n, n) mixing matrix, taken as it is;
         or a topology made before.  ``directed_ring(chords=3)`` and a networkx DiGraph are directed; see ``push``.
+        The weights of a graph's edges are used if they add up to 1 at every node.
     n : number of workers; may be left out where ``spec`` fixes it.
     mixing : ``metropolis`` (default), ``max_degree`` or ``best`` (best constant weight).
 
@@ -109,6 +111,8 @@ def get_topology(spec: Any, n: int | None = None, *, mixing: str | None = None) 
         spec = name + spec.strip()[len(name) :]
     if hasattr(spec, "members"):
         made = spec
+    elif mixing is None and (W := matrix_on_edges(spec)) is not None:
+        made = fixed(W, n)
     elif isinstance(spec, nx.DiGraph) or (isinstance(spec, str) and name in DIRECTED.keys() - GRAPHS.keys()):
         made = directed(spec, n, mixing)
     elif isinstance(spec, str) and name not in GRAPHS:

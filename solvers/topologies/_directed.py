@@ -12,6 +12,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers.specs import split_spec
+from verify_rates.solvers.topologies._weights import adds_up_to_one, edge_weights, warn_of_unused_weights
 from verify_rates.solvers.topologies.fixed_graphs import arguments
 
 
@@ -38,14 +39,24 @@ class Directed:
         return (nx.to_numpy_array(self.links, range(self.n), weight=None).T != 0) | np.eye(self.n, dtype=bool)
 
     @cached_property
+    def _weights(self) -> np.ndarray:
+        """Those of the edges, if they add up to 1 at every receiver or at every sender; else equal ones."""
+        W = edge_weights(self.links)
+        is_positive = W is not None and W.min() >= 0 and W.sum(axis=0).all() and W.sum(axis=1).all()
+        if W is not None and is_positive and (adds_up_to_one(W, 0) or adds_up_to_one(W, 1)):
+            return W
+        warn_of_unused_weights(self.links, "equal")
+        return self._hears
+
+    @cached_property
     def members(self) -> np.ndarray:
         """(1, n, n): the matrix of ``gossip``, whose rows add up to 1."""
-        return (self._hears / self._hears.sum(axis=1, keepdims=True))[None]
+        return (self._weights / self._weights.sum(axis=1, keepdims=True))[None]
 
     @cached_property
     def pushes(self) -> np.ndarray:
         """(1, n, n): the matrix of ``push``, whose columns add up to 1."""
-        return (self._hears / self._hears.sum(axis=0, keepdims=True))[None]
+        return (self._weights / self._weights.sum(axis=0, keepdims=True))[None]
 
     def order(self, steps: int, seed: tuple[int, int]) -> np.ndarray:
         """The index of the matrix that a step uses.  It is always 0."""
@@ -95,7 +106,7 @@ DIRECTED: dict[str, Callable[..., Directed]] = {"directed_ring": directed_ring}
 def directed(spec: str | nx.DiGraph, n: int | None, mixing: str | None) -> Directed:
     """The directed topology of a text or a graph."""
     if mixing is not None:
-        raise UsageError("a directed topology has equal weights; leave mixing out.")
+        raise UsageError("a directed topology has equal weights, or those of its edges; leave mixing out.")
     if not isinstance(spec, str):
         return Directed("custom", spec.copy())
     name = split_spec(spec, "topology")[0]

@@ -8,7 +8,7 @@ import networkx as nx
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.topologies.fixed_graphs import MOST_WORKERS
-from verify_rates.support.textfiles import read_text
+from verify_rates.support.textfiles import Row, read_text
 
 _HEADER_CELL = re.compile(
     r"(from|to|source|target|src|dst|dest|destination|node|[uvij])[ _]?(node)?[ _]?(id|[12ab])?", re.I
@@ -26,6 +26,8 @@ def read_edges(path: str) -> nx.Graph:
         raise UsageError(f"{path} is a Matrix Market file; give one edge a line, such as '0 1'.")
     separator = next((sign for sign in "\t;," if sign in re.sub(r"(?m)^\s*[#%].*", "", file.text)), r"\s+")
     rows = [(line, cells) for line, cells in file.rows(separator) if not cells[0].startswith(("#", "%"))]
+    count = _count_of_workers(rows)
+    rows = rows[count is not None :]
     if rows and all(_HEADER_CELL.fullmatch(cell) for cell in rows[0][1][:2]):
         rows = rows[1:]
     for line, cells in rows:
@@ -38,7 +40,19 @@ def read_edges(path: str) -> nx.Graph:
     nodes = list(dict.fromkeys(node for _, cells in rows for node in cells[:2]))
     if not 2 <= len(nodes) <= MOST_WORKERS:
         raise UsageError(f"{path} names {len(nodes)} workers; a file of edges has 2 to {MOST_WORKERS}.")
+    if count not in (None, len(nodes)):
+        raise UsageError(f"the first line of {path} counts {count} workers, but its edges join {len(nodes)}.")
     if all(re.fullmatch(r"\d{1,18}", node) for node in nodes):
         nodes.sort(key=int)
     worker = {node: i for i, node in enumerate(nodes)}
     return nx.Graph([(worker[cells[0]], worker[cells[1]]) for _, cells in rows])
+
+
+def _count_of_workers(rows: list[Row]) -> int | None:
+    """The number in a first line that counts the nodes, as decentralizepy writes it, or the nodes and the edges."""
+    first = " ".join(rows[0][1]).split() if len(rows) > 1 else []
+    if not first or not all(re.fullmatch(r"[0-9]{1,9}", cell) for cell in first):
+        return None
+    nodes = {node for _, cells in rows[1:] for node in cells[:2]}
+    counts_both = first == [str(len(nodes)), str(len(rows) - 1)] and nodes.isdisjoint(first)
+    return int(first[0]) if len(first) == 1 or counts_both else None

@@ -15,6 +15,7 @@ import numpy as np
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers.own import called
 from verify_rates.solvers.specs import read_value, split_spec, type_of_option
+from verify_rates.solvers.topologies._weights import given_matrix, matrix_on_edges, warn_of_unused_weights
 
 RTOL_MATRIX = 1e-12  # symmetry and row sums: n roundings of entries of size 1, n up to some thousands
 RTOL_SPECTRUM = (
@@ -132,14 +133,16 @@ def _check_matrix(W: np.ndarray) -> None:
     if off.max() > RTOL_MATRIX:
         i, j = divmod(int(np.argmax(off)), len(W))
         raise UsageError(
-            f"a mixing matrix must be symmetric: W[{i}, {j}] = {W[i, j]:.6g} but W[{j}, {i}] = {W[j, i]:.6g}."
+            f"a mixing matrix must be symmetric: W[{i}, {j}] = {W[i, j]:.14g} but W[{j}, {i}] = {W[j, i]:.14g}."
         )
     sums = np.abs(W.sum(axis=1) - 1.0)
     if sums.max() > RTOL_MATRIX * len(W):
         row = int(np.argmax(sums))
+        advice = "for an adjacency matrix, pass networkx.from_numpy_array(A)"
+        if not np.isin(W, (0, 1)).all():
+            advice = "add what is missing to the diagonal"
         raise UsageError(
-            f"a mixing matrix must be doubly stochastic: row {row} sums to {W[row].sum():.6g}, not 1 "
-            "(for an adjacency matrix, pass networkx.from_numpy_array(A))."
+            f"a mixing matrix must be doubly stochastic: row {row} sums to {W[row].sum():.14g}, not 1 ({advice})."
         )
 
 
@@ -284,12 +287,24 @@ def fixed(spec: Any, n: int | None, mixing: str | None = None) -> Topology:
     """A fixed topology.  The arguments are those of :func:`verify_rates.solvers.topologies.get_topology`."""
     if isinstance(spec, str):
         return _named(spec, n, mixing)
-    if not isinstance(spec, np.ndarray):
+    W = _mixing_matrix(spec, mixing)
+    if W is None:
         return _from_graph("custom", _user_graph(spec), mixing or "metropolis")
     if mixing is not None:
         raise UsageError("mixing has no effect on a mixing matrix; pass a graph or leave mixing out.")
-    _check_matrix(np.asarray(spec, dtype=np.float64))
-    return Topology("custom", spec, _support(spec))
+    return Topology("custom", W, _support(W))
+
+
+def _mixing_matrix(spec: object, mixing: str | None) -> np.ndarray | None:
+    """The checked matrix that was given, as an array or, unless ``mixing`` names a rule, as the weights of a graph."""
+    W = given_matrix(spec)
+    if isinstance(spec, nx.Graph) and mixing is None:
+        W = matrix_on_edges(spec)
+        if W is None and not spec.is_directed():
+            warn_of_unused_weights(spec, "Metropolis")
+    if W is not None:
+        _check_matrix(W)
+    return W
 
 
 def arguments(make: Callable[..., Any], text: str, mixing: str | None, also: tuple[str, ...] = ()) -> dict[str, Any]:
@@ -348,7 +363,7 @@ def _own(name: str, n: int, values: dict[str, Any], mixing: str | None) -> Topol
             "int = 0)."
         )
     options = [f"{key}={value}" for key, value in values.items()]
-    if not isinstance(first, (np.ndarray, Topology)):
+    if mixing or (given_matrix(first) is None and matrix_on_edges(first) is None):
         options.append(f"mixing={mixing or 'metropolis'}")
     return Topology(f"{name}({', '.join(options)})" if options else name, made.W, made.graph)
 

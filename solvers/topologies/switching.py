@@ -14,6 +14,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.specs import split_spec
+from verify_rates.solvers.topologies._weights import adds_up_to_one
 from verify_rates.solvers.topologies.fixed_graphs import (
     GRAPHS,
     MATCHA8_MATCHINGS,
@@ -21,6 +22,7 @@ from verify_rates.solvers.topologies.fixed_graphs import (
     RTOL_SPECTRUM,
     _check_matrix,
     _laplacian,
+    _mixing_matrix,
     _support,
     _user_graph,
     arguments,
@@ -225,7 +227,7 @@ class Switching:
 
 def _chances(chances: Any, count: int) -> np.ndarray:
     p = np.array(chances, dtype=np.float64)
-    if p.shape != (count,) or not np.all(np.isfinite(p)) or p.min() < 0 or abs(p.sum() - 1) > RTOL_SPECTRUM:
+    if p.shape != (count,) or not np.all(np.isfinite(p)) or p.min() < 0 or not adds_up_to_one(p, 0):
         raise UsageError(f"chances must be {count} numbers of at least 0 that sum to 1.")
     p.flags.writeable = False
     return p / p.sum()
@@ -273,9 +275,8 @@ def switching(
 def _matrix(member: Any, mixing: str) -> np.ndarray:
     if mixing not in MIXINGS:
         raise nearest(mixing, MIXINGS, "mixing")
-    if isinstance(member, np.ndarray):
-        W = np.asarray(member, dtype=np.float64)
-        _check_matrix(W)
+    W = _mixing_matrix(member, None if mixing == "metropolis" else mixing)  # the default yields to given weights
+    if W is not None:
         return W
     if hasattr(member, "W"):
         return member.W

@@ -65,7 +65,7 @@ def find_table(file: Text, columns: Sequence[Column]) -> Table | None:
     """
     found = []
     for order, separator in enumerate(SEPARATORS):
-        for k, (_, cells) in enumerate(islice(file.rows(separator), TITLE_ROWS)):
+        for k, (line, cells) in enumerate(islice(file.rows(separator), TITLE_ROWS)):
             at = {
                 c: places
                 for c in columns
@@ -73,6 +73,8 @@ def find_table(file: Text, columns: Sequence[Column]) -> Table | None:
             }
             sentence = len(separator) > 1 and any(cell.isdecimal() or re.search(r"\)[,;]", cell) for cell in cells)
             if all(c in at for c in columns if c.needed) and not sentence:
+                if len(separator) > 1 and _spaces_lie_within_cells(file, line):
+                    continue
                 found.append((-len(at), order, k, at))
                 break
     if not found:
@@ -83,6 +85,13 @@ def find_table(file: Text, columns: Sequence[Column]) -> Table | None:
     chosen = {c: _one(file, rows[k], c, places) for c, places in at.items()}
     values = _values(file, rows[k], body(file, rows[k][1], rows[k + 1 :]), chosen, SEPARATORS[order])
     return Table(values, {c.name: rows[k][1][i] for c, i in chosen.items()}, title) if values else None
+
+
+def _spaces_lie_within_cells(file: Text, line: int) -> bool:
+    """Whether this line and the next have equally many cells by another separator, but not by their spaces."""
+    lines = list(islice((text for number, text in file.lines() if number >= line), 2))
+    header, row = lines[0], lines[-1]
+    return len(header.split()) != len(row.split()) and any(0 < header.count(s) == row.count(s) for s in ",;\t|")
 
 
 def no_table(file: Text, columns: Sequence[Column], also: str = "") -> UsageError:
