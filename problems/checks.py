@@ -230,14 +230,12 @@ def _gradients(
     problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, draws: int
 ) -> Iterator[Finding | None]:
     """Directional derivatives of the value by central differences."""
-    is_single = _is_single(problem)
-    step, rtol = (_SINGLE_STEP, _SINGLE_RTOL) if is_single else (1e-5, DIFFERENCE_RTOL)
-    if _is_bare(problem):  # it may have kinks
-        rtol = _SINGLE_RTOL
-    unit = 8 * _SINGLE_ROUNDING if is_single else 64 * 2.0**-53 * problem.d
+    is_coarse = _is_bare(problem) or _is_single(problem)  # the first may have kinks, or some parts in float32
+    step, rtol = (_SINGLE_STEP, _SINGLE_RTOL) if is_coarse else (1e-5, DIFFERENCE_RTOL)
+    unit = 8 * _SINGLE_ROUNDING if is_coarse else 64 * 2.0**-53 * problem.d
     for x in where:
         v = rng.standard_normal(problem.d)
-        if rtol > DIFFERENCE_RTOL:  # the slope along a random direction alone would vanish in this tolerance
+        if is_coarse:  # the slope along a random direction alone would vanish in this tolerance
             v = v / np.linalg.norm(v) + 2 * _normalised(problem.grads(x).mean(axis=0)[None])[0]
         v /= np.linalg.norm(v)
         h = step * (1 + float(np.linalg.norm(x)))

@@ -129,6 +129,19 @@ class History(Plain):
         record = accurate_from(curves.mean(axis=0), accuracy)
         return int(self.steps[record]) if record < len(self.steps) else None
 
+    def assumptions(self, points: int = 8, seconds: float = 0) -> views._Table:
+        """Measure L, sigma2, zeta2 and the compressor's delta along the first seed's run, which is repeated for this.
+
+        The result prints as a table beside the conditions of the method's theorem for nonconvex functions.  It has
+        ``columns`` and ``plot()``.  These are estimates along one path, so they give no bound and no verdict.
+
+        Parameters
+        ----------
+        points : the number of evenly spaced steps at which it measures.
+        seconds : if no theorem is stored for the method, search so long for one.
+        """
+        return views._assumptions(self, points, seconds)
+
     def to_dict(self) -> dict[str, object]:
         """The fields and ``growing`` as plain data."""
         data = Plain.to_dict(replace(self, setup=None))

@@ -12,6 +12,7 @@ FIGURES = {
     "Guarantee": "history.guarantee_figure",
     "History": "history.on_axes",
     "Instance": "instance.picture",
+    "MeasuredAssumptions": "_assumptions.assumptions_figure",
     "Plan": "plans.plan_figure",
     "Sensitivity": "plans.sensitivity_figure",
     "SharedTimeLine": "gantt.figure_of_shared",

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from importlib import import_module
+from pathlib import Path
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 if TYPE_CHECKING:
@@ -38,6 +39,24 @@ def cell(result: object) -> str:
     """A result as the output of a notebook's cell."""
     write: Callable[..., str] = _viewer("pages", "CELLS", result)
     return write(result)
+
+
+class _Table(Protocol):
+    """Columns of numbers, which print as a table."""
+
+    columns: dict[str, list[float]]
+
+    def plot(self, path: str | Path | None = None) -> Figure:
+        """Draw them."""
+
+    def to_dict(self) -> dict[str, object]:
+        """Them and their notes as plain data."""
+
+
+def _assumptions(result: object, *arguments: object) -> _Table:
+    """What was measured along a run."""
+    measure: Callable[..., _Table] = _viewer("guaranteed", "_ASSUMPTIONS", result)
+    return measure(result, *arguments)
 
 
 class Typeset:
