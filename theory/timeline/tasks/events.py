@@ -182,7 +182,7 @@ class EventWorld(ThroughOperate):
     sent: dict[Atom, Sent] = field(default_factory=dict)  # the last averaged sum with that atom
     gossiped: dict[Atom, Sent] = field(default_factory=dict)  # the last mixed sum, with one arrival for each worker
     uses: tuple[str, ...] = ()  # the method's words
-    shapes: tuple[tuple[int, ...], ...] = ()  # of the model's tensors
+    shapes: tuple[tuple[int, ...], ...] = field(default=(), kw_only=True)  # of the model's tensors
     coins: Sequence[bool] | None = None  # outcomes of the coins; None refuses coins
     tossed: list[float] = field(default_factory=list)  # the probabilities of heads of the coins so far
 
