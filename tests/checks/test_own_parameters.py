@@ -7,6 +7,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.checks._by_theorem.reading import read
+from verify_rates.checks._by_theorem.scope import Source, scope_of
 from verify_rates.checks.reports.witness import stored, stored_with_claim
 from verify_rates.solvers.method import REGISTRY
 
@@ -97,6 +98,22 @@ def test_a_step_size_may_be_tied_to_the_number_of_steps():
     method = descent("lr")
     assert checked(claim(method, "2*L*F0/sqrt(T)", **fields)).verdict.value == "holds"
     assert "lr = 0.01" in checked(claim(method, "2*L*F0/T", **fields)).counterexample
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("bound", "limit", "is_proved"),
+    [
+        ("lr*L*sigma2/n", "1/L", True),
+        ("lr*sigma2/n", "1/L", False),
+        ("lr*L*sigma2/n", "1", False),
+        ("lr*L*sigma2/n", "3/L", False),
+    ],
+)
+def test_a_step_size_under_another_name_has_a_proof_for_all_parameters(bound, limit, is_proved):
+    about = claim(descent("lr"), f"2*F0/(lr*N) + {bound}", f"lr <= {limit}", setting=NOISY)
+    scope = scope_of(about, Source({}, 4))
+    assert (scope is not None and scope.is_whole) == is_proved
 
 
 def test_a_misspelt_parameter_is_refused():

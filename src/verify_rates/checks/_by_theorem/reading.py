@@ -175,6 +175,9 @@ class _Texts:
     def __init__(self, claim: Claim, numbers: Numbers) -> None:
         self.claim = claim
         self.hyper = get_method(claim.method).hyper._fields
+        self.step_sizes = [name for name in self.hyper if STEP_SIZE in (name, claim.lets.get(name))]
+        if self.step_sizes and STEP_SIZE not in self.hyper:  # the method has another name for it
+            self.hyper += (STEP_SIZE,)
         self.taken = {*self.hyper, *OF_THE_PROBLEM, *SQUARES, "L", "rho", "N"}
         self.known = {**_fixed_by_conditions(claim), **numbers}
         if claim.setting.n != "any":
@@ -306,6 +309,7 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     values = {field: texts.read(symbol(field)) for field in texts.hyper}
     counts = {field for field in COUNTS if values.get(field) == symbol(field)}
     sample = {field: int(value) if value.is_Integer else SOME_NUMBER for field, value in values.items()}
+    sample = {field: sample[field] for field in method.hyper._fields}
     hyper = method.hypers(**sample | dict.fromkeys(counts, SOME_COUNT))
     words = check_kinds(method, hyper, period(method, hyper))
     steps_per_round = H if "H" in counts else sp.Integer(period(method, hyper))
@@ -340,7 +344,8 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     scaled: dict[Letter, list[sp.Expr]] = {}
     if texts.is_scaled:
         conditions = [one for one in conditions if unit_of(one.value) is not None]
-        shares = [(factor, 0), *((value, UNITS.get(field, 0)) for field, value in values.items() if field != "mixing")]
+        units = UNITS | dict.fromkeys(texts.step_sizes, UNITS[STEP_SIZE])
+        shares = [(factor, 0), *((value, units.get(field, 0)) for field, value in values.items() if field != "mixing")]
         shares += [(value, 0) for value in values.get("mixing", ())]
         _refuse_unless(all(unit_of(value) == unit or value == 0 for value, unit in shares), "it does not scale with L")
         scaled = {letter: [terms[letter] for terms in (start, floor) if letter in terms] for letter in Letter}
