@@ -24,6 +24,7 @@ from verify_rates.checks.by_runs.runs import TRACK, check_run
 from verify_rates.checks.by_worst_case.exact import check_worst_case
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers._traits import OF_WORDS
+from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.inferred import possible_words
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.support.plain import plain
@@ -51,6 +52,8 @@ SHAPES = {
     "huber": {"slope": Range(1e-4, 1, (0.01, 0.001, 0.1))},
 }
 OPTION_NAMES = {"frequency": "omega", "slope": "c", "radius": "centre"}  # of the families that are no quadratics
+_COMPRESSORS = {"contractive": "topk(k=1)", "unbiased": "randk(k=1,scaled=true)", "absolute": "hard_threshold(lam=0.1)"}
+_COMPRESSED_ENTRIES = 4
 SEEDS = Range(0, 10**6, whole=True)
 # Noise that outweighs the start, on many workers: then the drift between them is the largest error.
 WITH_MUCH_NOISE = {
@@ -319,8 +322,10 @@ class Runs:
         natural["N"] = Range(1, self._most_steps(), (1, 2, 3, 6, 12, 40), whole=True)
         listed = [self._on_family(run) if family else dict(run) for run in claim.runs]
         listed = listed or [_with_keys(point, natural | self.shape) for point in claim.grid]
-        if family and claim.setting.compressor == "contractive":  # the author may have run without compression
-            listed += [point | {"compressor": "topk(k=1)"} for point in listed or [{}]]
+        if not claim.runs:
+            listed = [point | _parts_of_runs(claim) for point in listed or [{}]]
+        elif family and claim.setting.compressor == "contractive":  # the author may have run without compression
+            listed += [point | {"compressor": "topk(k=1)"} for point in listed]
         if not family:
             natural = {name: usual for name, usual in natural.items() if not _describes_problem(name, listed)}
         self.domain = _domain(claim, natural | self.shape, listed)
@@ -348,7 +353,7 @@ class Runs:
         moved = _with_keys(run, run.keys() - {"problem", "x0", "seeds", *OF_THE_PROBLEM})
         if "k=" in str(moved.get("compressor")):  # it may keep more coordinates than there are
             unbiased = self.claim.setting.compressor == "unbiased"
-            moved["compressor"] = "randk(k=1,scaled=true)" if unbiased else "topk(k=1)"
+            moved["compressor"] = _COMPRESSORS["unbiased" if unbiased else "contractive"]
         return moved | _with_keys(run["problem"], self.shape)
 
     def _run(self, point: Values) -> Values:
@@ -361,7 +366,7 @@ class Runs:
         options = _with_keys(values, self.shape.keys() - idle)
         problem = {"name": self.family} | {names.get(name, name): value for name, value in options.items()}
         two_curvatures = values.get("mu", values["L"]) != values["L"]
-        problem["d"] = 4 if values.get("compressor") else 1 + two_curvatures
+        problem["d"] = _COMPRESSED_ENTRIES if values.get("compressor") else 1 + two_curvatures
         if values.get("sigma2"):
             problem["noise"] = "two_point"
         return _with_keys(values, values.keys() - self.shape.keys()) | {"problem": problem}
@@ -385,6 +390,17 @@ class Runs:
         few, many = CONFIRMING
         check = self._check(point, few)
         return self._check(point, many) if outcome(check) is Verdict.INCONCLUSIVE else check
+
+
+def _parts_of_runs(claim: Claim) -> Values:
+    """The compressor and the graph for a claim that lists no runs.  A domain needs the compressor's constant."""
+    parts: Values = {}
+    if kind := claim.setting.compressor:
+        constants = get_compressor(_COMPRESSORS[kind]).constants(_COMPRESSED_ENTRIES)
+        parts = {"compressor": _COMPRESSORS[kind], COMPRESSORS[kind]: constants[COMPRESSORS[kind]]}
+    if "gossip" in possible_words(get_method(claim.method)):
+        parts["topology"] = "ring"
+    return _with_keys(parts, parts.keys() - claim.lets.keys())
 
 
 def _describes_problem(name: str, runs: Sequence[Point]) -> bool:
