@@ -145,7 +145,7 @@ def test_the_printed_command_reads_the_written_file(write, option):
     told = run(f"worst-case first gamma=1 --steps 2 {option} 'my file.json' --from first.py").stderr
     userfile.forget(file)
     if option == "--certificate":
-        assert "needs --from" in run("check-certificate 'my file.json'", 1).stdout
+        assert "not compared with any code" in run("check-certificate 'my file.json'", 0).stdout
     assert run(told.split("with: verify-rates")[1].splitlines()[0]).stdout
 
 
