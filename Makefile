@@ -10,7 +10,7 @@ PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3 python; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 PROCESSES ?= 2
 # Each process takes a stretch of neighbouring tests, which share their costly fixtures.
-PYTEST := $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
+PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
 # Puts src/ on the path, where editors see it.  A checkout without symlinks needs the package mapping of pyproject.toml instead.
 EDITABLE := $(if $(wildcard src/verify_rates/solvers/__init__.py),--config-settings editable_mode=compat) --editable
 
@@ -32,6 +32,8 @@ verify: $(VENV)/.installed
 		1) echo "Some verdicts are not as expected; the report above names them."; exit 1;; \
 		*) echo "The check did not finish; the message above says why."; exit $$code;; esac
 
+# One process by default: a second one would collect and compile everything again.
+test: PROCESSES = 0
 test: $(VENV)/.installed-test
 	$(PYTEST) -m "not slow"
 
@@ -42,9 +44,12 @@ test-slow: $(VENV)/.installed-dev
 test-all: $(VENV)/.installed-dev
 	$(PYTEST) --outcomes=build/outcomes.jsonl $(if $(PART),--part=$(PART))
 
-# The stored times decide which tests are slow.
+# Measures every case, and chooses those of `make test` and of CI.  It goes on after an interrupt.
 test-seconds: $(VENV)/.installed-dev
-	$(PYTEST) -m "not exhaustive" --store-seconds
+	VERIFY_RATES_CACHE="$(abspath build/measured/cache)" \
+		$(PYTEST) -m "not exhaustive" --measure=build/measured --outcomes=build/measured/outcomes.jsonl
+	$(BIN)/python tests/support/choosing.py build/measured
+	rm -r build/measured
 
 lint: $(VENV)/.installed-dev types imports
 	$(BIN)/ruff check .

@@ -7,6 +7,7 @@ import os
 
 import case_seconds
 import listed_skips
+import measuring
 import pytest
 import resuming
 
@@ -22,15 +23,15 @@ WITH_LARGE_LIBRARIES = ("test_cluster.py", "test_conformance.py", "test_real_cod
 
 
 def pytest_addoption(parser):
-    parser.addoption("--store-seconds", action="store_true", help="store the CPU seconds of the dearer cases")
+    parser.addoption("--measure", metavar="FOLDER", help="ignore the stored marks, and record seconds and lines")
     parser.addoption("--outcomes", metavar="FILE", help="record outcomes, and leave out the cases that have passed")
     parser.addoption("--part", type=int, choices=range(1, resuming.PARTS + 1), help="run one part of the cases")
     parser.addoption("--listed-skips", action="store_true", help="fail a skip whose reason is not listed")
 
 
 def pytest_configure(config):
-    if config.getoption("--store-seconds"):
-        config.pluginmanager.register(case_seconds.Recorder())
+    if folder := config.getoption("--measure"):
+        config.pluginmanager.register(measuring.Recorder(folder))
     if file := config.getoption("--outcomes"):
         config.pluginmanager.register(resuming.Outcomes(file, writes=not hasattr(config, "workerinput")))
     if part := config.getoption("--part"):
@@ -46,16 +47,24 @@ def pytest_ignore_collect(collection_path, config):
 
 
 @pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(items):
-    dear = case_seconds.stored()
+def pytest_collection_modifyitems(config, items):
+    stored = {} if config.getoption("--measure") else case_seconds.stored()
     for item in items:
-        if item.nodeid in dear or item.get_closest_marker("exhaustive") or item.path.name in WITH_LARGE_LIBRARIES:
+        if item.nodeid in stored:
+            item.add_marker(stored[item.nodeid].mark)
+        if item.get_closest_marker("exhaustive") or item.path.name in WITH_LARGE_LIBRARIES:
             item.add_marker("slow")
 
 
-def pytest_collection_finish():
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
     """The collected tests and the libraries stay to the end.  Searching them for garbage took a tenth of the time."""
-    gc.freeze()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.fixture(autouse=True, scope="module")

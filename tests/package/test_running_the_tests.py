@@ -1,7 +1,9 @@
 """The options with which the Makefile runs these tests: parts, resuming, and listed skips."""
 
+import sys
 from pathlib import Path
 
+import choosing
 import pytest
 from resuming import PARTS
 
@@ -12,7 +14,8 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def run(pytester):
     pytester.makeconftest((TESTS / "conftest.py").read_text())
-    pytester.makeini(f"[pytest]\npythonpath = {(TESTS / 'support').as_posix()}\nmarkers =\n slow\n exhaustive")
+    support = (TESTS / "support").as_posix()
+    pytester.makeini(f"[pytest]\npythonpath = {support} {support}/at_start\nmarkers =\n slow\n exhaustive")
     return lambda *options: pytester.runpytest_subprocess("-p", "no:verify_rates", *options)
 
 
@@ -69,3 +72,28 @@ def test_a_skip_fails_unless_its_reason_is_listed(pytester, run):
 def test_an_expected_failure_fails_the_run(pytester, run):
     pytester.makepyfile("import pytest\n\n@pytest.mark.xfail\ndef test_broken(): assert False")
     assert run("--listed-skips").ret == pytest.ExitCode.TESTS_FAILED
+
+
+def test_a_measured_case_has_the_lines_of_its_fixtures_and_processes(pytester, run):
+    pytester.makepyfile(
+        test_cases="""
+            import subprocess, sys, pytest
+            from verify_rates.errors import whole
+
+            @pytest.fixture(scope="module")
+            def shared(): whole(1, "n")
+
+            def test_first(shared): pass
+            def test_second(shared): pass
+            def test_none(): pass
+            def test_child():
+                subprocess.check_call([sys.executable, "-c", "from verify_rates.errors import whole; whole(1, 'n')"])
+        """
+    )
+    ran = run("--measure=measured")
+    if sys.version_info < (3, 12):
+        assert "needs Python 3.12" in ran.stderr.str()
+        return
+    first, second, none, child = (set(case.lines) for case in choosing.measured("measured", {}).values())
+    assert first == second > none
+    assert first - none <= child

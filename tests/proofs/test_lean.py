@@ -26,7 +26,7 @@ STEP, MU, EF = {"gamma": 0.2}, {"mu": 0.1}, {"mu": 0.1, "delta": 0.5}
 
 @pytest.fixture(scope="module")
 def lean(tmp_path_factory):
-    return Lean(tmp_path_factory.mktemp("lean"))
+    return Lean(tmp_path_factory)
 
 
 def moving(to):

@@ -35,8 +35,8 @@ AUDIT = """open Lean in run_cmd do
 
 
 @pytest.mark.slow
-def test_the_library_compiles_with_leans_own_axioms(tmp_path):
-    lean, modules = Lean(tmp_path), ["Lean.Elab.Command", *MODULES]
+def test_the_library_compiles_with_leans_own_axioms(tmp_path_factory):
+    lean, modules = Lean(tmp_path_factory), ["Lean.Elab.Command", *MODULES]
     proofs = ""
     for p in PROVED.values():
         statement = f"{p.module}.{p.statement}" + " K V" * (p.statement != "Claim")

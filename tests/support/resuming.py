@@ -10,6 +10,7 @@ import pytest
 
 PARTS = 6
 UNTIMED = 8.0  # CPU seconds; the guess for an exhaustive case without a stored time
+CHEAP = 0.05  # the guess for any other case without one
 DONE = ("passed", "skipped")
 
 
@@ -23,10 +24,10 @@ class Part:
 
     def __init__(self, number):
         self.number = number
-        self.seconds = case_seconds.stored()
+        self.seconds = {name: case.seconds for name, case in case_seconds.stored().items()}
 
     def cost(self, item):
-        guess = UNTIMED if item.get_closest_marker("exhaustive") else case_seconds.QUICK / 4
+        guess = UNTIMED if item.get_closest_marker("exhaustive") else CHEAP
         return self.seconds.get(item.nodeid, guess)
 
     def pytest_collection_modifyitems(self, config, items):

@@ -21,8 +21,11 @@ def program():
 
 
 class Lean:
-    def __init__(self, folder):
-        self.folder, self.program = folder, program()
+    def __init__(self, tmp_path_factory):
+        """All test files and processes of a run share the compiled modules."""
+        own = tmp_path_factory.getbasetemp()
+        self.folder = (own.parent if "PYTEST_XDIST_WORKER" in os.environ else own) / "lean"
+        self.program = program()
 
     def _run(self, *arguments, text=None):
         where = {
@@ -39,8 +42,10 @@ class Lean:
             compiled = self.folder / f"{path}.olean"
             if not compiled.exists():
                 compiled.parent.mkdir(parents=True, exist_ok=True)
-                ran = self._run("-Dlinter.all=false", "-o", compiled, f"{path}.lean")
+                unfinished = compiled.with_suffix(f".{os.getpid()}.olean")
+                ran = self._run("-Dlinter.all=false", "-o", unfinished, f"{path}.lean")
                 assert (ran.returncode, ran.stdout) == (0, ""), ran.stdout + ran.stderr
+                unfinished.replace(compiled)
         return self._run("--stdin", text="".join(f"import {name}\n" for name in modules) + f"{source.OPTIONS}\n{text}")
 
     def errors(self, theorem):
