@@ -72,6 +72,7 @@ nav:
       - nonlinear.md
       - worst_cases.md
       - runs.md
+      - models.md
       - sums.md
       - networks.md
       - planner.md

@@ -19,6 +19,7 @@ from verify_rates.errors import UsageError, found
 from verify_rates.problems._files import NO_PICKLES, ZIP
 from verify_rates.problems._table_columns import CLIENT_NAME, Column, roles_of
 from verify_rates.problems.data_tables import Samples
+from verify_rates.solvers._data_paths import natural_order
 from verify_rates.support.later import later
 from verify_rates.support.limits import require_memory
 
@@ -58,7 +59,7 @@ def binary_samples(path: str, content: bytes, label: Column, client: Column) -> 
 
 @contextmanager
 def _reading(path: str, kind: str, *errors: type[Exception]) -> Iterator[None]:
-    damage = (*_DAMAGE, *errors)
+    damage: tuple[type[Exception], ...] = (*_DAMAGE, *errors)
     try:
         yield
     except UsageError:
@@ -187,13 +188,15 @@ def _without_gaps(what: str, values: object) -> np.ndarray:
 
 
 def is_json(content: bytes) -> bool:
-    return re.match(rb'\s*(\{\s*["}]|\[\s*[\[{])', content) is not None
+    """It may begin with a comment or a fence, which the reader then names as the fault."""
+    return re.match(rb'\s*(//.*\s+|```json\s+)?(\{\s*["}]|\[\s*[\[{])', content) is not None
 
 
 def leaf_users(path: str, text: str) -> dict[str, tuple[object, object]]:
     """The samples and the labels of every user in a file of the benchmark LEAF."""
     try:
-        return {user: (held["x"], held["y"]) for user, held in json.loads(text)["user_data"].items()}
+        held = json.loads(text)["user_data"]
+        return {user: (held[user]["x"], held[user]["y"]) for user in sorted(held, key=natural_order)}
     except json.JSONDecodeError as error:
         raise UsageError(f"{path}, line {error.lineno}: this is not one complete JSON object ({error.msg}).") from None
     except (KeyError, TypeError, AttributeError, RecursionError, ValueError):

@@ -19,6 +19,7 @@ _TITLE_ROWS = 50  # the header must be within this many rows
 _SEPARATORS = ("\t", ";", ",")
 _SPACES = r"\s+"
 _MISSING = ("?", "na", "n/a", "nan", "")
+_TOTAL = re.compile(r"(grand )?(totals?|sum|mean|average):?", re.IGNORECASE)  # a last row of this name is no client
 _MOST_INCOMPLETE = 0.5  # share of the rows that may be left out
 _GROUPED = {mark: re.compile(rf"[-+]?[1-9]\d{{0,2}}(\{mark}\d{{3}})+") for mark in ".,"}  # perhaps with thousands
 
@@ -77,6 +78,8 @@ def samples_in(file: Text, separator: str, label: Column, client: Column = None)
         if len(cells) != len(names):
             raise file.fault(line, f"the row has {len(cells)} cells, but the first one has {len(names)}.")
     target, holder, features = roles_of(str(file.path), names, label, client)
+    while holder is not None and len(rows) > 1 and _TOTAL.fullmatch(rows[-1][1][holder]):
+        rows.pop()
     rows, left_out = _complete(file, rows, {j: names[j] for j in (*features, target)})
     clients = None if holder is None else _clients(file, rows, holder)
     rows = [(line, ["" if j == holder else cell for j, cell in enumerate(cells)]) for line, cells in rows]
@@ -105,7 +108,7 @@ def _clients(file: Text, rows: Sequence[Row], column: int) -> np.ndarray:
     """The client of every row.  3 and 3.0 are the same one, and so are North and north."""
     for line in (line for line, cells in rows if cells[column].lower() in ("", "?", "n/a", "nan")):  # NA is a region
         raise file.fault(line, "the client is missing; name it in every row.")
-    return np.array([re.sub(r"^(\d+)[.,]00?$", r"\1", cells[column].casefold()) for _, cells in rows])
+    return np.array([re.sub(r"^(\d+)[.,]00?$", r"\1", cells[column].casefold().rstrip(".")) for _, cells in rows])
 
 
 def _between_spaces(file: Text, label: str | int | None) -> list[Row]:

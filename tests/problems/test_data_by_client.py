@@ -44,6 +44,10 @@ def named_columns():
     return "visits (2).csv(label=Outcome, client=ward)"
 
 
+def with_a_total():
+    return written("summed.csv", TABLE.to_csv(index=False) + "1,2,3,4,Total\n")
+
+
 def no_header():
     table = TABLE.assign(client_id="w" + TABLE.client_id.astype(str), label=TABLE.label.map({0: "no", 1: "yes"}))
     return written("bare.csv", table.to_csv(index=False, header=False)) + "(label=4, client=last)"
@@ -75,7 +79,7 @@ def leaf(pairs=PAIRS, name="train.json"):
 
 
 def leaf_in_parts():
-    return [leaf({k: PAIRS[k] for k in (1, 2)}), leaf({10: PAIRS[10]}, "more.json")]
+    return [leaf({k: PAIRS[k] for k in (2, 1)}), leaf({10: PAIRS[10]}, "more.json")]
 
 
 def npy():
@@ -93,7 +97,19 @@ def parquet(table=TABLE):
     return "train.parquet"
 
 
-FORMS = [client_column, named_columns, no_header, files, folder, libsvm_pattern, leaf, leaf_in_parts, npy, npz]
+FORMS = [
+    client_column,
+    with_a_total,
+    named_columns,
+    no_header,
+    files,
+    folder,
+    libsvm_pattern,
+    leaf,
+    leaf_in_parts,
+    npy,
+    npz,
+]
 IN_MEMORY = {
     "dict": PAIRS,
     "sparse pairs": [(sparse.csr_array(x), y) for x, y in PAIRS.values()],

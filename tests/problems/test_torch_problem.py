@@ -146,6 +146,14 @@ def test_an_overflow_is_a_divergence():
     assert vr.simulate("gd", picky, {"gamma": 1e39}, steps=5).diverged.all()
 
 
+def test_half_precision_runs_but_has_no_proximal_step():
+    problem = problem_of(network().bfloat16())
+    first, *_, last = vr.simulate("gd", problem, {"gamma": 0.1}, steps=20).values["loss"][0]
+    assert last < first
+    with pytest.raises(vr.UsageError, match="float32 or float64"):
+        vr.simulate("fedprox", problem, {"gamma": 0.1}, steps=1)
+
+
 def test_the_fingerprint_follows_weights_data_and_code():
     module, (inputs, labels) = network(nn.BatchNorm1d(12)), samples(400)
     usual = {"module": module, "clients": [(inputs, labels)], "held_out": (inputs, labels)}
