@@ -128,3 +128,29 @@ def test_fingerprints_tell_problems_apart():
     assert len(set(digests)) == len(digests)
     assert digests == list(map(fingerprint_of, problems()))
     assert fingerprint_of(object()) is None
+
+
+@pytest.mark.slow
+def test_figures_name_the_missing_constant(tmp_path):
+    with pytest.raises(vr.UsageError, match="f_star"):
+        vr.figures(tmp_path, methods=["gd"], problem=bare().name)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("constants", "says"), [({}, "no finite L"), ({"L_max": 1}, "F0")])
+def test_a_claim_does_not_pass_for_lack_of_a_constant(constants, says):
+    bare(lambda x: x @ x / 2, lambda i, x: x, constants=constants)
+    claim = vr.Claim(
+        "bare.1",
+        "A bound that is far too small.",
+        method="gd",
+        measure="grad_norm",
+        bound="L*F0/(1000*N)",
+        lets={"gamma": "0.1/L"},
+        setting=vr.Setting(functions="smooth"),
+        runs=vr.product(problem={"name": "bare"}, N=2),
+        source="derived",
+    )
+    text = str(vr.check([claim], jobs=1))
+    assert "1 inconclusive" in text
+    assert says in text

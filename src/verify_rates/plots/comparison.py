@@ -168,6 +168,8 @@ def data_methods(
     if n is not None:
         spec |= {"n": n}
     oracle = get_problem(**spec)
+    if not math.isfinite(oracle.constants.f_star[0]):
+        raise UsageError(f"figures draws the gap to f_star, which is not known for {oracle.name}; use compare.")
     usual_scale = "linear" if oracle.constants.mu > 0 else "log"
     xscale = found(xscale or usual_scale, ("linear", "log"), "scale")
     contest = _Contest(oracle, whole(rounds, "rounds"), seeds, grid, engine, overshoot, target, progress)
@@ -448,6 +450,7 @@ class _Contest:
                 seeds=seeds,
                 compressor=compressor,
                 topology=topology,
+                measures="function_gap",
                 every=every,
                 engine=engine,
             )

@@ -208,6 +208,8 @@ def _require_class(setting: Setting, problem: Oracle) -> None:
     if hasattr(problem, "terms") and constants.x_star is None and not math.isfinite(constants.f_star[0]):
         raise NotApplicable(f"no solution of {problem.name} was found")
     if setting.functions.startswith("smooth") and math.isinf(constants.L):
+        if not hasattr(problem, "_within") and not hasattr(problem, "terms"):
+            raise NotApplicable(f"no finite L of {problem.name} is known")
         raise NotApplicable(f"{problem.name} is smooth on balls alone, its global L is infinite")
 
 
