@@ -58,6 +58,13 @@ class _Floats:
         return np.concatenate(rows, axis=1) @ np.concatenate(states, axis=2)
 
 
+class _Centres(_Balls):
+    """Radii are dropped.  They grow with every square, and FLINT computes the centre of a wide ball with few digits."""
+
+    def __matmul__(self, other: _Balls) -> _Balls:
+        return _Centres((self.matrix * other.matrix).mid())
+
+
 class _LongFloats:
     """The centres of balls with many digits."""
 
@@ -67,7 +74,7 @@ class _LongFloats:
 
     @staticmethod
     def matrix(entries: np.ndarray) -> _Balls:
-        return _Balls(flint.arb_mat(entries.tolist()))
+        return _Centres(flint.arb_mat(entries.tolist()).mid())
 
     map = matrix
 
@@ -170,7 +177,7 @@ class Curve:
             values = values / steps**2
         reaches = np.concatenate([table[0, INNER + 1 :: 2, 1:].max(axis=0) for table in tables])[is_trusted]
         first_reach = max(table[0, INNER + 1 :: 2, 0].max() for table in tables)
-        reach = math.sqrt(max(first_reach, reaches.max(initial=0.0), 0.0))
+        reach = math.sqrt(max(first_reach, np.nan_to_num(reaches, nan=math.inf).max(initial=0.0), 0.0))
         return Errors(self.steps, values, float(tables[0][0, START, 0]), reach)
 
     def _dips(self, tables: list[np.ndarray]) -> np.ndarray:

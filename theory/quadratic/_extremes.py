@@ -32,6 +32,7 @@ with later():
     import flint
 
 BITS, BITS_A_DOUBLING = 512, 12  # every squaring widens a ball
+LARGEST_FACTOR = 1e30  # a larger hyper-parameter is a threshold that is switched off
 GAP = 5e-3  # between the two ends, relatively, at which the halving stops
 MOST_HALVINGS = 3000
 MOST_WORK = 6e7  # halvings times the cubed size of a map
@@ -189,7 +190,9 @@ def _least(moments: HalvesMoments, row: np.ndarray, enough: float = math.inf) ->
 
 
 def _bits(run: Run) -> int:
-    return max(BITS, BITS_A_DOUBLING * run.steps.bit_length())
+    """A long server step multiplies a difference, so each square of a round loses its digits again."""
+    largest = max([1.0, *(value for value in run.hyper if isinstance(value, float) and value < LARGEST_FACTOR)])
+    return max(BITS, (BITS_A_DOUBLING + 2 * int(math.log2(largest))) * run.steps.bit_length())
 
 
 def enclose_best(run: Run) -> tuple[float, float, float | None]:

@@ -20,7 +20,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import at
 from verify_rates.support.later import later
 from verify_rates.theory.quadratic.forms import OFFSET, Energy, Form, MeasureWorld
-from verify_rates.theory.quadratic.parabolas import Fields, Measure, Number, Run, TooLarge
+from verify_rates.theory.quadratic.parabolas import Fields, Measure, Number, Run, TooLarge, _FirstOfASum
 from verify_rates.theory.quadratic.spans import Rounds, Times, rounds_of_run
 from verify_rates.theory.quadratic.transfer import Quadratic
 
@@ -61,7 +61,7 @@ def _layout(coordinates: tuple[str, ...], own: tuple[str, ...], halves: int) -> 
     return _Layout({name: k for k, name in enumerate(means)}, deviations, len(blocks), left, right)
 
 
-class _Halves(MeasureWorld):
+class _Halves(MeasureWorld, _FirstOfASum):
     """One step.  A per-worker form has the mean of a half, and a worker's deviation from that mean."""
 
     reading = "exact moments"
@@ -143,6 +143,10 @@ class _Halves(MeasureWorld):
 
     def grad(self, x):
         return self._with_noise(self.full_grad(x))[0]
+
+    def prox(self, v, gamma):
+        self._require_linear()
+        return (v - self.moments.offsets * gamma) * (1 / (1 + self.lam * gamma))
 
     def grad_pair(self, x, y):
         return self._with_noise(self.full_grad(x), self.full_grad(y))

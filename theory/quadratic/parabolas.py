@@ -72,6 +72,7 @@ class Parabolas:
     sent, scale, bias : the compressor gives ``scale*v`` with the probability ``sent``, else 0, and adds ``bias``.
     one_sided : the compressor scales negative values only, so that the errors of noisy workers do not cancel.
     mixing : gossip uses ``mixing*I + (1 - mixing)*J``, where J averages.
+    lone : a single worker takes the place of the first half.
     """
 
     n: int = 1
@@ -90,6 +91,7 @@ class Parabolas:
     knee: float = 0.0
     radius: float = math.inf
     one_sided: bool = False
+    lone: bool = False
 
     def check(self) -> None:
         """Raise UsageError if the numbers describe no such problem."""
@@ -179,7 +181,8 @@ class Parabolas:
     @property
     def sizes(self) -> tuple[int, ...]:
         """The workers in each half.  Equal workers form one group."""
-        return (self.n,) if self.alike else (self.n // 2, self.n - self.n // 2)
+        first = 1 if self.lone else self.n // 2
+        return (self.n,) if self.alike else (first, self.n - first)
 
     def offsets(self, number: Callable[[float], float] = float) -> list[float]:
         """The gradients of the halves at x*."""
@@ -310,7 +313,23 @@ class _SharedCoin(Exception):
     """The step branches on a coin, so trials cannot run side by side."""
 
 
-class _Trials(World):
+class _FirstOfASum(World):
+    """The parabolas are the term f of a sum, and all its other terms are 0."""
+
+    problem: Parabolas
+
+    def _require_linear(self) -> None:
+        if not self.problem.linear:
+            self.refuse("prox")
+
+    def prox_of(self, v, gamma, of, error):
+        return super().prox_of(v, gamma, of, error) if of in ("", "f") else 1 * v
+
+    def grad_of(self, x, of):
+        return super().grad_of(x, of) if of == "f" else 0 * x
+
+
+class _Trials(_FirstOfASum):
     """Independent trials side by side.  A shared value has the shape (trials,), a per-worker one (rows, trials).
 
     ``rows`` has the number of rows that stand for each half.
@@ -361,6 +380,10 @@ class _Trials(World):
 
     def grad(self, x):
         return self.full_grad(x) if self.exact else self.full_grad(x) + self._noise()
+
+    def prox(self, v, gamma):
+        self._require_linear()
+        return (v - gamma * self.offsets) / (1 + gamma * self.curvatures)
 
     def grad_pair(self, x, y):
         noise = self._noise()

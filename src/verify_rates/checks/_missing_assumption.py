@@ -80,5 +80,7 @@ def _problem_of(witness: Json) -> _Workers:
         return _Workers(problem.n, not problem.alike, bool(problem.zeta2_star))
     n = point.get("problem", point).get("n", 2)
     instance = witness.get("instance")
-    may_differ = n != 1 and (not instance or Instance.from_dict(instance).dimension[1] > 0)
+    may_differ = (
+        n != 1 and witness["kind"] != "plane" and (not instance or Instance.from_dict(instance).dimension[1] > 0)
+    )
     return _Workers(n, may_differ, may_differ and point.get("zeta2_star") != 0)

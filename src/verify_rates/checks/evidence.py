@@ -22,6 +22,7 @@ with later():  # a stored result needs none of these
     from verify_rates.checks._missing_assumption import missing_assumption
     from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, with_chosen_letters
     from verify_rates.checks.attacks.orders import check_order
+    from verify_rates.checks.base._control import BLIND, notices_damage
     from verify_rates.checks.base._ties import require_ties
     from verify_rates.checks.base.points import check_names, check_points
     from verify_rates.checks.by_runs.moments import check_moments
@@ -50,8 +51,21 @@ def examined(claim: Claim, settings: Json) -> Result:
     if not claim.not_checkable:
         with blamed():
             checks = evidence(claim, SUITES[settings["suite"]], settings["seed"], settings["data"])
-    result = _for_all_parameters(_told(Result(claim, judge(claim, checks), checks, "")), settings["suite"])
+    verdict = judge(claim, checks)
+    if claim.chooses_points and verdict in PASSES:  # the claim is about all parameters, and not about the chosen ones
+        verdict = Verdict.CONSISTENT
+    result = _controlled(_for_all_parameters(_told(Result(claim, verdict, checks, "")), settings["suite"]))
     return replace(result, question=_question(result, settings), seconds=time.perf_counter() - began)
+
+
+def _controlled(result: Result) -> Result:
+    """A user's bound is consistent only if its evidence could have refuted it."""
+    claim = result.claim
+    rests_on_evidence = result.verdict is Verdict.CONSISTENT and not result.scope
+    is_users_bound = not claim.check and claim.relation == "<=" and claims().get(claim.id) != claim
+    if rests_on_evidence and is_users_bound and not notices_damage(result.checks):
+        return replace(result, verdict=Verdict.INCONCLUSIVE, message=f"{BLIND}; {result.message}")
+    return result
 
 
 def _question(result: Result, settings: Json) -> str:

@@ -13,3 +13,12 @@ def rounded(value: float, digits: int) -> str:
     if text != "1" or value == 1:
         return text
     return f"{value:.{min(2 - math.floor(math.log10(abs(1 - value))), 15)}g}"
+
+
+def count_in_words(count: int, separator: str = ",") -> str:
+    """A whole number.  Nobody counts the digits of a huge one.
+
+    >>> count_in_words(12000), count_in_words(11 * 10**22)
+    ('12,000', '1.1e+23')
+    """
+    return f"{count:{separator}}" if count < 10**12 else f"{count:.6g}"

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 
 from verify_rates.checks.attacks._growth.search import finding_on
+from verify_rates.checks.attacks._reading import OrderReading
 from verify_rates.checks.attacks.attack_arenas import Arena, Exact, arenas
 from verify_rates.checks.attacks.attack_border import Inquiry
 from verify_rates.checks.attacks.attack_faces import Face
@@ -59,7 +60,8 @@ def attack(
     so_far : an earlier attack on the same claim with the same seed, which continues.
     explain : shrink a counterexample and find its border.
     """
-    claim = at_its_strictest(claim)
+    if claim.unknown_constants:
+        claim = OrderReading(at_its_strictest(claim)).for_large_n
     places = arenas(claim)
     faces = testable_faces(claim) if has_errors(claim) or claim.unknown_constants else []
     record = so_far or _begun(places, faces)

@@ -12,7 +12,7 @@ from verify_rates.checks.attacks.attack_arenas import NO_LIMIT, SPREAD, has_heav
 from verify_rates.checks.attacks.attack_axes import AXES, Axis, Scale, axis_of
 from verify_rates.checks.attacks.summands import least_constant, spelt_out, terms_of
 from verify_rates.checks.base._ties import impossible
-from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
+from verify_rates.checks.base.arithmetic import NO_VALUE, ROUNDING, comparisons, formula, is_number, names_in
 from verify_rates.checks.base.ignored import free_names, letters_of
 from verify_rates.checks.base.meanings import without_start
 from verify_rates.checks.base.records import Numbers, Values
@@ -38,7 +38,7 @@ from verify_rates.theory.quadratic.radius import radius_of
 
 SOURCES = {"R2": "the start", "sigma2": "noise", "zeta2_star": "heterogeneity", "Delta2": "the compressor's error"}
 OF_THE_PROBLEM = {*Parabolas().constants(), "V0", "t"}
-OF_THE_SHAPE = ("ratio", "knee", "side", "form")  # side is the sign of x0, and form the kind of compressor or graph
+OF_THE_SHAPE = ("ratio", "knee", "steepness", "side", "form")  # side: the sign of x0; form: of a compressor or graph
 SEARCHED_STEPS, LONGEST_RUN = 256, 40_000  # of runs that are taken step by step: in a climb, and beyond it
 DELAYED_STEPS = 2000  # of a run with a long delay, in a climb
 SEARCHED_WORKERS = 500  # at a kink, in a climb
@@ -64,11 +64,13 @@ class Shape(enum.StrEnum):
     COMMON = "one curvature"
     HALVES = "two curvatures"
     KINK = "a kink"
+    ONE_STEEP = "one steep worker"
 
 
 FUNCTIONS = {
     Shape.COMMON: "quadratics of equal curvature",
     Shape.HALVES: "quadratics that are steeper for half of the workers",
+    Shape.ONE_STEEP: "quadratics that are steeper for one worker",
     Shape.KINK: "functions whose curvature jumps at one point",
 }
 
@@ -159,7 +161,7 @@ class Face:
         derived = {*OF_THE_PROBLEM, *claim.lets, *claim.unknown_constants, "kappa"}
         if claim.setting.noise:
             derived.add("sigma")
-        of_the_shape = {Shape.COMMON: set(), Shape.HALVES: {"ratio"}, Shape.KINK: {"knee"}}[self.shape]
+        of_the_shape = {Shape.HALVES: {"ratio"}, Shape.KINK: {"knee"}}.get(self.shape, set())
         of_the_shape |= {"sampled"} & {*claim.domain}.union(*claim.grid, *claim.runs) - derived
         return self._of_the_problem() | of_the_shape | ({*self.used, *self.method.hyper._fields, "N"} - derived)
 
@@ -226,7 +228,8 @@ class Face:
         for name, text in self.ties.items():
             tied = formula(text)(letters)
             is_whole = name in self.axes and self.axes[name].scale is Scale.WHOLE
-            letters[name] = round(tied) if is_whole else tied
+            if not (is_whole and math.isclose(tied, letters[name], rel_tol=ROUNDING)):  # doubles lose whole rounds
+                letters[name] = round(tied) if is_whole else tied
         return letters
 
     def _declared(self, letters: Numbers, mu: float) -> Numbers:
@@ -251,6 +254,7 @@ class Face:
             sigma2=letters.get("sigma2", 0.0),
             zeta2_star=letters.get("zeta2_star", 0.0),
             kinked=self.shape is Shape.KINK,
+            lone=self.shape is Shape.ONE_STEEP,
         )
         if "rho" in letters:
             mixing = math.sqrt(letters["rho"])
@@ -260,7 +264,7 @@ class Face:
 
     def _limited(self, problem: Parabolas) -> Parabolas:
         """The problem with finite G2 and zeta2_sup, if the claim needs them.  Local steps do not leave its limits."""
-        limits_spread = self.shape is Shape.HALVES and self.used & SPREAD
+        limits_spread = self.shape in (Shape.HALVES, Shape.ONE_STEEP) and self.used & SPREAD
         if not (limits_spread or "G2" in self.used):
             return problem
         push = max(map(abs, problem.offsets())) + math.sqrt(problem.sigma2)
@@ -513,14 +517,18 @@ def faces_of(claim: Claim) -> list[Face]:
     return [Face(claim, *face) for face in _faces(sources, alike, crowded)]
 
 
-def _require_letters(claim: Claim) -> None:
-    require_parabolas(claim)
+def _require_plain_points(claim: Claim) -> None:
     hypers = get_method(claim.method).hyper._fields
     listed = [point[name] for point in (*claim.grid, *claim.runs) for name in hypers if name in point]
     if any(not is_number(value) or value >= NO_LIMIT for value in listed):
         raise Unsupported("parabolas cannot test a claim that lists a schedule.")
     if has_heavy_tails(claim):
         raise Unsupported("parabolas have no heavy tails.")
+
+
+def _require_letters(claim: Claim) -> None:
+    require_parabolas(claim)
+    _require_plain_points(claim)
     if unknown := sorted((letters_of(claim) - free_names(claim)) & {"M", "D", "E0"}):
         raise Unsupported(f"parabolas do not know {unknown[0]}.")
 

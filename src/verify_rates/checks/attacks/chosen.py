@@ -2,22 +2,29 @@
 
 from __future__ import annotations
 
-import itertools
 import math
 from dataclasses import replace
 
-import numpy as np
-
 from verify_rates.checks.attacks._growth.search import finding_on
-from verify_rates.checks.attacks.attack_arenas import Exact, Ranges, natural_range
-from verify_rates.checks.attacks.attack_climb import STEP_SIZES
+from verify_rates.checks.attacks._worst_cases import SMALLEST_STEP as SMALLEST_STEP
+from verify_rates.checks.attacks._worst_cases import (
+    USUAL,
+    admitted,
+    further_refutation,
+    refute,
+    usual_points,
+    with_small_steps,
+    worst_cases_at,
+)
+from verify_rates.checks.attacks._worst_cases import WORST_CASES as WORST_CASES
+from verify_rates.checks.attacks.attack_arenas import natural_range
 from verify_rates.checks.attacks.attack_domain import START, Domain, Range, declared
 from verify_rates.checks.attacks.attack_points import candidates
 from verify_rates.checks.attacks.attack_record import Front
 from verify_rates.checks.attacks.attack_terms import has_errors
 from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.checks.base.records import Values
-from verify_rates.checks.base.verdicts import PART, Check, State, Verdict, outcome
+from verify_rates.checks.base.verdicts import Check, State
 from verify_rates.checks.by_runs.runs import (
     NotApplicable,
     compressor_of,
@@ -27,49 +34,14 @@ from verify_rates.checks.by_runs.runs import (
     problem_of,
     topology_of,
 )
-from verify_rates.checks.by_worst_case.exact import check_worst_case
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import CONTRACTION, RECIPE_KEYS, Claim, Point
 
 KIND = "terms"
-SMALLEST_STEP = 1e-6  # in units of 1/L
-USUAL = {
-    **dict.fromkeys(("L", "c", "omega", "sigma2", "zeta2_star", "zeta2_sup", "Delta2", "G2"), 1.0),
-    **dict.fromkeys(("gamma", "beta", "delta", "p", "rho"), 0.5),
-    "tau": 1,
-    "H": 2,
-}
-WORST_CASES = ({"N": 2, "n": 2, "mu": 0.1}, {"N": 4, "n": 2, "mu": 0.5}, {"N": 3, "n": 3, "mu": 0.1, "H": 3})
 RUN_STEPS = Range(1, 100_000, (200,), whole=True)
 COMPRESSOR_OF_RUNS = {"contractive": "topk(k=1)", "unbiased": "randk(k=1,scaled=true)"}
 ONLY_OF_PROBLEMS = {"L", "mu", "n", "G2", "M", "D", "sigma2", "zeta2", "zeta2_star", "zeta2_sup", "zeta2_affine"}
-
-
-def _admitted(domain: Domain, usual: Values) -> Values | None:
-    """The point nearest to usual values that meets the conditions, with the longest step that they allow."""
-    point = {name: letter.read_or_first(usual.get(name)) for name, letter in domain.ranges.items()}
-    point = domain.admitted(point, np.random.default_rng(0))
-    for name in STEP_SIZES:
-        if name in domain.edged:
-            longest = domain.edge(point, name, up=True)
-            point = longest if longest[name] < domain.ranges[name].high else point
-    return point if domain.has(point) else None
-
-
-def _with_small_steps(ranges: Ranges, claim: Claim) -> Ranges:
-    free = [name for name in STEP_SIZES if name in ranges and name not in claim.domain]
-    return ranges | {name: replace(ranges[name], low=SMALLEST_STEP * ranges[name].low) for name in free}
-
-
-def _grid(claim: Claim, seed: int) -> list[Point]:
-    domain = Exact(claim).domain
-    domain = replace(domain, ranges=_with_small_steps(domain.ranges, claim))
-    defaults = get_method(claim.method).hyper._field_defaults
-    points = list(filter(None, (_admitted(domain, defaults | USUAL | usual) for usual in WORST_CASES)))
-    points = points or list(itertools.islice(candidates(domain, Front("", ""), seed), len(WORST_CASES)))
-    distinct = {repr(point): point for point in points}
-    return [domain.actual(point) for point in distinct.values()]
 
 
 def at_chosen_points(claim: Claim, seed: int) -> list[Check]:
@@ -80,20 +52,18 @@ def at_chosen_points(claim: Claim, seed: int) -> list[Check]:
         solved = replace(claim, partial=True)
     else:
         solved = claim
-    checks = [check_worst_case(solved, point, guard=True) for point in _grid(claim, seed)]
-    checks = [_as_part_if_undecided(check) for check in checks if check.state is State.OK]
-    if any(outcome(check) is Verdict.REFUTED for check in checks):
+    checks = worst_cases_at(solved, usual_points(claim, seed))
+    if refute(checks):
         return checks
-    return checks + on_faces(claim, seed)
-
-
-def _as_part_if_undecided(check: Check) -> Check:
-    return replace(check, kind=PART, proves=False) if outcome(check) is Verdict.INCONCLUSIVE else check
+    searches = on_faces(claim, seed)
+    if checks and not refute(searches):
+        checks += further_refutation(solved)
+    return checks + searches
 
 
 def on_faces(claim: Claim, seed: int) -> list[Check]:
-    """The search on parabolas, with each source of error alone."""
-    finding = finding_on(claim, seed)
+    """The search on parabolas, with each source of error alone, and on long runs in the plane."""
+    finding = finding_on(claim, seed, is_wide=True)
     tested = finding.coverage.to_data()
     if finding.check:
         return [replace(finding.check.with_remark(finding.reason), tested=tested)]
@@ -120,7 +90,7 @@ def _completed(claim: Claim, bare: Point) -> Point:
     free -= {*known, *claim.lets, *START, "t", *RECIPE_KEYS, *ONLY_OF_PROBLEMS}
     domain = _domain_of_run(claim, free, known)
     usual = {"H": 4, "gamma": USUAL["gamma"] / known.get("L", 1.0), "N": RUN_STEPS.marks[0]}
-    point = _admitted(domain, hyper._field_defaults | USUAL | usual) or next(candidates(domain, Front("", ""), 0), None)
+    point = admitted(domain, hyper._field_defaults | USUAL | usual) or next(candidates(domain, Front("", ""), 0), None)
     if point is None:
         raise UsageError(
             f"claim {claim.id}: no values were found that meet its conditions on {problem.name}; give them in the run."
@@ -151,7 +121,7 @@ def _letters_of_run(claim: Claim, run: Point) -> Values:
 
 def _domain_of_run(claim: Claim, free: set[str], known: Values) -> Domain:
     """The problem fixes L, so step sizes get their ranges in its units."""
-    ranges = _with_small_steps({name: natural_range(claim, name) for name in free}, claim)
+    ranges = with_small_steps({name: natural_range(claim, name) for name in free}, claim)
     if "N" in free:
         ranges["N"] = RUN_STEPS
     ranges |= {name: declared(ends) for name, ends in claim.domain.items() if name in free}

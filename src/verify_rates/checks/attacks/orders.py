@@ -7,21 +7,32 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 
 import sympy as sp
 
-from verify_rates.checks.attacks._growth.needs import SUSPECT, TOO_LARGE, Need, needs_in_words
-from verify_rates.checks.attacks._growth.search import finding_on
+from verify_rates.checks.attacks._growth.finding import Finding
+from verify_rates.checks.attacks._growth.needs import (
+    LONG_RUN,
+    SUSPECT,
+    TOO_LARGE,
+    Need,
+    needs_in_words,
+    suspect_constant,
+)
+from verify_rates.checks.attacks._growth.search import constant_of, finding_on
 from verify_rates.checks.attacks._growth.stepwise import GROWTH as GROWTH
 from verify_rates.checks.attacks._growth.stepwise import MAX_DECADES as MAX_DECADES
 from verify_rates.checks.attacks._growth.stepwise import RAY_WORK as RAY_WORK
 from verify_rates.checks.attacks._growth.stepwise import UNCONFIRMED, growth_on_a_ray
+from verify_rates.checks.attacks._reading import READ, OrderReading
+from verify_rates.checks.attacks._worst_cases import LENGTHS, with_doubled_steps
 from verify_rates.checks.attacks.attack_climb import Climb
 from verify_rates.checks.attacks.attack_faces import NO_BOUND, Face
 from verify_rates.checks.attacks.attack_terms import TURN_WORK, Turn, searched
 from verify_rates.checks.attacks.summands import spelt_out, with_strict_conditions
-from verify_rates.checks.base.arithmetic import hides_a_constant, names_in
+from verify_rates.checks.base.arithmetic import NO_VALUE, formula, hides_a_constant, names_in
 from verify_rates.checks.base.records import Numbers
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.errors import UsageError
@@ -31,6 +42,7 @@ from verify_rates.theory.letters.table import SYMBOLS
 
 KIND = "constant"
 SMALL_SHARE, SMALLEST_SHARE = 0.01, 0.001  # the constant of O(...) in a condition: in a search, and in a refutation
+_DOUBLING_GROWTH = 1.45  # of the constant when N doubles; one that levels off soon grows by less
 
 Evidence = Callable[[Claim], list[Check]]
 
@@ -58,14 +70,46 @@ def at_its_strictest(claim: Claim) -> Claim:
 
 
 def _searched_order(claim: Claim, seed: int, evidence: Evidence, furthest: bool = False) -> list[Check]:
-    finding = finding_on(claim, seed, furthest=furthest)
+    """The checks of the claim as papers mean it, with a remark that says how it was read."""
+    reading = OrderReading(claim)
+    remarks = [reading.in_words]
+    finding = finding_on(reading.claim, seed, furthest=furthest, is_wide=True)
+    if finding.outcome != "consistent" and reading.large_n and not _is_late(finding, reading.large_n):
+        is_false_early = bool(finding.check)
+        finding = finding_on(reading.for_large_n, seed, furthest=furthest, is_wide=True)
+        remarks.append(f"{READ} as a statement on large N, namely {reading.large_n}")
+        if is_false_early and not finding.check:
+            remarks.append("but without a condition on N no C works, so the theorem should state one")
+    *checks, answer = _checks_of(claim, finding, evidence)
+    return [*checks, answer.with_remark("; ".join(filter(None, remarks)))]
+
+
+def _is_late(finding: Finding, condition: str) -> bool:
+    """Whether the run that decides a finding is known to meet a condition on N."""
+    point = finding.witness["point"] if finding.witness else finding.closest
+    with suppress(KeyError, *NO_VALUE):
+        return bool(formula(condition)(point["problem"] | point))
+    return False
+
+
+def _checks_of(claim: Claim, finding: Finding, evidence: Evidence) -> list[Check]:
     tested = finding.coverage.to_data() if finding.coverage.runs or finding.check else None
     if finding.check:
-        answer = f"no C works: {finding.reason}; the witness beats the bound with C = {TOO_LARGE:g}"
+        constant = constant_of(claim, finding.check)
+        answer = f"no C works: {finding.reason}; the witness beats the bound with C = {constant:g}"
         return [finding.check, Check(KIND, {}, None, math.inf, math.inf, message=answer, tested=tested)]
     if finding.outcome == "inconclusive" and not finding.needs:
         return [
-            Check(KIND, {}, None, math.nan, math.nan, status=finding.reason, message=finding.sentence, tested=tested)
+            Check(
+                KIND,
+                finding.closest,
+                None,
+                math.nan,
+                math.nan,
+                status=finding.reason,
+                message=finding.sentence,
+                tested=tested,
+            )
         ]
     needs = [*finding.needs, *(_at_points(claim, evidence) if claim.grid or claim.runs or not finding.needs else ())]
     if not any(need.constant > 0 for need in needs):
@@ -77,7 +121,9 @@ def _searched_order(claim: Claim, seed: int, evidence: Evidence, furthest: bool 
     message = f"{needs_in_words(claim, needs)}; {coverage}"
     most = max(needs, key=lambda need: need.constant)
     sure = max((need.constant for need in needs if need.exact), default=0.0)
-    status = State.OK if most.constant < SUSPECT else message
+    doubt = _beyond_the_runs(claim, most.constant) if finding.needs else ""
+    message = "; ".join(filter(None, (doubt, message)))
+    status = State.OK if most.constant < suspect_constant(finding.claim or claim) and not doubt else message
     return [Check(KIND, dict(most.where), None, sure, math.inf, status=status, message=message, tested=tested)]
 
 
@@ -115,23 +161,46 @@ def _validate(claim: Claim) -> None:
             )
 
 
-def _at_points(claim: Claim, evidence: Evidence) -> list[Need]:
-    """What worst cases and runs need, if the constant is a factor of the bound."""
+def _with_unit_constants(claim: Claim) -> Claim | None:
+    """The claim with 1 for its unknown constants; None unless they are a factor of the bound."""
     bound = parse(claim.bound)
     doubled = bound.xreplace({SYMBOLS[name]: 2 * SYMBOLS[name] for name in claim.unknown_constants})
     if sp.expand(doubled - 2 * bound) != 0:
-        return []
-    lets = dict.fromkeys(claim.unknown_constants, "1") | dict(claim.lets)
+        return None
+    return replace(
+        claim, bound=spelt_out(claim.bound), lets=dict.fromkeys(claim.unknown_constants, "1") | dict(claim.lets)
+    )
+
+
+def _beyond_the_runs(claim: Claim, of_runs: float) -> str:
+    """A doubt if exact worst cases need a growing constant that the runs do not show."""
+    unit = _with_unit_constants(claim) if claim.chooses_points else None
+    ratios: list[float] = []
+    for check, ratio in with_doubled_steps(unit) if unit else ():
+        ratios.append(ratio)
+        if len(ratios) > 1 and ratio < max(of_runs, _DOUBLING_GROWTH * ratios[-2]):
+            break
+        if len(ratios) == len(LENGTHS) and ratio > 2 * of_runs:
+            return (
+                f"no C seems to work: exact worst cases need a constant that grows with N, to {ratio:.3g} at "
+                f"{check.where}; but the long runs of the search do not show this growth"
+            )
+    return ""
+
+
+def _at_points(claim: Claim, evidence: Evidence) -> list[Need]:
+    """What worst cases and runs need, if the constant is a factor of the bound."""
+    unit = _with_unit_constants(claim)
     return [
         Need(check.lower / check.bound, (check.witness or {}).get("point", check.parameters), exact=not check.samples)
-        for check in evidence(replace(claim, bound=spelt_out(claim.bound), lets=lets))
+        for check in (evidence(unit) if unit else ())
         if check.state is State.OK and math.isfinite(check.lower) and check.bound
     ]
 
 
 def require_large_constants(claim: Claim, point: Point) -> None:
     """Raise UsageError if a witness against an order takes a constant that is merely too small."""
-    if any(not point.get(name, 0) >= TOO_LARGE for name in claim.unknown_constants):
-        raise UsageError(
-            f"the witness of {claim.id} must beat its bound with unknown constants of at least {TOO_LARGE:g}."
-        )
+    is_long = point.get("problem", {}).get("name") == "plane" and point.get("N", 0) >= LONG_RUN
+    least = SUSPECT if is_long else TOO_LARGE
+    if any(not point.get(name, 0) >= least for name in claim.unknown_constants):
+        raise UsageError(f"the witness of {claim.id} must beat its bound with unknown constants of at least {least:g}.")

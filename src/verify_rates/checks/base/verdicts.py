@@ -11,12 +11,13 @@ from typing import Any, SupportsFloat
 
 from verify_rates.checks.base.records import Json, Values
 from verify_rates.checks.base.trust import BROKEN
-from verify_rates.support._rounded import rounded
+from verify_rates.support._rounded import count_in_words, rounded
 from verify_rates.support.later import later
 from verify_rates.support.plain import plain
 from verify_rates.theory.claims import Claim, Point
 
 with later():
+    from verify_rates.checks.base._bowls import Plane
     from verify_rates.checks.base.statistics import e_value
     from verify_rates.theory.quadratic.parabolas import Parabolas
 
@@ -216,11 +217,18 @@ def shown(point: Mapping[str, object]) -> str:
     return ", ".join(f"{name} = {_shown_value(value)}" for name, value in point.items())
 
 
+def _problem_in_words(problem: Point) -> str:
+    """The functions of a search; empty for another problem."""
+    if problem.get("name") == "plane":
+        return Plane.from_dict(dict(problem)).in_words()
+    return Parabolas.from_dict(problem).in_words() if problem.get("name") == "parabolas" else ""
+
+
 def _shown_value(value: object) -> str:
-    if isinstance(value, Mapping) and value.get("name") == "parabolas":
-        return f"({Parabolas.from_dict(value).in_words()})"
     if isinstance(value, Mapping):
-        return f"({shown(value)})"
+        return f"({_problem_in_words(value) or shown(value)})"
+    if type(value) is int:
+        return count_in_words(value, separator="")
     return rounded(value, 6) if isinstance(value, float) else f"{value}"
 
 

@@ -24,11 +24,12 @@ from verify_rates.checks.by_runs.membership import other_letter
 from verify_rates.checks.by_runs.runs import SIGNED, lowered, ratio_text
 from verify_rates.checks.by_runs.signs import never_negative
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.problems.terms import classes_around
 from verify_rates.solvers._sampling import samples_means
 from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, letters_in
+from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, Setting, letters_in
 from verify_rates.theory.quadratic._alike import enclose_alike
 from verify_rates.theory.quadratic._extremes import enclose_best, stays_in_box
 from verify_rates.theory.quadratic.halves import MAX_BEST_STEPS, MAX_READINGS, enclose
@@ -59,13 +60,24 @@ def require_parabolas(claim: Claim) -> None:
     own_measure = claim.measure not in START_LETTER
     reasons = {
         "is no upper bound on a measure": claim.relation != "<=" or claim.check or claim.measure == CONTRACTION,
-        "is not about one smooth function": claim.setting.functions not in CLASSES,
+        "is not about one smooth function": not _admits_parabolas(claim.setting),
         "starts with gap_to_last": claim.initial == "gap_to_last",
         "has a measure of its own at the average": claim.take == "average_iterate" and own_measure,
     }
     for reason, applies in reasons.items():
         if applies:
             raise Unsupported(f"parabolas cannot test a claim that {reason}.")
+
+
+def _admits_parabolas(setting: Setting) -> bool:
+    """Whether the first class contains all functions with a curvature from mu to L, and the others contain 0."""
+    if setting.functions in CLASSES:
+        return True
+    first, *others = setting.terms
+    is_wider = first.kind in classes_around("smooth_strongly_convex")
+    has_own_letters = all(str(text) in (name, "0") for name, text in first.options.items())
+    vanish = all(str(term.options.get("mu", 0)) == "0" and term.kind != "bounded_indicator" for term in others)
+    return first.name == "f" and is_wider and has_own_letters and vanish and setting.objective is None
 
 
 def constants_of(claim: Claim, problem: Parabolas) -> Numbers:

@@ -2,37 +2,57 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 
 from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import Check, State, Verdict, kinds_in_words, shown
+from verify_rates.checks.base.verdicts import Check, State, Verdict, _problem_in_words, kinds_in_words, shown
 from verify_rates.checks.reports.result import Result
-from verify_rates.support._rounded import rounded
+from verify_rates.support._rounded import count_in_words, rounded
 from verify_rates.support.later import later
 from verify_rates.theory.claims import COVERS
 
 with later():
+    from verify_rates.checks.base import _control
+    from verify_rates.checks.base.arithmetic import formula
+    from verify_rates.checks.base.ignored import letters_of
+    from verify_rates.checks.by_runs.parabolas import values_of_witness
     from verify_rates.theory.quadratic.parabolas import Parabolas
 
+OF_THE_GRADIENTS = {"G2", "zeta2", "zeta2_sup", "zeta2_affine"}  # the formulas of an instance do not show them
+SHARP = 0.95  # of measured/bound
 READING = "the conditions were read as"
+FITTED = "the error of these runs is about "
 ESSENTIAL = (  # how those clauses of a log begin that explain or qualify its verdict
-    "the constant that runs need grows",
-    "the error of these runs is about",
+    "O(...) was read",
+    FITTED,
     "but ",
     "this is an estimate",
     "quadratics were not searched",
     READING,
     "the method and the problem share",
 )
-OF_THE_FUNCTIONS = ("problem", "mu")  # a reader sees them in the formulas of an instance
 
 
 def essentials(result: Result) -> Iterator[str]:
     """The sentences of the log that a reader must not miss, apart from its first one."""
     _, *clauses = result.message.split("; ")
     if _is_proved(result):  # the proof names its own conditions
-        clauses = [clause for clause in clauses if not clause.startswith(READING)]
+        clauses = [clause for clause in clauses if not clause.startswith((READING, "O(...)"))]
+    clauses = [clause for clause in clauses if not clause.startswith(FITTED) or _fits_the_witness(result, clause)]
     return (f"{clause[0].upper()}{clause[1:]}." for clause in clauses if clause.startswith(ESSENTIAL))
+
+
+def _fits_the_witness(result: Result, clause: str) -> bool:
+    """Whether a formula that was fitted to other runs also gives about the value of the counterexample."""
+    witness = result.witness
+    if not witness or witness["kind"] != "parabolas":
+        return False
+    try:
+        fitted = formula(clause.removeprefix(FITTED))(values_of_witness(result._as_refuted, witness))
+    except (KeyError, ArithmeticError, TypeError, ValueError):  # a schedule has no single value
+        return False
+    return math.isclose(fitted, float(witness["value"]), rel_tol=0.25)
 
 
 def _is_proved(result: Result) -> bool:
@@ -54,14 +74,16 @@ def what_was_tried(result: Result, is_searched: bool) -> Iterator[str]:
 def _of_a_search(result: Result) -> Iterator[str]:
     search = next(check for check in result.checks if check.tested)
     tested: Json = search.tested or {}
-    yield from _closest_run(search)
+    yield from _closest_run(result, search)
     functions = dict.fromkeys(instance.partition(", where")[0] for instance in tested["instances"])
-    ranges = [_range(name, ends) for name, ends in tested["ranges"].items()]
+    ranges = [_searched_range(name, ends) for name, ends in tested["ranges"].items()]
     within = f", with {_listed(ranges)}" if ranges else ""
     if functions:
-        yield f"Tried: {tested['runs']:,} runs in one dimension, on {_listed(functions)}{within}."
+        yield f"Tried: {tested['runs']:,} runs on {_listed(functions)}{within}."
     if others := [check for check in result.checks if check.state is State.OK and check.bound is not None]:
-        yield f"Also checked: {kinds_in_words(others)}."
+        yield f"Also checked: {kinds_in_words(others)}{_chosen(result, others)}."
+    if tested.get("notices_damage") and result.verdict is Verdict.CONSISTENT:
+        yield f"As a control, the same runs refute the bound divided by {_control.DAMAGE}."
     yield from _terms(result, tested["terms"])
     yield from _limits(tested.get("limits", []))
     left_out = [text for text in tested["not_tried"] if not text.startswith("functions other")]
@@ -71,12 +93,31 @@ def _of_a_search(result: Result) -> Iterator[str]:
         yield "This is evidence, and no proof."
 
 
-def _closest_run(search: Check) -> Iterator[str]:
-    problem = search.parameters.get("problem")
-    if not isinstance(problem, dict) or problem.get("name") != "parabolas":
+def _chosen(result: Result, checks: Sequence[Check]) -> str:
+    """The points of these checks, unless the claim lists them."""
+    return f", namely {_listed(f'({check.where})' for check in checks)}" if result.claim.chooses_points else ""
+
+
+def _closest_run(result: Result, search: Check) -> Iterator[str]:
+    """The run with all that is needed to compute its ratio again."""
+    letters = dict(search.parameters)
+    problem = _problem_in_words(letters.pop("problem", {}))
+    if not problem or not search.tested:
         return
-    letters = {name: value for name, value in search.parameters.items() if name not in OF_THE_FUNCTIONS}
-    yield f"The closest run has {Parabolas.from_dict(problem).in_words()}; there {shown(letters)}."
+    if "mu" not in letters_of(result.claim):
+        letters.pop("mu", None)
+    if search.parameters["problem"]["name"] == "parabolas":
+        constants = Parabolas.from_dict(search.parameters["problem"]).constants()
+        letters |= {
+            name: constants[name] for name in sorted(OF_THE_GRADIENTS & letters_of(result.claim) - {*result.claim.lets})
+        }
+        problem += "".join(f"; {term.name} = 0" for term in result.claim.setting.terms[1:])
+    yield f"The closest run has {problem}; there {shown(letters)}."
+    largest = float(search.tested["largest"])
+    if not result.claim.unknown_constants:
+        yield f"Its left side is {largest:.3g} times the bound."
+    elif result.verdict is Verdict.INCONCLUSIVE:
+        yield f"It needs a constant of about {largest:.2g}."
 
 
 def _terms(result: Result, terms: Sequence[Json]) -> Iterator[str]:
@@ -88,14 +129,19 @@ def _terms(result: Result, terms: Sequence[Json]) -> Iterator[str]:
     close = [term for term in terms if term["is_tested"]]
     far = [text(term) for term in terms if not term["is_tested"]]
     if close and not far and len(terms) > 1:
-        yield f"Runs came close to each of the bound's {len(terms)} terms."
+        yield f"Runs came close to each of the bound's {len(terms)} terms, and refute the bound without it."
     elif close and far:
         yield f"Runs came close to {_named('term', [text(term) for term in close])}."
     if far:
         yield f"No run near the bound needed {_named('term', far)}, so a mistake there could go unnoticed."
     for term in close:
-        if narrow := [_range(name, ends) for name, ends in term["untested_letters"].items() if ends]:
+        if narrow := [_searched_range(name, ends) for name, ends in term["untested_letters"].items() if ends]:
             yield f"The term {text(term)} was tested only for {_listed(narrow)}."
+        if unseen := [name for name, ends in term["untested_letters"].items() if not ends]:
+            yield f"In the term {text(term)}, the dependence on {_listed(unseen)} was not tested."
+    loose = [text(term) for term in close if term["closest"] < SHARP]
+    if loose and not result.claim.unknown_constants:
+        yield f"No run attains {_named('term', loose)}, so a wrong numerical factor there could go unnoticed."
 
 
 def _limits(limits: Sequence[Json]) -> Iterator[str]:
@@ -130,7 +176,9 @@ def _of_points(result: Result) -> Iterator[str]:
                 values.setdefault(name, []).append(value)
     ranges = [_range(name, (min(listed), max(listed))) for name, listed in values.items()]
     attack = f", and an attack at {result.attack.points} further points" if result.attack else ""
-    yield f"Tried: {kinds_in_words(evidence)}{f', with {_listed(ranges)}' if ranges else ''}{attack}."
+    points = [check for check in evidence if check.bound is not None]
+    where = f", with {_listed(ranges)}" if ranges else _chosen(result, points) if points else ""
+    yield f"Tried: {kinds_in_words(evidence)}{where}{attack}."
     if result.scope:
         yield f"It is proved {result.scope}."
     elif result.claim.covers:
@@ -139,8 +187,12 @@ def _of_points(result: Result) -> Iterator[str]:
         yield f"Not tried: other parameter values{', apart from N' if result.horizon else ''}."
 
 
+def _searched_range(name: str, ends: Sequence[float]) -> str:
+    return _range("mu/L" if name == "mu" else name, ends)
+
+
 def _range(name: str, ends: Sequence[float]) -> str:
-    low, high = (f"{end:,.0f}" if end >= 1000 and end == int(end) else rounded(end, 3) for end in ends)
+    low, high = (count_in_words(int(end)) if end >= 1000 and end == int(end) else rounded(end, 3) for end in ends)
     return f"{name} = {low}" if low == high else f"{name} from {low} to {high}"
 
 

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from verify_rates.checks.base.meanings import without_start
-from verify_rates.checks.base.verdicts import PART, PASSES, Verdict
+from verify_rates.checks.base.verdicts import PART, PASSES, State, Verdict
 from verify_rates.checks.reports._paper_letters import in_paper_letters
 from verify_rates.checks.reports._tried import essentials, what_was_tried
 from verify_rates.checks.reports.result import Result
@@ -70,14 +70,19 @@ def headline(result: Result) -> str:
 
 def _headline(result: Result) -> str:
     first = _first_clause(decisive(result))
+    if result.tested and result.verdict is Verdict.INCONCLUSIVE:  # the closest run follows
+        return first.partition(", as at ")[0]
     if result.verdict not in PASSES or not is_searched(result):
         return first
     if result.scope:
         return f"proved {result.scope}"
     if result.claim.unknown_constants:
         return first.partition(", as at ")[0]
-    ratios = [result.tightness or 0.0, *(check.lower for check in result.checks if check.bound is None)]
-    return f"no counterexample was found, and the left side reached {max(ratios):.3g} times the bound"
+    evidence = [check for check in result.checks if check.state is State.OK and math.isfinite(check.lower)]
+    reached = [(check.lower, "") for check in evidence if check.bound is None]
+    reached += [(check.lower / check.bound, f" ({check.kind} at {check.where})") for check in evidence if check.bound]
+    ratio, where = max(reached, key=lambda one: round(one[0], 3), default=(0.0, ""))
+    return f"no counterexample was found, and the left side reached {ratio:.3g} times the bound{where}"
 
 
 def _first_clause(text: str) -> str:

@@ -356,7 +356,16 @@ def shown(r: Result) -> str:
     """The verdict as text; a refutation that the claim expects says so."""
     if r.claim.expect == "fails" and r.verdict is Verdict.REFUTED and standing(r) is not Standing.RECALLED:
         return f"{r.verdict.value} (expected)"
-    return verdict_words(r)
+    return verdict_words(r) + _at_its_points(r)
+
+
+def _at_its_points(r: Result) -> str:
+    """The end of a verdict on a user's claim that is proved at the points of its grid alone."""
+    count = sum(check.proves and check.state is State.OK for check in r.checks)
+    is_proved = r.verdict in (Verdict.HOLDS, Verdict.CERTIFIED) and count
+    if not is_proved or r.scope or r.claim.covers or claims().get(r.claim.id) == r.claim:
+        return ""
+    return f" at these {count} points" if count > 1 else " at this point"
 
 
 def surprise(r: Result) -> str:

@@ -23,6 +23,7 @@ with later():
     from verify_rates.checks.attacks.attack_arenas import Formula
     from verify_rates.checks.attacks.orders import at_its_strictest, require_large_constants
     from verify_rates.checks.base import letters
+    from verify_rates.checks.by_runs._plane.check import check_plane
     from verify_rates.checks.by_runs.moments import check_moments
     from verify_rates.checks.by_runs.parabolas import check_witness
     from verify_rates.checks.by_runs.runs import measured, recipe
@@ -70,7 +71,7 @@ class Replay:
     @property
     def sentence(self) -> str:
         """Whether the witness was reproduced, with its numbers."""
-        evidence = "run on parabolas" if self.kind == "parabolas" else self.kind
+        evidence = {"parabolas": "run on parabolas", "plane": "run"}.get(self.kind, self.kind)
         verb = "reproduced" if self.reproduced else "NOT reproduced"
         scaled = ""
         if self.factor != 1:
@@ -261,6 +262,11 @@ def _parabolas(claim: Claim, witness: Json) -> Repeated:
     return check, check.lower
 
 
+def _plane(claim: Claim, witness: Json) -> Repeated:
+    check = check_plane(claim, witness["point"])
+    return check, check.lower
+
+
 def _worst_case(claim: Claim, witness: Json) -> Repeated:
     """Replay the instance.  If the witness says that the worst case is below a bound, solve it again."""
     is_below = float(witness["value"]) < float(witness["bound"])
@@ -291,5 +297,6 @@ _REPEATERS: dict[str, Callable[[Claim, Json], Repeated]] = {
     WORST_CASE: _worst_case,
     "formula": _formula,
     "parabolas": _parabolas,
+    "plane": _plane,
 }
 KINDS = tuple(_REPEATERS)

@@ -14,6 +14,9 @@ growing along a path.  The files, in the order in which they build on each other
     limits     which limits on the step size they have tested
     trends     what a path says about the cause of a refutation
     stepwise   growth where runs have no exact expectation
+    bowls      families of problems in the plane, for all classes
+    plane      the face and the probe for those
+    ladder     their runs at ever larger N
     finding    the outcome and its sentence
     search     the whole search on a claim
     laws       a bound of ``compare`` as a claim

@@ -10,6 +10,7 @@ from functools import partial
 from typing import NamedTuple
 
 from verify_rates.checks.attacks._growth.formulas import letters_behind
+from verify_rates.checks.attacks._growth.needs import TOO_LARGE
 from verify_rates.checks.attacks._growth.probe import Probe, Reading
 from verify_rates.checks.attacks._growth.space import Place, Space
 from verify_rates.checks.attacks.attack_domain import START
@@ -35,6 +36,7 @@ class Effort(NamedTuple):
 QUICK = Effort(scattered=12, climb=20, starts=1, strides=(3, 1, 0.3), is_thorough=False)
 USUAL = Effort(scattered=30, climb=35, starts=1, strides=(3, 1, 0.3), is_thorough=True)
 FINE = Effort(scattered=0, climb=80, starts=1, strides=(0.3, 0.1, 0.03), is_thorough=False)
+ISOLATING = Effort(scattered=0, climb=40, starts=1, strides=(3, 1), is_thorough=True)
 THOROUGH = Effort(scattered=120, climb=110, starts=2, strides=(3, 1, 0.3), is_thorough=True)
 
 
@@ -55,8 +57,17 @@ def tops(probe: Probe, effort: Effort, seed: str, enough: float) -> Iterator[Pla
             top = climbed(probe, start, score, effort, enough)
             yield top
         _try_far_letters(probe, top, term)
+        if probe.claim.unknown_constants:
+            _isolate(probe, top, term)
     if effort.is_thorough and terms:
         yield climbed(probe, best, _ratio, effort, enough)
+
+
+def _isolate(probe: Probe, top: Place, term: int) -> None:
+    """Look for a run that would refute the order without this term.  The other terms must all but vanish in it."""
+    alone = partial(Reading.towards, term=term, others=TOO_LARGE * 100)
+    if alone(probe.read(top)) < probe.read(top).towards(term) / 2:
+        climbed(probe, top, alone, ISOLATING, math.inf, in_box=False)
 
 
 def _ratio(reading: Reading) -> float:

@@ -5,17 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 
+import numpy as np
+
 from verify_rates.checks.attacks._growth.formulas import letters_behind
+from verify_rates.checks.attacks._growth.needs import TOO_LARGE
 from verify_rates.checks.attacks._growth.probe import Probe, Reading
 from verify_rates.checks.attacks.attack_axes import Scale
+from verify_rates.checks.base._control import damage
 from verify_rates.checks.base.arithmetic import names_in
 from verify_rates.checks.base.records import Json
 from verify_rates.support._rounded import rounded
 from verify_rates.support.plain import plain
 
 CLOSE = 0.01  # of measured/bound, or of the constant that is needed
-NEEDED = 1.5  # a run needs a term if it lies so many times above the others
+NEEDED = 1.5  # a run needs a term if it refutes the bound without that term by this factor
 WIDE = 50  # a parameter is tested if it varies by this factor among the close runs
+LARGER = 10  # a missing factor shows if the unknown constant must then be so many times as large
 LOOSER = 10  # a limit on the step size is tested if the bound fails with steps that are so many times as long
 
 Ranges = dict[str, tuple[float, ...]]  # the least and the largest value, or none
@@ -56,6 +61,7 @@ class Coverage:
     direction: Ranges = field(default_factory=dict)
     runs: int = 0
     limits: list[Limit] = field(default_factory=list)
+    notices_damage: bool = False
 
     def to_data(self) -> Json:
         return plain(asdict(self))
@@ -100,13 +106,14 @@ def coverage_of(probes: list[Probe]) -> Coverage:
         return Coverage()
     names = dict.fromkeys(name for probe, _ in runs for name in probe.parameters)
     largest = max(reading.ratio for _, reading in runs)
-    level = largest if probes[0].claim.unknown_constants else 1.0
+    level = TOO_LARGE if probes[0].claim.unknown_constants else 1.0
     return Coverage(
         largest=largest,
         terms=[_term(runs, number, level) for number in range(len(probes[0].terms))],
         ranges={name: _ends(reading.point[name] for _, reading in runs if name in reading.point) for name in names},
         instances=list(dict.fromkeys(probe.description for probe, _ in runs)),
         runs=len(runs),
+        notices_damage=any((one.ratios * damage(np.array(one.steps, float)) > level).any() for _, one in runs),
     )
 
 
@@ -122,12 +129,30 @@ def _term(runs: list[tuple[Probe, Reading]], number: int, level: float) -> Term:
         ends = _ends(reading.point[name] for reading in close if name in reading.point)
         sizes = [end / (1 - end) for end in ends] if first.face.axes[name].scale is Scale.ODDS else ends
         is_wide = bool(ends) and sizes[1] >= WIDE * (sizes[0] or 1)
-        if is_wide and name in own:
+        if is_wide and name in own and not _notices_factor(close, number, name, first):
+            untested[name] = ()
+        elif is_wide and name in own:
             tested[name] = ends
         elif not is_wide and name not in first.claim.domain and (name != "tau" or name in names_in(text)):
             untested[name] = ends
     closest = max(ratios)
     return Term(text, closest, closest >= CLOSE, tested, untested)
+
+
+def _notices_factor(close: list[Reading], number: int, name: str, probe: Probe) -> bool:
+    """Whether some run beats the bound once the term loses one power of a parameter.
+
+    With unknown constants, that run must need a much larger constant than any of them needs now.
+    """
+    level = LARGER * max(reading.ratio for reading in close) if probe.claim.unknown_constants else NEEDED
+    for reading in close:
+        value = reading.point.get(name) or 1.0
+        if probe.face.axes[name].scale is Scale.ODDS:
+            value = (1 - value) or 1.0
+        share = reading.shares[number]
+        if (reading.ratios > level * (1 - share + share * min(value, 1 / value))).any():
+            return True
+    return False
 
 
 def _where_needed(reading: Reading, number: int, level: float) -> float:

@@ -3,74 +3,19 @@
 from __future__ import annotations
 
 import ast
-import functools
-import operator
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 
 import numpy as np
 from numpy.typing import ArrayLike
 
 from verify_rates.checks.attacks.attack_faces import NO_BOUND
 from verify_rates.checks.attacks.summands import LARGEST_CONSTANT, MAX_TERMS, SMALLEST_CONSTANT, spelt_out
-from verify_rates.checks.base.arithmetic import formula, names_in, tree
+from verify_rates.checks.base._arrays import Arrays, on_arrays
+from verify_rates.checks.base.arithmetic import names_in, tree
 from verify_rates.theory.claims import Claim
 
-Arrays = Mapping[str, ArrayLike]
 HALVINGS = 14  # of the logarithm of an unknown constant
-
-_OPERATORS: dict[type, Callable[..., ArrayLike]] = {
-    ast.Add: operator.add,
-    ast.Sub: operator.sub,
-    ast.Mult: operator.mul,
-    ast.Div: np.divide,
-    ast.Pow: np.float_power,
-    ast.USub: operator.neg,
-    ast.Lt: operator.lt,
-    ast.LtE: operator.le,
-    ast.Gt: operator.gt,
-    ast.GtE: operator.ge,
-}
-_FUNCTIONS: dict[str, Callable[..., ArrayLike]] = {
-    "Max": lambda *values: functools.reduce(np.maximum, values),
-    "Min": lambda *values: functools.reduce(np.minimum, values),
-    "sqrt": np.sqrt,
-    "log": np.log,
-    "exp": np.exp,
-}
-
-
-@functools.cache
-def on_arrays(text: str) -> Callable[[Arrays], ArrayLike]:
-    """A text as a function of letters that may be arrays.
-
-    >>> on_arrays("Max(2, N)/floor(N + 0.5)")({"N": np.array([1.0, 4.0])}).tolist()
-    [2.0, 1.0]
-    """
-    return _compiled(tree(text))
-
-
-def _compiled(node: ast.expr) -> Callable[[Arrays], ArrayLike]:
-    match node:
-        case ast.Constant(int(constant) | float(constant)):
-            return lambda at: constant
-        case ast.Name(name) if name != "pi":
-            return lambda at: at[name]
-        case ast.UnaryOp(sign, a) if type(sign) in _OPERATORS:
-            return _applied(_OPERATORS[type(sign)], [a])
-        case ast.BinOp(a, sign, b) | ast.Compare(a, [sign], [b]) if type(sign) in _OPERATORS:
-            return _applied(_OPERATORS[type(sign)], [a, b])
-        case ast.Call(ast.Name(name), operands) if name in _FUNCTIONS:
-            return _applied(_FUNCTIONS[name], operands)
-    text = ast.unparse(node)
-    names = sorted(names_in(text))
-    one_by_one = np.vectorize(lambda *values: formula(text)(dict(zip(names, values, strict=True))), otypes=[float])
-    return lambda at: one_by_one(*(at[name] for name in names))
-
-
-def _applied(function: Callable[..., ArrayLike], operands: list[ast.expr]) -> Callable[[Arrays], ArrayLike]:
-    arguments = [_compiled(operand) for operand in operands]
-    return lambda at: function(*[argument(at) for argument in arguments])
 
 
 def letters_behind(claim: Claim, texts: Iterable[str]) -> set[str]:

@@ -16,7 +16,7 @@ from verify_rates.checks.attacks._growth.coverage import LOOSER, Limit
 from verify_rates.checks.attacks._growth.formulas import letters_behind, tight
 from verify_rates.checks.attacks._growth.probe import Probe
 from verify_rates.checks.attacks._growth.space import Place
-from verify_rates.checks.attacks.attack_faces import FAILURES, OF_THE_PROBLEM, Face
+from verify_rates.checks.attacks.attack_faces import FAILURES, OF_THE_PROBLEM
 from verify_rates.checks.base.arithmetic import comparisons, formula, tree
 from verify_rates.checks.base.records import Numbers
 from verify_rates.theory.claims import Claim
@@ -60,7 +60,7 @@ def _step_size(probe: Probe, values: Numbers) -> str:
 def _fails(loosened: Claim, step: str, tops: Sequence[tuple[Probe, Place]], enough: float) -> bool:
     """Whether a run that only the loosened claim allows has such a ratio, at a top or at plain values."""
     for probe in dict.fromkeys(probe for probe, _ in tops if step in probe.space.names):
-        beyond = Probe(Face(loosened, probe.sources, probe.face.shape), probe.is_sure)
+        beyond = probe.for_claim(loosened)
         for place in (probe.space.origin, *(top for owner, top in tops if owner is probe)):
             decades = 0.0 if step == probe.space.step_size else place[step] + math.log10(LOOSER)
             reading = beyond.read(place | {step: decades})

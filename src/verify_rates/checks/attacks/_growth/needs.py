@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import ast
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from verify_rates.checks.attacks.attack_climb import STEP_SIZES
 from verify_rates.checks.attacks.attack_faces import NO_BOUND
+from verify_rates.checks.base.arithmetic import is_number, names_in, tree
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import shown
 from verify_rates.theory.claims import Claim
 
 TOO_LARGE = 1e4  # a bound is refuted if the constant keeps growing along a path, and a witness needs more than this
 SUSPECT = 100.0  # a bound that needs a larger constant does not pass
+LONG_RUN = 10**6  # steps; a constant that grows steadily up to such a run in the plane only has to exceed SUSPECT
 
 
 @dataclass(frozen=True)
@@ -22,6 +26,17 @@ class Need:
     constant: float
     where: Values
     exact: bool
+
+
+def suspect_constant(claim: Claim) -> float:
+    """A step size such as ``1/(200*L)`` explains a constant that is so many times as large, unless the bound has it."""
+    if "gamma" in names_in(claim.bound):
+        return SUSPECT
+    step = claim.lets.get("gamma", "gamma")
+    conditions = [text for text in claim.when if names_in(text) & names_in(step) & set(STEP_SIZES)]
+    nodes = (node for text in (step, *conditions) for node in ast.walk(tree(text)))
+    numbers = [node.value for node in nodes if isinstance(node, ast.Constant) and is_number(node.value) and node.value]
+    return min(SUSPECT * max((max(number, 1 / number) for number in numbers), default=1), TOO_LARGE)
 
 
 def needs_in_words(claim: Claim, needs: Sequence[Need]) -> str:
@@ -41,7 +56,7 @@ def needs_in_words(claim: Claim, needs: Sequence[Need]) -> str:
 def largest_need_in_words(has_witness: bool) -> str:
     """For runs that need the largest constant that the search tells apart.  A witness is small, and may need less."""
     if has_witness:
-        return f"the counterexample needs a constant above {TOO_LARGE:g}, and runs of the search one above {NO_BOUND:g}"
+        return f"the counterexample needs a constant above {TOO_LARGE:g}"
     return f"runs of the search need a constant above {NO_BOUND:g}"
 
 

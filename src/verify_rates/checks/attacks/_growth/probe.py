@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.checks.attacks._growth.formulas import Arrays, letters_behind, multiplied_out, needed, on_arrays
+from verify_rates.checks.attacks._growth.formulas import letters_behind, multiplied_out, needed
 from verify_rates.checks.attacks._growth.space import Place, Space
 from verify_rates.checks.attacks.attack_faces import (
     FAILURES,
@@ -21,12 +21,14 @@ from verify_rates.checks.attacks.attack_faces import (
     Case,
     Face,
 )
+from verify_rates.checks.base._arrays import Arrays, on_arrays
 from verify_rates.checks.base.letters import NotApplicable
 from verify_rates.checks.base.records import Numbers, Values
 from verify_rates.checks.base.trust import Broken
 from verify_rates.checks.base.verdicts import Check
 from verify_rates.checks.by_runs.parabolas import FAR_OUT, KIND, TELLING, check_parabolas, negligible
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory.claims import Claim
 from verify_rates.theory.quadratic._curves import Curve, Errors
 from verify_rates.theory.quadratic.parabolas import Parabolas
 
@@ -65,11 +67,11 @@ class Reading:
     def ratio(self) -> float:
         return float(self.ratios.max())
 
-    def towards(self, term: int) -> float:
-        """The largest ratio if the other terms were larger."""
+    def towards(self, term: int, others: float = OTHER_TERMS) -> float:
+        """The largest ratio if the other terms were so many times as large."""
         if not self.steps:
             return 0.0
-        return float((self.ratios / (OTHER_TERMS - (OTHER_TERMS - 1) * self.shares[term])).max())
+        return float((self.ratios / (others - (others - 1) * self.shares[term])).max())
 
     def spot(self, enough: float = math.inf) -> Spot:
         """The shortest run with such a ratio, or with almost the largest."""
@@ -104,6 +106,10 @@ class Probe:
         followers = ("L", "N", self.space.step_size, *SOURCES, *OF_THE_SHAPE)
         has_mu = "mu" in self.face.used and "mu" not in self.face.ties
         return [name for name in self.space.names if name not in followers and (name != "mu" or has_mu)]
+
+    def for_claim(self, claim: Claim) -> Probe:
+        """A probe of the same problems for another claim."""
+        return Probe(Face(claim, self.sources, self.face.shape), self.is_sure)
 
     def read(self, place: Place, precise: bool = False) -> Reading:
         """The reading is empty if the place lies outside of the claim, or if its run cannot be computed."""

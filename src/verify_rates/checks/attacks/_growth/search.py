@@ -6,13 +6,16 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 
+from verify_rates.checks.attacks._growth.bowls import Family
 from verify_rates.checks.attacks._growth.climb import FINE, QUICK, THOROUGH, USUAL, Effort, climbed, tops
 from verify_rates.checks.attacks._growth.coverage import Coverage, Ranges, coverage_of
 from verify_rates.checks.attacks._growth.delays import Delays, tested_delays
 from verify_rates.checks.attacks._growth.finding import Finding, untested
+from verify_rates.checks.attacks._growth.ladder import Ladder, refutations
 from verify_rates.checks.attacks._growth.limits import limits_of
-from verify_rates.checks.attacks._growth.needs import SUSPECT, TOO_LARGE, Need, needs_in_words
+from verify_rates.checks.attacks._growth.needs import TOO_LARGE, Need, needs_in_words, suspect_constant
 from verify_rates.checks.attacks._growth.paths import Path, followed, smallest
+from verify_rates.checks.attacks._growth.plane import PlaneProbe, plane_probes
 from verify_rates.checks.attacks._growth.probe import Probe, confirmed, where
 from verify_rates.checks.attacks._growth.space import LONGEST_DELAY, Place
 from verify_rates.checks.attacks._growth.stepwise import UNCONFIRMED, growth_in_long_rounds, growth_on_a_ray, need_at
@@ -25,23 +28,34 @@ from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import Check, Verdict, outcome
 from verify_rates.errors import Unsupported
 from verify_rates.theory.claims import Claim
+from verify_rates.theory.symbolic.assumptions.classes import get_class
 
 MOST_FAILURES = 4  # of full checks on one face, after which no more of its estimates are checked
 NOTICEABLE = 5.0  # a smaller constant that grows may still be on its way to its final value
 NOTICEABLE_AT_A_CUT = 0.5  # the same where it grows like a power of a parameter up to the end of its range
 
 
-def finding_on(claim: Claim, seed: int = 0, *, is_quick: bool = False, furthest: bool = False) -> Finding:
+def finding_on(
+    claim: Claim, seed: int = 0, *, is_quick: bool = False, furthest: bool = False, is_wide: bool = False
+) -> Finding:
     """The finding on a claim whose conditions have no unknown constants.
 
     A quick search has fewer runs, all with exact expectations.  ``furthest`` tries still longer delays.
+    A wide one adds one steep worker among many, and long runs in the plane.
     """
+    effort = QUICK if is_quick else THOROUGH if claim.unknown_constants else USUAL
+    search = _Search(claim, effort, seed, furthest, is_wide)
     try:
         faces = faces_of(claim)
     except Unsupported as reason:
-        return untested(str(reason).rstrip("."))
-    effort = QUICK if is_quick else THOROUGH if claim.unknown_constants else USUAL
-    return _Search(claim, effort, seed, furthest).finding(faces)
+        faces = []
+        search.refusals.append(str(reason).rstrip("."))
+    return search.finding(faces)
+
+
+def constant_of(claim: Claim, refutation: Check) -> float:
+    """The unknown constant with which a run beats the bound."""
+    return float(refutation.parameters[claim.unknown_constants[0]])
 
 
 def _is_minor(probe: Probe) -> bool:
@@ -52,7 +66,9 @@ def _is_minor(probe: Probe) -> bool:
 class _Search:
     """Each stage returns a refutation or None.  It leaves its runs in ``probes``, and what it could not decide."""
 
-    def __init__(self, claim: Claim, effort: Effort, seed: int, furthest: bool) -> None:
+    def __init__(self, claim: Claim, effort: Effort, seed: int, furthest: bool, is_wide: bool) -> None:
+        self.is_wide = is_wide
+        self.refusals: list[str] = []
         self.claim, self.effort, self.seed, self.furthest = claim, effort, seed, furthest
         self.is_order = bool(claim.unknown_constants)
         self.constant = TOO_LARGE if self.is_order else 1.0
@@ -68,7 +84,7 @@ class _Search:
         return next(filter(None, self._stages(faces)), None) or self._not_contradicted()
 
     def _stages(self, faces: list[Face]) -> Iterator[Finding | None]:
-        if not faces[0].stepwise:
+        if faces and not faces[0].stepwise:
             yield self._with_long_delays(faces[0])
         for number, probe in enumerate(self._exact_probes(faces)):
             self.probes.append(probe)
@@ -83,6 +99,8 @@ class _Search:
                 yield self._turn(face, number)
             elif face.stepwise:
                 yield self._order_turn(face, number)
+        if self.is_wide:
+            yield self._in_the_plane()
 
     # --- exact expectations ---
 
@@ -101,6 +119,9 @@ class _Search:
             if self.is_order and "G2" in face.used and face.sources == ("sigma2",):
                 yield Probe(face, is_sure=True)
             yield probe
+        for face in faces if self.is_wide and self.claim.setting.n == "any" else ():
+            if (face.sources, face.shape) == (("zeta2_star",), Shape.HALVES) and not face.stepwise:
+                yield Probe(Face(self.claim, face.sources, Shape.ONE_STEEP))
 
     def _from_top(self, probe: Probe, top: Place) -> Finding | None:
         """The refutation that the top of a climb leads to, if there is one."""
@@ -168,7 +189,8 @@ class _Search:
             check = confirmed(probe.face, spot, self.seed)[0] if is_exact else None
             if case and check and not check.samples and check.lower > 0:
                 constant = least_constant(self.claim)(check.lower, case.values | {"V0": reading.V0})
-                self.needs.append(Need(constant, where(probe.face, spot), exact=True))
+                self.needs[-1] = Need(constant, where(probe.face, spot), exact=True)
+                self.closest[-1] = (constant, where(probe.face, spot))
         return None
 
     # --- random climbs ---
@@ -216,21 +238,70 @@ class _Search:
             self.doubts.append((turn.ratio, f"{growth.reason}{of_the_mean}; {UNCONFIRMED}", growth.direction))
         return None
 
+    # --- long runs of equal workers ---
+
+    def _in_the_plane(self) -> Finding | None:
+        try:
+            probes = plane_probes(self.claim, with_parabolas=not self.tops)
+        except Unsupported as reason:
+            self.refusals.append(str(reason).rstrip("."))
+            return None
+        self.probes += probes
+        ladders = [Ladder(probe, str(self.seed)) for probe in probes]
+        for ladder, (check, path) in refutations(ladders):
+            if not self.is_order:
+                return self._contradicted(check, f"found on {ladder.probe.description}")
+            reason = growth_in_words(ladder.probe, path, has_witness=True)
+            return self._contradicted(check, reason, direction_of(ladder.probe, path))
+        for ladder in ladders:
+            if ladder.rungs:
+                self._note(ladder)
+        return None
+
+    def _note(self, ladder: Ladder) -> None:
+        """Keep the closest run of a ladder that refutes nothing, and a doubt if its ratio has not levelled off."""
+        probe, path = ladder.probe, ladder.path
+        self.tops += [(probe, top.place) for top in ladder.rungs[:3]]
+        reading = max((top.reading for top in ladder.rungs), key=lambda one: one.ratio)
+        place = probe.face.where(reading.spot().point)
+        if all(reading.ratio > VIOLATED * ratio for ratio, _ in self.closest):
+            self.closest.append((reading.ratio, place))
+            self.needs += [Need(reading.ratio, place, exact=True)] * self.is_order
+        if ladder.keeps_growing:
+            growth = f"on {probe.face.family}, the left side gains on the bound as N grows"
+            doubt = growth_in_words(probe, path, has_witness=False) if self.is_order else growth
+            self.doubts.append(
+                (path.ratio, f"{doubt}; but the search has reached its limit for N", direction_of(probe, path))
+            )
+
     # --- the finding ---
 
     def _coverage(self) -> Coverage:
         coverage = coverage_of(self.probes)
         has_kink = any(probe.face.shape is Shape.KINK and probe.readings for probe in self.probes)
         not_tried = [f"functions other than quadratics{' and ones with a kink' * has_kink}"]
-        if self.claim.setting.functions != "smooth_strongly_convex":
+        run = [probe for probe in self.probes if any(reading.ratio for reading in probe.readings.values())]
+        families = {probe.face.family for probe in run if isinstance(probe, PlaneProbe)}
+        if families - {Family.PARABOLA}:
+            not_tried[0] += " with noise or unequal workers"
+        if Family.PLATEAU in families:
+            not_tried.append("negative curvature with noise or unequal workers")
+        elif not get_class(self.claim.setting.terms[0].kind).convex:
             not_tried.append("negative curvature")
+        if len(self.claim.setting.terms) > 1:
+            not_tried.append("sums whose terms have different minimisers")
+        if self.claim.setting.noise and not any("sigma2" in probe.sources for probe in run):
+            not_tried.append("noise")
+        if families and all(isinstance(probe, PlaneProbe) for probe in run):
+            not_tried += ["unequal workers"] * (self.claim.setting.n != 1)
+            not_tried += ["compression"] * bool(self.claim.setting.compressor)
         if "tau" in coverage.ranges and self.delays.stable:
             coverage.ranges["tau"] = (coverage.ranges["tau"][0], self.delays.stable)
             not_tried.append(f"noise, heterogeneity or compression with delays above {LONGEST_DELAY}")
         return replace(coverage, not_tried=not_tried)
 
     def _contradicted(self, check: Check, reason: str, direction: Ranges | None = None) -> Finding:
-        with_constant = f" with C = {TOO_LARGE:g}" if self.is_order else ""
+        with_constant = f" with C = {constant_of(self.claim, check):g}" if self.is_order else ""
         run = f"at {check.where}, the left side is {check.lower:.4g}, and the bound{with_constant} is {check.bound:.4g}"
         sentence = f"no C works: {reason}; {run}" if self.is_order else f"a run lies above the bound: {run}; {reason}"
         coverage = replace(self._coverage(), direction=direction or {})
@@ -238,7 +309,7 @@ class _Search:
 
     def _not_contradicted(self) -> Finding:
         if not (self.closest or self.doubts):
-            reasons = [reason for probe in self.probes for reason in probe.refusals]
+            reasons = self.refusals + [reason for probe in self.probes for reason in probe.refusals]
             if not (self.probes or self.effort.is_thorough):
                 reasons.append("its runs have no exact expectation")
             return untested(reasons[0] if reasons else "no parameter values were found that meet its conditions")
@@ -256,4 +327,8 @@ class _Search:
         finding = Finding(
             "consistent", f"{reason}; {tested}", reason, coverage, self.claim, None, closest, tuple(self.needs)
         )
-        return replace(finding, outcome="inconclusive") if self.is_order and largest >= SUSPECT else finding
+        return (
+            replace(finding, outcome="inconclusive")
+            if self.is_order and largest >= suspect_constant(self.claim)
+            else finding
+        )

@@ -56,7 +56,8 @@ class Space:
         self.least_steps = [text for text in of_steps if text not in self.of_the_step and self._is_least_n(text)]
         self.has_every_n = "N" in free and "N" not in (*of_the_run, *claim.domain) and of_steps == self.least_steps
         self.has_every_n &= not searches_steps
-        self.settles = settles and of_the_run.union(*self.behind.values()).isdisjoint(START)
+        coupled = [letters for letters in self.behind.values() if len(letters) > 1]
+        self.settles = settles and of_the_run.union(*coupled).isdisjoint(START)
         self.choices = {name: options for name, options in face.choices.items() if name != "side"}
         self.choices |= {name: self._switch(name) for name in free if self._is_switch(name)}
         idle = {*self.choices, *["N"] * self.has_every_n, *["R2"] * self.settles}
@@ -98,7 +99,8 @@ class Space:
 
     @property
     def origin(self) -> Place:
-        return dict.fromkeys(self.names, 0.0) | {name: options[0] for name, options in self.choices.items()}
+        plain = {name: max(0.0, self.ends[name].low) for name in self.names}
+        return plain | {name: options[0] for name, options in self.choices.items()}
 
     @property
     def moving(self) -> list[str]:
@@ -178,6 +180,8 @@ class Space:
         involved = (
             letters_behind(self.face.claim, [*self.behind[condition] & self.face.ties.keys()]) | self.behind[condition]
         )
+        if not involved.isdisjoint(START):
+            involved.add("R2")
         names = sorted(involved.intersection(self.names), key=lambda name: (name in ("L", *SOURCES), name != "N", name))
         for name in names:
             for change in (sign * size for size in REPAIRS for sign in (1, -1)):

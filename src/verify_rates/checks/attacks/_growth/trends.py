@@ -21,6 +21,10 @@ def _first_and_last(path: Path) -> tuple[Reading, Reading]:
     return readings[0], readings[-1]
 
 
+def _steps(reading: Reading) -> float:
+    return reading.spot().point["N"]
+
+
 def direction_of(probe: Probe, path: Path) -> Ranges:
     """The parameters that move along a path, each with its first and its last value.  The leading ones come first."""
     first, last = _first_and_last(path)
@@ -29,7 +33,7 @@ def direction_of(probe: Probe, path: Path) -> Ranges:
     return {name: (first.point[name], last.point[name]) for name in moved}
 
 
-def _listed(texts: list[str]) -> str:
+def listed(texts: list[str]) -> str:
     return " and ".join(filter(None, (", ".join(texts[:-1]), texts[-1])))
 
 
@@ -43,11 +47,15 @@ def growth_in_words(probe: Probe, path: Path, has_witness: bool) -> str:
         return f"{largest_need_in_words(has_witness)}; {found}"
     names = {name: "the curvature" if name == "mu" and name not in probe.parameters else name for name in direction}
     leading = [name for name in direction if name in probe.parameters] or list(direction)
-    trend = _listed(
+    if probe.face.stepwise and "N" in direction:  # a ladder moves N, and the others follow
+        leading = ["N"]
+    trend = listed(
         [f"{names[name]} {'grows' if direction[name][1] > direction[name][0] else 'falls'}" for name in leading]
     )
-    moves = _listed([f"{names[name]} goes from {a:.12g} to {b:.12g}" for name, (a, b) in direction.items()])
     first, last = _first_and_last(path)
+    if "N" not in leading and not set(leading) & set(probe.parameters) and _steps(last) >= 10 * _steps(first):
+        trend = f"N grows, while {trend}"
+    moves = listed([f"{names[name]} goes from {a:.12g} to {b:.12g}" for name, (a, b) in direction.items()])
     sizes = f"from {first.ratio:.3g} to {'more than ' * (last.ratio >= NO_BOUND)}{last.ratio:.3g}"
     return f"the left side outgrows the bound as {trend}; the constant that runs need grows {sizes} as {moves}; {found}"
 
@@ -62,7 +70,7 @@ def _missing(probe: Probe, path: Path) -> str:
     """The error of the path's first run as a product of powers; empty if it is none."""
     point = _first_and_last(path)[0].spot().point
     face: Face = probe.face
-    if face.claim.take == "best" or point["N"] > LONGEST or not face.case(point):
+    if face.stepwise or face.claim.take == "best" or point["N"] > LONGEST or not face.case(point):
         return ""
     return monomial(face, point)
 

@@ -60,6 +60,7 @@ def on_parabolas(claim: Claim, witness: Point) -> Example:
     hyper = {name: _listed(run, name) for name in run.hyper._fields}
     text = partial(_text, run)
     words = run.problem.in_words() + f"; each round draws {run.sampled} of them" * bool(run.sampled)
+    words += "".join(f"; {term.name} = 0" for term in claim.setting.terms[1:])
     renamed = {"mean": "mean_of_sample"} if run.sampled_means else {}
     constants = values_of_witness(claim, witness)
     return Example(words, run.method, hyper, run.steps, run.take, run.measure, run.delta, text, renamed, constants)
@@ -76,6 +77,9 @@ def _text(run: Run, words: set[str]) -> ProblemText:
         "optimum": "def optimum():\n    return np.zeros(COPIES)",
         "gossip": f"def gossip(v):\n    return {problem.mixing!r} * v + {1 - problem.mixing!r} * v.mean(axis=0)",
         "compress": _compressor(problem),
+        "prox": "def prox(v, gamma):\n    return (v - gamma * SLOPE) / (1 + gamma * CURVATURE)",
+        "prox_of": "def prox_of(v, gamma, of, error):\n    return v",
+        "grad_of": "def grad_of(x, of):\n    return 0 * x",
     }
     drawn = DRAWN
     if run.sampled:

@@ -9,6 +9,7 @@ from contextlib import suppress
 from verify_rates.checks.base.ignored import letters_in_texts
 from verify_rates.checks.base.records import Json
 from verify_rates.checks.reports._counterexamples.example import Example
+from verify_rates.checks.reports._counterexamples.in_the_plane import in_the_plane
 from verify_rates.checks.reports._counterexamples.on_instances import on_instance
 from verify_rates.checks.reports._counterexamples.on_parabolas import on_parabolas
 from verify_rates.checks.reports._counterexamples.on_runs import on_run
@@ -18,7 +19,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.traced.graph import Graph, Untraceable
 from verify_rates.solvers.traced.measure import all_graphs
 from verify_rates.solvers.words import Kind
-from verify_rates.support._rounded import rounded
+from verify_rates.support._rounded import count_in_words, rounded
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.letters._of_claims import parse
 from verify_rates.theory.letters._own import NAME, aliases_in, renamings
@@ -78,6 +79,8 @@ def example_of(claim: Claim, witness: Json) -> Example:
         return on_instance(claim, witness)
     if witness["kind"] == "parabolas":
         return on_parabolas(claim, witness)
+    if witness["kind"] == "plane":
+        return in_the_plane(claim, witness)
     if witness["kind"] in ("run", "moments") and "point" in witness:
         return on_run(claim, witness)
     raise Unsupported(f"a script for {claim.id}: its witness is no run of a step function")
@@ -97,7 +100,7 @@ def in_words(claim: Claim, witness: Json) -> str:
     sample = f" (the mean of {trials} runs)" if trials > 1 else ""
     return (
         f"Take {example.problem}. Run {example.method.name}{hyper and ' with '}{hyper}. "
-        f"After {example.steps:,} step{'s' * (example.steps > 1)} the left side is {value}{sample}, "
+        f"After {count_in_words(example.steps)} step{'s' * (example.steps > 1)} the left side is {value}{sample}, "
         f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}."
     )
 
@@ -105,21 +108,27 @@ def in_words(claim: Claim, witness: Json) -> str:
 def _needed_values(claim: Claim, witness: Json, example: Example) -> dict[str, float]:
     """The values that the bound, the conditions and the class of functions need, besides the steps and the method's."""
     in_own_letters = {name for meaning in claim.letters.values() for name in NAME.findall(meaning)}
-    of_the_class = {"L"} if claim.setting.functions == "smooth" else {"L", "mu"}
+    of_the_class = claim.setting.letters
     needed = letters_in_texts(claim) - {"N", "t", *claim.lets, *in_own_letters}
     needed |= {*of_the_class, *claim.unknown_constants}
     values = witness["point"] | {name: value for name, value in example.constants.items() if name not in claim.lets}
+    values |= {name: value for name, value in _start_of_instance(witness).items() if name not in values}
     numbers = {name: value for name, value in values.items() if isinstance(value, int | float)}
     return {name: value for name, value in numbers.items() if name in needed and name not in example.hyper}
+
+
+def _start_of_instance(witness: Json) -> dict[str, float]:
+    """The size of the start in a worst case, under its letter."""
+    asked = (witness.get("instance") or {}).get("statement", {})
+    letter = SIZE_OF_START.get(str(asked.get("initial")))
+    return {letter: asked["initial_value"]} if letter else {}
 
 
 def _own_values(claim: Claim, witness: Json, example: Example) -> dict[str, float]:
     """The values of the paper's own letters, as far as the witness has them, without the hyper-parameters."""
     point = witness["point"]
     values = {**point.get("problem", {}), **example.constants, **point, **example.hyper, "N": example.steps}
-    asked = (witness.get("instance") or {}).get("statement", {})
-    if str(asked.get("initial")) in SIZE_OF_START:
-        values.setdefault(SIZE_OF_START[asked["initial"]], asked["initial_value"])
+    values = _start_of_instance(witness) | values
     numbers = {name: value for name, value in values.items() if isinstance(value, int | float)}
     of_the_method = {*example.hyper, *aliases_in(claim.letters).values()}
     own = {}
