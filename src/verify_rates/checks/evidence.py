@@ -22,7 +22,7 @@ with later():  # a stored result needs none of these
     from verify_rates.checks._missing_assumption import missing_assumption
     from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, with_chosen_letters
     from verify_rates.checks.attacks.orders import check_order
-    from verify_rates.checks.base._control import BLIND, notices_damage
+    from verify_rates.checks.base import _control
     from verify_rates.checks.base._ties import require_ties
     from verify_rates.checks.base.points import check_names, check_points
     from verify_rates.checks.by_runs.moments import check_moments
@@ -63,8 +63,8 @@ def _controlled(result: Result) -> Result:
     claim = result.claim
     rests_on_evidence = result.verdict is Verdict.CONSISTENT and not result.scope
     is_users_bound = not claim.check and claim.relation == "<=" and claims().get(claim.id) != claim
-    if rests_on_evidence and is_users_bound and not notices_damage(result.checks):
-        return replace(result, verdict=Verdict.INCONCLUSIVE, message=f"{BLIND}; {result.message}")
+    if rests_on_evidence and is_users_bound and not _control.notices_damage(result.checks):
+        return replace(result, verdict=Verdict.INCONCLUSIVE, message=f"{_control.BLIND}; {result.message}")
     return result
 
 
