@@ -95,7 +95,8 @@ def test_a_worst_case_is_computed_far_from_unit_constants():
 
 def test_runs_far_below_a_bound_do_not_pass_it():
     runs = vr.product(problem="quadratic(n=1, mu=0.9)", N=50)
-    result, text = checked(replace(PAIRS["huber"][0], bound="L*R2/N**2", runs=runs))
+    assert checked(replace(PAIRS["huber"][0], bound="L*R2/N**2", runs=runs))[0].verdict is Verdict.REFUTED
+    result, text = checked(replace(PAIRS["huber"][0], bound="L/N**2", runs=runs))
     assert result.verdict is Verdict.INCONCLUSIVE and "blind" in text
 
 

@@ -110,7 +110,7 @@ def test_the_missing_sampling_term_is_found_and_replays():
 def test_a_true_order_gets_its_constant():
     result = vr.check([GD])[GD.id]
     assert result.verdict is Verdict.CONSISTENT
-    assert result.message.startswith("C must be at least 0.0919")  # N*a*(1 - a)**(2*N)/2 tends to at most 1/(4e)
+    assert result.message.startswith("C must be at least 0.249")  # the worst case is N/(4*N + 2), on Huber's function
 
 
 def test_a_false_order_is_refuted_with_a_large_constant_only():

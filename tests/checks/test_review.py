@@ -67,7 +67,7 @@ def test_the_paragraph_says_what_was_and_was_not_tried(tmp_path):
     assert paragraph == (
         "theirs.1: consistent; C must be at least 0.5. "
         "The closest run has 3 workers with f(x) = 0.5 x^2, and x0 = 1; there tau = 4, tau*T = 1820, M = 2. "
-        "Tried: 1,200 runs in one dimension, on quadratics of equal curvature, "
+        "Tried: 1,200 runs on quadratics of equal curvature, "
         "with tau from 1 to 4,096 and N from 2 to 100. "
         "Runs came close to the terms F0/(eta_s*eta_c*tau*T) and eta_s*eta_c*L*sigma**2/M. "
         "No run near the bound needed the term eta_c**2*L**2*tau*(N - M)*sigma_g**2, "

@@ -122,7 +122,7 @@ def test_nor_if_the_measure_has_one(measure):
 def test_a_verdict_names_the_declaration_on_which_it_rests(along):
     method = along(lambda w, g: LargestEight()(w, vr.mean(w, g)))
     result = checked(method, "0.4**N*V0", setting={"n": 1}, grid=vr.product(L=1, mu=0.5, N=1))
-    assert shown(result) == "holds, if LargestEight is as declared"
+    assert shown(result) == "holds at this point, if LargestEight is as declared"
     assert "if LargestEight is as declared" in result.message
     assert from_json(result.claim, result.to_json()).checks[0].conditional_on == ["LargestEight"]
 

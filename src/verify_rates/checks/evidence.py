@@ -13,6 +13,7 @@ from verify_rates.checks.base.records import Json
 from verify_rates.checks.base.verdicts import PASSES, Check, State, Verdict, judge, kinds_in_words, outcome, undecided
 from verify_rates.checks.by_runs.formula import check_formula
 from verify_rates.checks.reports.result import Result
+from verify_rates.errors import UsageError
 from verify_rates.solvers.own import blamed
 from verify_rates.support.later import later
 from verify_rates.theory.claims import COVERS, Claim, claims
@@ -20,10 +21,11 @@ from verify_rates.theory.claims import COVERS, Claim, claims
 with later():  # a stored result needs none of these
     from verify_rates.checks._by_theorem.scope import Source, kept_of, scope_of
     from verify_rates.checks._missing_assumption import missing_assumption
-    from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, with_chosen_letters
+    from verify_rates.checks.attacks.chosen import at_chosen_points, chosen_points, on_faces, with_chosen_letters
     from verify_rates.checks.attacks.orders import check_order
     from verify_rates.checks.base import _control
     from verify_rates.checks.base._ties import require_ties
+    from verify_rates.checks.base.ignored import letters_in_texts
     from verify_rates.checks.base.points import check_names, check_points
     from verify_rates.checks.by_runs.moments import check_moments
     from verify_rates.checks.by_runs.runs import check_run, may_be_negative, with_data
@@ -51,6 +53,7 @@ def examined(claim: Claim, settings: Json) -> Result:
     if not claim.not_checkable:
         with blamed():
             checks = evidence(claim, SUITES[settings["suite"]], settings["seed"], settings["data"])
+            checks += _beside_blind_runs(claim, checks, settings["seed"])
     verdict = judge(claim, checks)
     if claim.chooses_points and verdict in PASSES:  # the claim is about all parameters, and not about the chosen ones
         verdict = Verdict.CONSISTENT
@@ -58,12 +61,24 @@ def examined(claim: Claim, settings: Json) -> Result:
     return replace(result, question=_question(result, settings), seconds=time.perf_counter() - began)
 
 
+def _beside_blind_runs(claim: Claim, checks: list[Check], seed: int) -> list[Check]:
+    """Runs often end far below a bound.  If it is a bound for every start, the search then tests it in their place."""
+    has_runs_alone = claim.runs and not (claim.grid or claim.unknown_constants)
+    if not (has_runs_alone and judge(claim, checks) is Verdict.CONSISTENT and _control.is_blind(claim, checks)):
+        return []
+    if letters_in_texts(claim).isdisjoint(("V0", "R2", "F0", "G0")):
+        return []
+    try:
+        require_ties(claim)
+    except UsageError:
+        return []
+    return on_faces(claim, seed)
+
+
 def _controlled(result: Result) -> Result:
     """A user's bound is consistent only if its evidence could have refuted it."""
-    claim = result.claim
     rests_on_evidence = result.verdict is Verdict.CONSISTENT and not result.scope
-    is_users_bound = not claim.check and claim.relation == "<=" and claims().get(claim.id) != claim
-    if rests_on_evidence and is_users_bound and not _control.notices_damage(result.checks):
+    if rests_on_evidence and _control.is_blind(result.claim, result.checks):
         return replace(result, verdict=Verdict.INCONCLUSIVE, message=f"{_control.BLIND}; {result.message}")
     return result
 

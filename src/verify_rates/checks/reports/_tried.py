@@ -113,7 +113,7 @@ def _closest_run(result: Result, search: Check) -> Iterator[str]:
         }
         problem += "".join(f"; {term.name} = 0" for term in result.claim.setting.terms[1:])
     yield f"The closest run has {problem}; there {shown(letters)}."
-    largest = float(search.tested["largest"])
+    largest = float(search.tested.get("largest", search.lower))
     if not result.claim.unknown_constants:
         yield f"Its left side is {largest:.3g} times the bound."
     elif result.verdict is Verdict.INCONCLUSIVE:

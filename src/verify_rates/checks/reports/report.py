@@ -356,7 +356,7 @@ def shown(r: Result) -> str:
     """The verdict as text; a refutation that the claim expects says so."""
     if r.claim.expect == "fails" and r.verdict is Verdict.REFUTED and standing(r) is not Standing.RECALLED:
         return f"{r.verdict.value} (expected)"
-    return verdict_words(r) + _at_its_points(r)
+    return f"{r.verdict.value}{points}{r.condition}" if (points := _at_its_points(r)) else verdict_words(r)
 
 
 def _at_its_points(r: Result) -> str:
