@@ -66,7 +66,8 @@ def test_the_paragraph_says_what_was_and_was_not_tried(tmp_path):
     paragraph = str(Report([CONSISTENT])).splitlines()[1]
     assert paragraph == (
         "theirs.1: consistent; C must be at least 0.5. "
-        "The closest run has 3 workers with f(x) = 0.5 x^2, and x0 = 1; there tau = 4, tau*T = 1820, M = 2. "
+        "The closest run has 3 workers with f(x) = 0.5 x^2, and x0 = 1; "
+        "there tau = 4, tau*T = 1820, M = 2, sigma_g**2 = 0. "
         "Tried: 1,200 runs on quadratics of equal curvature, "
         "with tau from 1 to 4,096 and N from 2 to 100. "
         "Runs came close to the terms F0/(eta_s*eta_c*tau*T) and eta_s*eta_c*L*sigma**2/M. "

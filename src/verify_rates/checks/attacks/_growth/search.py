@@ -251,8 +251,8 @@ class _Search:
         for ladder, (check, path) in refutations(ladders):
             if not self.is_order:
                 return self._contradicted(check, f"found on {ladder.probe.description}")
-            reason = growth_in_words(ladder.probe, path, has_witness=True)
-            return self._contradicted(check, reason, direction_of(ladder.probe, path))
+            growth = growth_in_words(ladder.probe, path, has_witness=True)
+            return self._contradicted(check, growth, direction_of(ladder.probe, path))
         for ladder in ladders:
             if ladder.rungs:
                 self._note(ladder)

@@ -51,7 +51,10 @@ class EqualWorkers(World):
     def mean(self, v: Vector) -> Vector:
         return v
 
-    spread = gossip = compress = consensus = mean
+    spread = gossip = compress = mean
+
+    def consensus(self, x: Vector) -> Vector:
+        return x
 
     def delay(self, q: tuple[Vector, ...], v: Vector) -> tuple[tuple[Vector, ...], Vector]:
         return ((*q[1:], v), q[0]) if q else (q, v)
