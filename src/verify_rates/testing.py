@@ -5,11 +5,12 @@ and assertions that show the shrunk case.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
 
+from verify_rates.checks.attacks._worst_cases import with_small_steps
 from verify_rates.checks.attacks.attack_arenas import Arena, arenas
 from verify_rates.checks.attacks.attack_domain import Range
 from verify_rates.checks.attacks.attack_terms import testable_faces
@@ -34,7 +35,7 @@ _CLASSES = ("smooth_strongly_convex", "smooth_convex", "smooth")  # each lies wi
 def for_all(*strategies: st.SearchStrategy[object]) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """``hypothesis.given`` without its deadline of 0.2 s, which one semidefinite program can pass.
 
-    All other settings stay.
+    It also goes on if many cases lie outside a claim's conditions, or are slow to draw.  All other settings stay.
 
     Parameters
     ----------
@@ -54,7 +55,11 @@ def for_all(*strategies: st.SearchStrategy[object]) -> Callable[[Callable[..., N
     ...     assert vr.worst_case("gd", {"gamma": 1}, steps=N, n=1).upper <= 1 / (4 * N)
     >>> test_gradient_descent()
     """
-    return lambda test: hypothesis.settings(deadline=None)(hypothesis.given(*strategies)(test))
+    patient = (hypothesis.HealthCheck.filter_too_much, hypothesis.HealthCheck.too_slow)
+    suppressed = [*hypothesis.settings().suppress_health_check, *patient]
+    return lambda test: hypothesis.settings(deadline=None, suppress_health_check=suppressed)(
+        hypothesis.given(*strategies)(test)
+    )
 
 
 def problems(
@@ -170,7 +175,9 @@ def cases(claim: str | Claim) -> st.SearchStrategy[Case]:
 
     def within(arena: Arena) -> st.SearchStrategy[Case]:
         domain = arena.domain
-        drawn = st.fixed_dictionaries({letter: _values(values) for letter, values in domain.ranges.items()})
+        if claim.chooses_points:  # a condition may move a drawn step size below its usual range
+            domain = replace(domain, ranges=with_small_steps(domain.ranges, claim))
+        drawn = st.fixed_dictionaries({letter: _values(values) for letter, values in arena.domain.ranges.items()})
         points = drawn.map(lambda point: domain.admitted(point, np.random.default_rng(0))).filter(domain.has)
         return points.map(lambda point: Case(name, arena.name, domain.actual(point), arena, point))
 
