@@ -82,6 +82,12 @@ def traits_of(word: str, numbers: Sequence[Number | None] = (), arguments: int =
     return Traits(operator.draws, scales, sign, grows_in_a_mean(operator))
 
 
+def draws(word: str) -> bool:
+    """Whether a word or an operator of this name is random in every run."""
+    declared = OF_WORDS.get(word) or OPERATORS.get(word)
+    return declared is not None and declared.draws
+
+
 def _has_no_size(operator: Operator, arguments: int) -> bool:
     """A bound knows only the inequalities.  If they have no constant term, it holds at every size."""
     inequalities = [*of_one_call(operator, arguments), *of_two_calls(operator, arguments)]

@@ -16,7 +16,15 @@ class Hyper(NamedTuple):
     alpha: float = 1.0  # server step size
 
 
-@method(state=State, hyper=Hyper, start=("x", "y"), rounds=lambda h: h.H, paper="lupa", title="FedAvg")
+@method(
+    state=State,
+    hyper=Hyper,
+    start=("x", "y"),
+    rounds=lambda h: h.H,
+    paper="lupa",
+    title="FedAvg",
+    usual={"p": "sampled/n"},
+)
 def fedavg(s, w, h, t):
     """FedAvg (McMahan et al. 2017) with independent participation and a server step (Reddi et al. 2021).
 

@@ -26,11 +26,10 @@ from verify_rates.solvers.traced._messages import passing_queues
 from verify_rates.solvers.traced.clock import clock_of
 from verify_rates.solvers.words import Kind
 from verify_rates.support.later import later
-from verify_rates.theory.timeline.tasks.events import EventWorld, Workers
-from verify_rates.theory.timeline.tasks.load import Load
+from verify_rates.theory.timeline._warm_up import messages_by_step
 from verify_rates.theory.timeline.tasks.periods import Unsteady, constants, costs_at, words_used
 from verify_rates.theory.timeline.tasks.rounds import periodic_tasks
-from verify_rates.theory.timeline.traffic import Sent, message_of, sent_by, traffic
+from verify_rates.theory.timeline.traffic import message_of, sent_by, traffic
 
 with later():
     from verify_rates.problems import data
@@ -203,22 +202,6 @@ def rounds_repeat(method: Method, given: NamedTuple, steady: NamedTuple, period:
     return all(costs_at(method, given, t) == costs_at(method, steady, period + t % period) for t in ends)
 
 
-class _Messages(EventWorld):
-    """Collects what is sent, and ignores time."""
-
-    messages: list[Sent]
-
-    def join(self, moments: Any) -> int:
-        return 0
-
-    def task(
-        self, word: str, stream: Any, ready: Any, load: Load | None = None, copies: Any = 1, also: Any = ()
-    ) -> int:
-        if load is not None:
-            self.messages.append(Sent(word, load, False, 1.0))
-        return 0
-
-
 def _step_by_step(
     history: History, method: Method, hyper: NamedTuple, compressor: Compressor | None, topology: Any
 ) -> np.ndarray:
@@ -227,13 +210,7 @@ def _step_by_step(
     message, values, _ = message_of(compressor, d, ("compress", "outside"), FLOAT_BITS)
     if message is None:
         raise Unsupported("the length of a message depends on the data, and the rounds differ")
-    world, total = _Messages(Workers(changing=len(getattr(topology, "graphs", ())) > 1)), [0.0]
-    s = world.start(method, at(hyper, 0), 0)
-    world.uses = (*world.uses, "mean", "gossip")  # a later round may use them
-    for t in range(history.steps[-1]):
-        world.messages = []
-        s = method.state(*map(world.settle, method.step(s, world, at(hyper, t), t)))
-        total.append(
-            total[-1] + sum(m.copies(degree) * m.load.bits(message, FLOAT_BITS * d, values) for m in world.messages)
-        )
+    total = [0.0]
+    for sent in messages_by_step(method, hyper, history.steps[-1], len(getattr(topology, "graphs", ())) > 1):
+        total.append(total[-1] + sum(m.copies(degree) * m.load.bits(message, FLOAT_BITS * d, values) for m in sent))
     return np.tile(np.array(total)[history.steps], (len(history.bits), 1))

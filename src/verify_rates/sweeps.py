@@ -2,41 +2,38 @@
 
 from __future__ import annotations
 
-import hashlib
 import inspect
 import itertools
-import json
 import math
 import os
 import re
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import numpy as np
 from joblib import cpu_count
 
 import verify_rates
+from verify_rates._work.kept import Kept
+from verify_rates._work.shared import shared_out
+from verify_rates._work.stamps import loaded_files, names_in, own_functions, stamp_of
 from verify_rates.arguments import userfile
 from verify_rates.arguments.values import CLASSES, OF_THE_PROBLEM, number
-from verify_rates.checks.processes import DIFFERS, KILLED, optional, side_by_side
-from verify_rates.checks.reports.store import package_digest, self_contained, versions
+from verify_rates.checks.processes import DIFFERS, KILLED, optional
+from verify_rates.checks.reports.store import self_contained
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
-from verify_rates.solvers.kernels import cache
 from verify_rates.solvers.method import Method, get_method, methods
+from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import comma_parts, option
-from verify_rates.solvers.sums import names_in_problem
 from verify_rates.support._progress import doing, shown
 from verify_rates.support.later import later
 from verify_rates.theory.letters.told import UNCHECKED
 
 with later():
-    from verify_rates.problems import terms
+    from verify_rates.problems._identity import fingerprint_of
     from verify_rates.problems.base import FAMILIES
-    from verify_rates.solvers.compressors import base
-    from verify_rates.solvers.topologies.fixed_graphs import OWN_GRAPHS
     from verify_rates.theory.lyapunov._schedules import answer as scheduled
 
 if TYPE_CHECKING:
@@ -176,36 +173,34 @@ def rows_of(
 ) -> list[Row]:
     """The rows of :func:`sweep`, without pandas."""
     method, measure = get_method(method), found(measure, MEASURES, "measure of a sweep")
+    if FAMILIES.get(name := getattr(fixed.get("problem"), "name", "")) is fixed.get("problem", name):
+        fixed["problem"] = name
     axes = axes_of(method, measure, grid, fixed)
     jobs = cpu_count() if jobs is None else whole(jobs, "jobs")
     points = [dict(zip(axes, values, strict=True)) for values in itertools.product(*axes.values())]
-    # Other processes and later runs know a user's function only by its file.
-    portable = all(
-        userfile.loaded(inspect.getfile(f)) for f in _own_functions(method, _names(*itertools.chain(*axes.values())))
+    names = names_in(*itertools.chain(*axes.values()))
+    functions = own_functions(method, names)
+    files = loaded_files() if functions else ()
+    stamps = {each: stamp_of(method, each, files) for each in {names_in(*point.values()) for point in points}}
+    tasks = [Task(method.name, measure, point, files, stamps[names_in(*point.values())]) for point in points]
+    problems = {name: own for name, own in FAMILIES.items() if name in names and not isinstance(own, type)}
+    has_files = all(userfile.loaded(inspect.getfile(f)) for f in functions) and methods().get(method.name) is method
+    contents = [fingerprint_of(problem) for problem in problems.values()]
+    kept = Kept(str(contents) if has_files and all(contents) and self_contained(files) else "", "sweeps")
+    results = {k: cast(Row, row) for k, task in enumerate(tasks) if (row := kept.find(task))}
+    left, began = [k for k in range(len(tasks)) if k not in results], time.monotonic()
+    solved = shared_out(
+        partial(_solve_with, method, problems),
+        [tasks[k] if has_files else tasks[k]._replace(stamp="") for k in left],
+        jobs if len(tasks) > 1 else 1,
+        scheduler,
+        data=sorted(filter(os.path.isfile, names)),
+        if_killed=_row(math.nan, math.nan, math.nan, f"failed: {KILLED}"),
     )
-    portable &= methods().get(method.name) is method
-    if scheduler and not portable:
-        raise UsageError(
-            "a cluster needs your functions in a file; load it with --from, or with verify_rates.userfile.load."
-        )
-    files = (
-        tuple(str(m.__file__) for m in userfile.loaded_modules() if Path(str(m.__file__)).is_file()) if portable else ()
-    )
-    stamps = {names: _stamp(method, names, files) for names in {_names(*point.values()) for point in points}}
-    tasks = [
-        Task(method.name if portable else method, measure, point, files, stamps[_names(*point.values())])
-        for point in points
-    ]
-    reusable = portable and self_contained(files)
-    results = {k: row for k, task in enumerate(tasks) if reusable and (row := _kept(task))}
-    left, began = [(k, task) for k, task in enumerate(tasks) if k not in results], time.monotonic()
-    data = sorted(name for name in set().union(*stamps) if os.path.isfile(name))
-    jobs = jobs if portable and len(tasks) > 1 else 1
-    solved = side_by_side(lambda item: _solve(item[1]), left, jobs, scheduler, [*files, *data])
-    for done, ((k, task), row) in enumerate(solved, 1):
-        results[k] = row or _row(math.nan, math.nan, math.nan, f"failed: {KILLED}")
-        if reusable and row and not row["status"].startswith(REFUSED):
-            _keep(task, row)
+    for done, (place, row) in enumerate(solved, 1):
+        results[left[place]] = row
+        if not row["status"].startswith((REFUSED, f"failed: {KILLED}")):
+            kept.keep(tasks[left[place]], row)
         told = (
             f"{len(results)} of {len(tasks)} points are done, "
             f"about {(time.monotonic() - began) * (len(left) / done - 1):.0f} s left"
@@ -228,10 +223,16 @@ def _analysis(measure: str) -> Any:
     return getattr(verify_rates, measure.replace("-", "_"))
 
 
+def _solve_with(method: Method, problems: Mapping[str, Oracle], task: Task) -> Row:
+    """Another process may know neither the method nor the user's problems by their names."""
+    FAMILIES.update(problems)
+    return _solve(task._replace(method=method))
+
+
 def _solve(task: Task) -> Row:
     modules = userfile.load_all(task.files)
     method, analyse = get_method(task.method), _analysis(task.measure)
-    if _stamp(method, _names(*task.point.values()), task.files) != task.stamp:
+    if task.stamp and stamp_of(method, names_in(*task.point.values()), task.files) != task.stamp:
         raise UsageError(DIFFERS)
     given = dict(task.point)
     hyper = {name: given.pop(name) for name in task.point if name in method.hyper._fields}
@@ -244,7 +245,8 @@ def _solve(task: Task) -> Row:
             row = _row(result.upper, result.lower, result.upper, result.status)
             return row | _caveat(result) if task.measure == "contraction" else row
         problem = given.pop("problem", None)
-        history = analyse(method, problem, hyper, measures=[given.pop("measure", "function_gap")], jobs=1, **given)
+        measures = {"measures": [given.pop("measure")]} if "measure" in given else {}
+        history = analyse(method, problem, hyper, jobs=1, **measures, **given)
     except (UsageError, Unsupported) as why:
         return _row(math.nan, math.nan, math.nan, f"{REFUSED}{why}")
     last = np.where(history.diverged | history.apart, math.inf, next(iter(history.values.values()))[:, -1])
@@ -277,55 +279,3 @@ def _row_of_rate(rate: Rate, rounds: int | None) -> Row:
     further = _numbers_of(rate) if rate.ok else {}
     further |= {"tuned_gamma": rate.hyper["gamma"]} if "tuned" in rate.statement else {}
     return _row(value, lower, value, rate.status, **further) | _caveat(rate)
-
-
-# --- kept points ------------------------------------------------------------------------------------------------------
-
-
-def _names(*values: Any) -> frozenset[str]:
-    """All parts of the texts that may name a file or a user's function."""
-    texts = [v for v in values if isinstance(v, str)]
-    return frozenset(part for v in texts for part in [*names_in_problem({"name": v}), *re.findall(r"\w+", v)])
-
-
-def _own_functions(method: Method, names: frozenset[str]) -> list[Any]:
-    named = {name.casefold() for name in names}
-    functions: list[Any] = [method.step, *(userfile.measure(name, userfile.loaded_modules()) for name in sorted(names))]
-    for name, thing in (*FAMILIES.items(), *base.REGISTRY.items(), *OWN_GRAPHS.items(), *terms.TERMS.items()):
-        if name.casefold() in named:
-            functions += [
-                thing,
-                *(getattr(thing, part, None) for part in ("one", "__call__", "value_function", "gradient_function")),
-            ]
-            functions += getattr(thing, "own", ())
-    functions = [getattr(f, "py_func", f) for f in functions]
-    return [f for f in functions if inspect.isfunction(f) and not str(f.__module__).startswith("verify_rates.")]
-
-
-def _stamp(method: Method, names: frozenset[str], files: tuple[str, ...]) -> str:
-    read = {source for file in files for source in userfile.local_sources(file)} | {
-        Path(name) for name in names if os.path.isfile(name)
-    }
-    functions = [cache.values_key(f) for f in _own_functions(method, names)]
-    return json.dumps([package_digest(), versions(), userfile.digest(sorted(read)), functions])
-
-
-def _file(task: Task) -> Path:
-    return cache.root() / "sweeps" / f"{hashlib.sha256(json.dumps(task).encode()).hexdigest()[:32]}.json"
-
-
-def _kept(task: Task) -> Row | None:
-    with suppress(OSError, ValueError, TypeError):  # it is missing, or a kill cut it short
-        cells = dict(json.loads(_file(task).read_text()))
-        caveat = {"checker": cells.pop("checker")} if "checker" in cells else {}
-        return _row(**cells) | caveat
-    return None
-
-
-def _keep(task: Task, row: Row) -> None:
-    file = _file(task)
-    try:
-        file.parent.mkdir(exist_ok=True)
-        file.write_text(json.dumps(row))
-    except OSError as error:
-        cache.warn_not_kept(f"the folder {file.parent} cannot be written ({error.strerror})")

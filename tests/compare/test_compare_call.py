@@ -10,8 +10,9 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates._compare import exponents, runner
-from verify_rates._compare.result import Basis
+from verify_rates._compare.answer.result import Basis
+from verify_rates._compare.runs import runner
+from verify_rates._compare.theory import exponents
 from verify_rates.cli import main
 
 SMALL = {"problem": "hard(d=10, mu=0.5, sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)", "latency": "10ms,1s"}
@@ -40,7 +41,7 @@ def run(line):
 def one_probe(monkeypatch, tmp_path):
     """Only the cheapest exponent, and no kept runs of other tests."""
     monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.letter == "L/mu"])
-    monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path / "kept")
+    monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path / "kept")
     monkeypatch.chdir(tmp_path)
 
 
@@ -133,7 +134,7 @@ def test_a_claim_that_does_not_apply_to_the_problem_says_why(one_probe):
 
 @pytest.mark.exhaustive
 def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
-    monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path)
+    monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path)
     alone = vr.compare(["gd", "local_sgd"], **SMALL, seed=7)
     assert vr.compare(["gd", "local_sgd"], **SMALL, seed=7, jobs=2).to_json() == alone.to_json()
 

@@ -5,8 +5,8 @@ import math
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.runner import Promise, Runner
-from verify_rates._compare.testbeds import Testbed
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.runner import Promise, Runner
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.claimed import law_of_claim
@@ -77,12 +77,12 @@ def test_a_condition_that_the_search_could_miss_is_refused(when, why):
 @pytest.mark.slow
 def test_runs_measure_the_averaged_iterate():
     """On this parabola the first step lands at the minimiser, so the average of N iterates is x0/N."""
-    bed = Testbed(get_problem("quadratic(n=1, d=1, L=1, mu=1)"), convex=True, target=1e-4)
+    task = Task(get_problem("quadratic(n=1, d=1, L=1, mu=1)"), convex=True, target=1e-4)
     runner = Runner(get_method("gd"), "distance", "average_iterate")
-    eps = runner.eps(bed)
-    assert runner.run(bed, {}, 1.0, eps, 200, fresh=False).steps == pytest.approx(100, abs=2)
-    assert runner.excess(bed, {}, eps, Promise(1.0, 50)) == pytest.approx(4)
-    assert runner.excess(bed, {}, eps, Promise(1.0, 100)) == 0
+    eps = runner.eps(task)
+    assert runner.run(task, {}, 1.0, eps, 200, fresh=False).steps == pytest.approx(100, abs=2)
+    assert runner.excess(task, {}, eps, Promise(1.0, 50)) == pytest.approx(4)
+    assert runner.excess(task, {}, eps, Promise(1.0, 100)) == 0
 
 
 @pytest.mark.slow

@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare import rates
-from verify_rates._compare.question import entries_of
-from verify_rates._compare.result import Basis
+from verify_rates._compare.answer.result import Basis
+from verify_rates._compare.question.entries import entries_of
 from verify_rates._compare.study import Studying
+from verify_rates._compare.theory import rates
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._seconds.network import Network
@@ -43,7 +43,7 @@ def clipped_descent(s, w, h, t):
 
 @pytest.fixture(autouse=True)
 def no_kept_runs(monkeypatch, tmp_path):
-    monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path / "kept")
+    monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path / "kept")
 
 
 def study_of(method, **options):
@@ -62,8 +62,8 @@ def test_compare_accepts_the_optimiser(slug, monkeypatch):
         subject = studying.subject
         lattice = subject.lattice(subject.plan.axes[0].links[0])
         assert 0 < lattice.pace(lattice.mildest) < math.inf
-        assert subject.runner.eps(subject.bed) > 0
-        assert subject.bed.allocates == (slug == "resource_allocation")
+        assert subject.runner.eps(subject.task) > 0
+        assert subject.task.allocates == (slug == "resource_allocation")
         raise Accepted
 
     monkeypatch.setattr(Studying, "results", instead_of_runs)

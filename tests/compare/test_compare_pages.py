@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from verify_rates._compare.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison
 from verify_rates.browse.listing import paper_modules
 from verify_rates.pages._stored import PAGE, questions_of, stored
 

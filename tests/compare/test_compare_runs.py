@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare import runner
-from verify_rates._compare.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.runs import runner
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory.quadratic._prediction import Forecast, Prediction
@@ -43,7 +43,7 @@ def shrinks(s, w, h, t):
 
 @pytest.fixture(autouse=True)
 def no_kept_runs(monkeypatch, tmp_path):
-    monkeypatch.setattr("verify_rates._compare.kept.folder", lambda: tmp_path / "kept")
+    monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path / "kept")
 
 
 def runs(methods, problem=HARD, **options):

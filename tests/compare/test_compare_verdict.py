@@ -8,17 +8,18 @@ import pytest
 from planted import FAULTS, TRUE, Planted
 
 import verify_rates as vr
-from verify_rates._compare import exponents, question
-from verify_rates._compare.bounds import messages_of
-from verify_rates._compare.curves import Curve, running_mean
-from verify_rates._compare.kept import Kept
-from verify_rates._compare.plan import Plan, Subject
-from verify_rates._compare.result import Growth, Outcome
-from verify_rates._compare.runner import Promise, Runner
-from verify_rates._compare.testbeds import Testbed
-from verify_rates._compare.tuning import Start, searched
-from verify_rates._compare.verdict import verdict_on
-from verify_rates._compare.worst_case import WorstCase
+from verify_rates._compare import question
+from verify_rates._compare.answer.result import Growth, Outcome
+from verify_rates._compare.question.plan import Plan, Subject
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.curves import Curve, running_mean
+from verify_rates._compare.runs.runner import Promise, Runner
+from verify_rates._compare.runs.tuning import Start, searched
+from verify_rates._compare.theory import exponents
+from verify_rates._compare.theory.bounds import messages_of
+from verify_rates._compare.theory.verdict import verdict_on
+from verify_rates._compare.theory.worst_case import WorstCase
+from verify_rates._work.kept import Kept
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.claimed import law_of_claim
@@ -29,10 +30,10 @@ NOISY = {"noise": True, "per_worker": True}
 
 
 def subject_with(law, convex=True):
-    bed = Testbed(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
+    task = Task(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
     plan = Plan(question.axes_of("100ms", None, None), {"compute": "10ms", "size": "50MB"})
     entry = question.Entry(law.method, {})
-    return Subject(entry, bed, plan, Kept(), messages_of(entry, bed, law), law)
+    return Subject(entry, task, plan, Kept(), messages_of(entry, task, law), law)
 
 
 def verdict_of(law, convex=True):
@@ -138,11 +139,11 @@ def test_no_true_claim_of_the_catalogue_is_contradicted():
 @pytest.mark.parametrize(("share", "is_above"), [(1, False), (0.5, True)])
 def test_noise_alone_puts_no_run_above_an_exact_bound(share, is_above):
     """The bound is a share of the stationary error of SGD, so half of all means lie above the exact one."""
-    bed = Testbed(get_problem("hard(mu=1, sigma2=1)"), convex=True, target=0.1)
+    task = Task(get_problem("hard(mu=1, sigma2=1)"), convex=True, target=0.1)
     gamma = 0.5
     exact = gamma / (4 * (2 - gamma))
     runners = [Runner(get_method("gd"), "distance", "last", seed=seed) for seed in range(10)]
-    excesses = [runner.excess(bed, {}, share * exact, Promise(gamma, 60)) for runner in runners]
+    excesses = [runner.excess(task, {}, share * exact, Promise(gamma, 60)) for runner in runners]
     assert [excess > 1 for excess in excesses] == [is_above] * 10
 
 
@@ -163,7 +164,7 @@ def test_a_running_mean_from_few_records_is_exact_on_a_line():
 
 
 def test_tuning_takes_no_step_at_which_the_workers_drift_apart():
-    bed = Testbed(get_problem("quadratic(n=8, zeta2_star=1)"), convex=True, target=1e-3)
+    task = Task(get_problem("quadratic(n=8, zeta2_star=1)"), convex=True, target=1e-3)
     runner = Runner(get_method("d_psgd"), "distance", "last", options={"topology": "ring", "engine": "numpy"})
-    found = searched(runner, bed, {}, runner.eps(bed), Start(1.0, 100, is_close=False), math.inf)
+    found = searched(runner, task, {}, runner.eps(task), Start(1.0, 100, is_close=False), math.inf)
     assert found.gamma == pytest.approx(0.5)  # the ring is stable up to 2/3

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.comparison import Comparison
-from verify_rates._compare.result import Basis, Point, Study
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates.browse.listing import paper_modules
 from verify_rates.cli import main
 from verify_rates.pages._compared import command, kept_comparison, papers_bound, section

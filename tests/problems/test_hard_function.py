@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question import beds_of
+from verify_rates._compare.question.entries import tasks_of
 
 OPTIONS = [
     {"n": 4, "zeta2_star": 0.5},
@@ -48,10 +48,10 @@ def test_a_bad_option_is_refused(options):
 @pytest.mark.slow
 @pytest.mark.parametrize("spec", ["logistic(lam=0.02, batch=16)", "nonconvex_logistic(lam=0.02, batch=16)"])
 def test_the_twin_of_the_data_lies_in_their_class(spec):
-    (bed,) = beds_of(spec, None, None, None, [])
-    twin = bed.twin().values
-    for letter in bed.values.keys() - {"G0"}:
-        assert twin[letter] <= bed.values[letter] * (1 + 1e-9)
-    assert twin.get("mu") == bed.values.get("mu")
-    start = "D" if bed.convex else "F0"
-    assert twin[start] == pytest.approx(bed.values[start])
+    (task,) = tasks_of(spec, None, None, None, [])
+    twin = task.twin().values
+    for letter in task.values.keys() - {"G0"}:
+        assert twin[letter] <= task.values[letter] * (1 + 1e-9)
+    assert twin.get("mu") == task.values.get("mu")
+    start = "D" if task.convex else "F0"
+    assert twin[start] == pytest.approx(task.values[start])

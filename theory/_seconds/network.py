@@ -19,7 +19,7 @@ from verify_rates.theory.timeline._lettered_round import BASE, LetteredRound, le
 from verify_rates.theory.timeline.coins import expected_time
 from verify_rates.theory.timeline.exchange import too_long
 from verify_rates.theory.timeline.line import timeline
-from verify_rates.theory.timeline.question import Question, asked
+from verify_rates.theory.timeline.question import Question, _changing, asked
 
 NEEDED = ("compute", "latency", "bandwidth", "size")
 ARGUMENTS = inspect.signature(timeline).parameters.keys() - {"method", "hyper", "steps"}
@@ -69,6 +69,11 @@ class Network:
         carried = asked("gd", **self.given).carried
         return carried is not None and too_long(carried.transfers)
 
+    @property
+    def draws_graphs(self) -> bool:
+        """Whether the graph of a gossip changes from step to step."""
+        return _changing(self.given.get("topology"), self.given.get("n")) is not None
+
     def seconds_per_step(self, method: str | Method, settings: Mapping[str, ArrayLike]) -> Any:
         """What ``timeline`` says, or ``expected_time`` for a method with coins.
 
@@ -80,7 +85,7 @@ class Network:
         hyper = {name: settings[name] for name in method.hyper._fields if name in settings and name != "gamma"}
         names = [name for name in BASE if name in hyper]
         counts = dict(zip(names, np.broadcast_arrays(*(hyper.pop(name) for name in names)), strict=True))
-        seconds = _Paced(method, self._sending(settings), self._rounds).at(hyper, counts)
+        seconds = _Paced(method, self.sending(settings), self._rounds).at(hyper, counts)
         return seconds if np.ndim(seconds) else np.asarray(seconds).item()
 
     def has_letters(self, method: Method, hyper: Mapping[str, float], letters: Sequence[str]) -> bool:
@@ -92,7 +97,8 @@ class Network:
         """The time line in the letters of ``hyper``, and in the share of a compressor."""
         return in_letters(method, hyper, self._with_compressor(f"{compressor}:{SHARE}") if compressor else self.given)
 
-    def _sending(self, settings: Mapping[str, ArrayLike]) -> dict[str, Any]:
+    def sending(self, settings: Mapping[str, ArrayLike]) -> dict[str, Any]:
+        """The arguments of a time line, with the compressor of these settings."""
         if SHARE in settings:
             name, share = "topk", float(np.asarray(settings[SHARE]))
         elif "omega" in settings:

@@ -18,7 +18,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.support.later import later
 
 if TYPE_CHECKING:
-    from verify_rates._compare.comparison import Comparison
+    from verify_rates._compare.answer.comparison import Comparison
 
 with later():
     from verify_rates._compare import call
@@ -36,8 +36,8 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--delta", help="Share of the entries sent, as 0.1 or 0.05:1:5 (default: each method's best).")
 @click.option("--compressor", help="As scaled_sign, rounded:8 or low_rank:2 (default: the method's own, or top-k).")
 @click.option("--network", "measured", multiple=True, metavar="FILE", help="A measured link, for what is not given.")
-@click.option("--compute", type=Measured("slowest"), help="Time of one gradient (default: 10ms).")
-@click.option("--size", type=Measured("size"), help="One uncompressed vector (default: 50MB).")
+@click.option("--compute", type=Measured("slowest"), help="Time of one batch (default: 10ms).")
+@click.option("--size", type=Measured("size"), help="One uncompressed vector (default: 50MB, or your model's).")
 @click.option("--workers", type=COUNT, help="How many workers there are (default: 4).")
 @click.option("--collective", metavar="SPEC", help="What carries out an average, as for timeline: ring, direct, ...")
 @click.option("--encode", help="Time of compressing one vector (default: 0s).")
@@ -47,6 +47,10 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--problem", multiple=True, help="A problem, or several (default: the logistic and the sigmoid loss).")
 @click.option("--data", metavar="FILE", help="LIBSVM file, breast_cancer or digits (default: digits_squares).")
 @click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: by the problem).")
+@click.option("--loss", type=NUMBER, help="Race to this loss instead, on held-out data if there are some.")
+@click.option("--budget", type=COUNT, help="Race to the loss of the first method after so many steps (models: 256).")
+@click.option("--accumulate", metavar="B", help="Batches in a gradient, as 1 or 1,4,16 (default: each method's best).")
+@click.option("--schedule", help="constant, or linear for a warm-up and a decay (the default for a loss).")
 @click.option("--claim", multiple=True, metavar="ID", help="Test and draw this claim instead of the theorem.")
 @click.option("--worst-case/--no-worst-case", default=True, help="Leaving out the bounds saves time.")
 @click.option("--rates", is_flag=True, help="Also ask 'rate' for the parameter values of every point.")
@@ -58,14 +62,14 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
     "--plot",
     type=PICTURE,
     metavar="FILE",
-    help="Draw the seconds. The data go beside it, and FILE.gap.* with --details.",
+    help="Draw the seconds. The errors and the data go beside it, and FILE.gap.* with --details.",
 )
 @click.option("--venue", default="icml", show_default=True, help="Whose page the figures fit.")
 @click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorems side by side.")
-@click.option("--seeds", type=COUNT, help="Fresh runs that measure a time (default: 8).")
+@click.option("--seeds", type=COUNT, help="Fresh runs that measure a time (default: 8, or 3 for a loss).")
 @click.option("--seed", type=NATURAL, help="The number that all runs share (default: 0).")
 @click.option("--engine", help="numba (the default), numpy or cupy.")
-@click.option("--jobs", type=COUNT, help="Processes at once (default: 1).")
+@click.option("--jobs", type=COUNT, help="Processes at once (default: one for each core).")
 @click.option("--scheduler", metavar="ADDRESS", help="Let this dask cluster do the work.")
 @FROM
 @AS_JSON
@@ -84,7 +88,8 @@ def compare(
 
     Example: compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.pdf
 
-    A method may fix its parameters, as 'slowmo(beta=0.5)'. The step size, H, tau and delta are chosen for each network.
+    A method may fix its parameters, as 'slowmo(beta=0.5)', or tune them, as 'slowmo(beta=[0, 0.5, 0.9])'.
+    The step size, the batch, H, tau and delta are chosen for each network.
     Finished runs are kept, so the same command continues after an interrupt.
 
     Exits with 1 if a run contradicts a bound, and with 4 if the verdict is inconclusive.
@@ -101,9 +106,11 @@ def compare(
     else:
         click.echo(f"{result}{explained}")
     written = [*_figures(result, plot, venue, details), *_theorems(result, latex)]
+    has_verdict = any(study.origin or study.bound_accuracy for study in result.studies)
     if written and not as_json:
-        click.echo(f"\nThe verdict is '{result.verdict}'. Wrote {', '.join(written)}.")
-    return EXIT_CODES[result.verdict]
+        verdict = f"The verdict is '{result.verdict}'. " if has_verdict else ""
+        click.echo(f"\n{verdict}Wrote {', '.join(written)}.")
+    return EXIT_CODES[result.verdict] if has_verdict else 0
 
 
 def _figures(result: Comparison, plot: str | None, venue: str, with_gap: bool) -> Iterator[str]:
@@ -116,6 +123,9 @@ def _figures(result: Comparison, plot: str | None, venue: str, with_gap: bool) -
         if with_gap:
             result.plot_gap(gap, venue=venue)
             yield str(gap)
+    errors = Path(plot).with_suffix(f".errors{Path(plot).suffix}")
+    result.plot_errors(errors, venue=venue)
+    yield str(errors)
     data.write_text(result.to_json(), encoding="utf-8")
     yield str(data)
 

@@ -10,9 +10,9 @@ from dataclasses import replace
 from pathlib import Path
 from types import ModuleType
 
-from verify_rates._compare.comparison import Comparison
-from verify_rates._compare.result import Basis, Point, Study
-from verify_rates._compare.text import by_problem, upper_edge
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.result import Basis, Point, Study
+from verify_rates._compare.answer.text import by_problem, upper_edge
 from verify_rates._compare.words import duration, value_in_words
 from verify_rates.errors import UsageError
 from verify_rates.pages._sentences import problem_of, what_it_shows

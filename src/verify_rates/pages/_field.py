@@ -6,8 +6,8 @@ import math
 from collections.abc import Mapping, Sequence
 from types import ModuleType
 
-from verify_rates._compare.comparison import Comparison
-from verify_rates._compare.result import Point
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.result import Point
 from verify_rates._compare.words import in_a_row, short, value_in_words
 from verify_rates.pages._compared import short_title
 from verify_rates.pages._sentences import problem_of

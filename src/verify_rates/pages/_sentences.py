@@ -5,9 +5,10 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from verify_rates._compare.comparison import Comparison
-from verify_rates._compare.result import CLOSE, Point, Study
-from verify_rates._compare.text import TIE, by_problem, upper_edge
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.result import CLOSE, Point, Study
+from verify_rates._compare.answer.text import by_problem, upper_edge
+from verify_rates._compare.answer.winners import TIE
 from verify_rates._compare.words import value_in_words
 from verify_rates.checks.reports.notes import counted
 

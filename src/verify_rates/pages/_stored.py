@@ -19,7 +19,7 @@ import json
 from pathlib import Path
 from types import ModuleType
 
-from verify_rates._compare.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison
 from verify_rates.errors import UsageError
 from verify_rates.support.plain import plain
 from verify_rates.theory._compared import LOGISTIC, Asked

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from verify_rates._compare.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison
 from verify_rates.browse.listing import paper_modules
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.store import Store, key

@@ -14,7 +14,7 @@ from verify_rates.plots.canvas import save
 from verify_rates.plots.history import check_format
 
 if TYPE_CHECKING:
-    from verify_rates._compare.comparison import Comparison
+    from verify_rates._compare.answer.comparison import Comparison
 
 
 def draw(result: Comparison, path: str | Path | None, *, part: str, venue: str) -> Figure:

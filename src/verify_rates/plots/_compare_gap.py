@@ -12,8 +12,8 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.ticker import FuncFormatter, NullLocator
 
-from verify_rates._compare.result import Basis, Exponent, Study
-from verify_rates._compare.text import by_problem, kind
+from verify_rates._compare.answer.result import Basis, Exponent, Study
+from verify_rates._compare.answer.text import by_problem, kind
 from verify_rates._compare.words import short, value_in_words
 from verify_rates.errors import Unsupported
 from verify_rates.plots import figures as house
@@ -22,7 +22,7 @@ from verify_rates.plots.canvas import new_figure
 from verify_rates.support.plain import no_formula
 
 if TYPE_CHECKING:
-    from verify_rates._compare.comparison import Comparison
+    from verify_rates._compare.answer.comparison import Comparison
 
 LINE_HEIGHT = 0.17  # inches of one exponent or bar
 ON_HARD: dict[str, Any] = {"marker": "^", "ls": "", "mfc": "white", "mew": 0.8, "ms": 4}  # Any: properties of lines

@@ -15,16 +15,16 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
-from verify_rates._compare.result import Basis, Study
-from verify_rates._compare.tables import fixed_in_words
-from verify_rates._compare.text import by_problem, kind, upper_edge
+from verify_rates._compare.answer.result import Basis, Study
+from verify_rates._compare.answer.tables import fixed_in_words
+from verify_rates._compare.answer.text import by_problem, kind, upper_edge
 from verify_rates._compare.words import YEAR, short, value_in_words
 from verify_rates.plots import figures as house
 from verify_rates.plots.canvas import new_figure
 from verify_rates.support.plain import no_formula
 
 if TYPE_CHECKING:
-    from verify_rates._compare.comparison import Comparison
+    from verify_rates._compare.answer.comparison import Comparison
 
 COLOURS = ("#444444", house.TEAL, house.ORANGE, house.BLUE, house.MAGENTA, house.CYAN, "#997700", "#663399")
 MARKERS = "osD^vP<>"

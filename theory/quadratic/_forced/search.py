@@ -16,6 +16,7 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.topologies.switching import Switching
+from verify_rates.support._climb import climbed
 from verify_rates.theory.quadratic._forced.coins import Coins
 from verify_rates.theory.quadratic._forced.family import Family
 from verify_rates.theory.quadratic._forced.linear import Linear
@@ -146,10 +147,8 @@ class _Search:
     def walked(self, place: float) -> _Found:
         """From a guess, one step size at a time."""
         at = cache(lambda place: self.best(np.array([place])))
-        for move in (sign * spacing for spacing in ZOOMS for sign in (-1, 1)):
-            while COARSE[-1] <= place + move <= COARSE[0] and at(place + move) < at(place):
-                place += move
-        return at(place)
+        downwards = [-spacing for spacing in ZOOMS]
+        return at(climbed(lambda one, other: at(one) < at(other), place, downwards, (COARSE[-1], COARSE[0])))
 
     def best(self, places: np.ndarray, shaken: bool = False) -> _Found:
         """Double the rounds until some step size has arrived.  Then find their lower binary digits."""

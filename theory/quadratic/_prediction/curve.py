@@ -59,7 +59,7 @@ def with_channels(times: np.ndarray, values: np.ndarray) -> np.ndarray:
 
 
 def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
-    """The first time at which the error is accurate and stays so; inf if these times show none.
+    """The first time t with an accurate error whose mean up to 1.5 t is accurate too; inf if these times show none.
 
     >>> round(arrival(np.arange(8.0), np.array([8, 0.5, 9, 4, 0.25, 0.2, 0.1, 0.1]), 1.0), 2)
     3.5

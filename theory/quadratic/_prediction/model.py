@@ -6,7 +6,7 @@ Worker i's gradient at ``x* + y`` is ``u_i + H_i y`` plus noise.  A mode is an e
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -64,6 +64,10 @@ class QuadraticModel:
     @property
     def d(self) -> int:
         return len(self.curvatures)
+
+    def accumulated(self, batches: int) -> QuadraticModel:
+        """The model whose gradients are means of so many."""
+        return replace(self, noise=self.noise / batches, growth=self.growth / math.sqrt(batches))
 
 
 def quadratic_model(problem: Oracle) -> QuadraticModel:

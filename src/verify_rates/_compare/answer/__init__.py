@@ -1,0 +1,1 @@
+"""What was found: as data, as sentences, as tables and in LaTeX."""

@@ -1,0 +1,106 @@
+"""The theorems of a comparison, side by side in LaTeX."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.answer.result import Basis, Outcome, Statement, Study
+from verify_rates._compare.answer.text import kind
+from verify_rates.errors import Unsupported
+from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, width
+from verify_rates.theory.typeset.text import (
+    Block,
+    Display,
+    Items,
+    Latex,
+    NewParagraph,
+    Paragraph,
+    Verbatim,
+    text_in_latex,
+)
+
+ASSUMED = (
+    r"Each of the $n$ workers has an $L$-smooth function, which may be $\mu$-strongly convex. "
+    r"Its gradients are unbiased and independent given the past, with a variance of at most $\sigma^2$. "
+    r"The workers' gradients differ from their mean by at most $\zeta^2$ in mean square, "
+    r"and by $\zeta_\star^2$ at the minimiser. $D$ is the first squared distance, and $F_0$ the first gap; "
+    r"all memories start at 0. A round has $H$ steps, and an average arrives $\tau$ rounds late."
+)
+MIXING = r"Gossip uses one symmetric mixing matrix, whose other eigenvalues lie in $[-s, s]$."
+COMPRESSORS = {
+    "contractive": r" needs $\mathbb E\|C(v) - v\|^2 \le (1 - \delta) \|v\|^2$ of its compressor.",
+    "unbiased": r" needs independent, unbiased compressors with $\mathbb E\|C(v) - v\|^2 \le (1/\delta - 1) \|v\|^2$.",
+}
+COSTS = (
+    r"Here $T_{\mathrm{comp}}$ is the time of a gradient. $T_{\mathrm{lat}}$ and $T_{\mathrm{bw}}$ are the latency and "
+    r"the transfers of a round, the latter divided by the share that is sent. $M$ is the maximum in an order."
+)
+
+
+def side_by_side(studies: Sequence[Study]) -> Latex:
+    """For each class of functions and measure: the bounds of all methods, their step sizes, and their seconds."""
+    groups: dict[tuple[str, str], dict[str, Statement]] = {}
+    for study in studies:
+        if study.statement and not study.objections:
+            groups.setdefault((kind(study), study.statement.quantity), {})[_name(study)] = study.statement
+    doubts = [*dict.fromkeys(_doubt(study) for study in studies if study.statement)]
+    doubts = [doubt for doubt in doubts if doubt]
+    if not groups and not doubts:
+        raise Unsupported("LaTeX of this comparison: none of its methods has a bound for all parameters")
+    blocks: list[Block] = [Paragraph(ASSUMED)] if groups else []
+    has_gossip = any("1 - s" in " ".join(one.region) for group in groups.values() for one in group.values())
+    blocks += [Paragraph(MIXING)] * has_gossip
+    for (functions, quantity), group in groups.items():
+        blocks += _bounds(functions, quantity, group)
+        blocks += _seconds(group)
+    return Latex.of([*blocks, *(NewParagraph(Verbatim(doubt)) for doubt in doubts)])
+
+
+def _doubt(study: Study) -> str:
+    """A sentence on a bound that is not proved."""
+    bound = f"The bound of {_name(study)} for {kind(study)} functions"
+    if study.objections:
+        return f"{bound} is left out, since runs contradict it: {study.objections[0]}."
+    if not study.is_claim:
+        return ""
+    if study.outcome is Outcome.CONSISTENT:
+        return f"{bound} is as claimed. No run that was tried contradicts it, which is no proof."
+    return f"{bound} is as claimed, and its test was inconclusive."
+
+
+def _name(study: Study) -> str:
+    return study.method if study.basis is Basis.THEOREM else f"{study.method}, claim {study.origin}"
+
+
+def _bounds(functions: str, quantity: str, group: dict[str, Statement]) -> Iterator[Block]:
+    yield NewParagraph(Verbatim(f"For {functions} functions, {quantity} after "), "$k$ rounds is at most")
+    yield _display({name: statement.bound_latex for name, statement in group.items()})
+    yield Paragraph("in expectation, under these conditions:")
+    yield _display({name: r",\quad ".join(statement.region_latex) for name, statement in group.items()})
+    for name, statement in group.items():
+        if statement.compressor:
+            yield Paragraph("The bound of ", Verbatim(name), COMPRESSORS[statement.compressor])
+
+
+def _seconds(group: dict[str, Statement]) -> Iterator[Block]:
+    orders = {name: statement.seconds_latex for name, statement in group.items() if statement.seconds_latex}
+    if not orders:
+        return
+    yield Paragraph(r"With the best step size and settings, the seconds to the accuracy $\epsilon$ are")
+    yield _display(orders)
+    yield Paragraph(COSTS)
+    yield Items([Paragraph(Verbatim(name), ": ", group[name].remarks_latex) for name in orders])
+
+
+def _display(formulas: dict[str, str]) -> Display:
+    """Each formula under the name of its method.  A long list in a maximum is broken at its commas."""
+    rows = []
+    for name, formula in formulas.items():
+        first, *others = formula.split(", ") if formula.endswith(r"\bigr\}\Bigr)") else [formula]
+        rows += equation(rf"\text{{{text_in_latex(name)}:}}", [first], relation=r"\quad")
+        for term in others:
+            rows[-1] += ","
+            if width(rows[-1]) + width(term) > ROW_WIDTH:
+                rows.append(r"&\qquad\qquad")
+            rows[-1] += f" {term}"
+    return Display(rows)

@@ -1,0 +1,100 @@
+"""What a reader must know to trust a comparison: what was tuned, what was modelled, and what is missing."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.answer.result import Basis, Study
+from verify_rates._compare.answer.text import (
+    Sweep,
+    by_problem,
+    places_in_words,
+    wrapped,
+)
+from verify_rates._compare.words import in_a_row, percent, short
+
+
+def notes(sweeps: Sequence[Sweep], network: str) -> str:
+    """What was modelled, what was left at its default, and what is missing.  A note names its problem if it must."""
+    studies = sweeps[0].studies
+    problems: dict[str, list[str]] = {}
+    for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
+        group = groups[0]
+        of_methods = (note for study in group for note in (*_how_it_ran(study), *_what_is_missing(study)))
+        for note in dict.fromkeys([*_tuning(group), *_warnings(sweeps, groups), *group[0].task, *of_methods]):
+            problems.setdefault(note, []).append(group[0].problem)
+    lines = [f"Steps are measured, and their seconds are modelled: {network}."]
+    if any(point.tuned_low < point.tuned_high for study in studies for point in study.points):
+        lines.append(
+            "Intervals have 95 % over fresh seeds. Times tie if these overlap, or if they differ by under 10 %."
+        )
+    if any(math.isfinite(point.forced) for study in studies for point in study.points):
+        lines.append("The worst case lies between what an explicit function forces and the bound.")
+    for note, where in problems.items():
+        is_general = len(where) >= len(by_problem(studies))
+        lines.append(f"{note}." if is_general else f"On {in_a_row(where)}: {note}.")
+    return "\n".join(["Notes:", *map(wrapped, lines)])
+
+
+def _tuning(group: Sequence[Study]) -> Iterator[str]:
+    tunings = [study.tuning for study in group if study.tuning]
+    if not tunings:
+        return
+    batches = max((tuning.batches for tuning in tunings), key=len)
+    tuned = ["the step size"] + ["the number B of batches in a gradient"] * (len(batches) > 1)
+    tuned += [f"{name} of {study.title}" for study in group if study.tuning for name in study.tuning.settings]
+    schedule = "a constant step" if tunings[0].schedule == "constant" else "a warm-up and a linear decay"
+    untuned = [f"the schedule ({schedule})"]
+    if len(batches) == 1:
+        untuned.append(f"the number of batches in a gradient ({batches[0]})")
+    if any(study.defaults for study in group):
+        untuned.append("the defaults below")
+    yield f"For each network, tuning chose {in_a_row(tuned)}, but not {' or '.join(untuned)}"
+
+
+def _warnings(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
+    with_momentum = [study.title for study in groups[0] if study.tuning and study.tuning.has_momentum]
+    if 0 < len(with_momentum) < len(groups[0]):
+        yield (
+            f"Warning: only {in_a_row(with_momentum)} {'has' if len(with_momentum) == 1 else 'have'} momentum, "
+            "which alone may explain a lead; a fair baseline is 'sgd_momentum(beta=[0, 0.5, 0.9])'"
+        )
+    for studies in zip(*groups, strict=True):
+        rows = [[point.at_ends for point in study.points] for study in studies]
+        for values, where in places_in_words(sweeps, rows).items():
+            if values:
+                yield f"Warning: {where}, {studies[0].title} is best with {values}, at the end of the range"
+
+
+def _how_it_ran(study: Study) -> Iterator[str]:
+    parts = [study.compressor] if study.compressor else []
+    if study.defaults:
+        values = ", ".join(f"{name} = {value:g}" for name, value in study.defaults.items())
+        parts.append(f"the default{'s' * (len(study.defaults) > 1)} {values}")
+    if study.fixed:
+        parts.append(f"{', '.join(map(' = '.join, study.fixed.items()))}, as its bound requires")
+    if parts:
+        yield f"{study.title} runs with {' and '.join(parts)}"
+    yield from study.remarks
+
+
+def _what_is_missing(study: Study) -> Iterator[str]:
+    name = study.title
+    if study.shortfall:
+        yield f"{name} does not reach the accuracy on every network: {study.shortfall}"
+    if study.why_no_prediction:
+        yield study.why_no_prediction
+    if study.why_not_forced:
+        yield f"The worst case of {name} has no lower edge: {study.why_not_forced}"
+    if study.basis is Basis.ORDER:
+        yield f"The claim {study.origin} has unknown constants, which the table sets to 1"
+    elif study.basis is Basis.RATE:
+        yield f"The bound of {name} is `rate` for the chosen parameter values: {study.origin}"
+    if study.has_unchecked_rate:
+        yield f"The rate of {name} is not independently checked"
+    if study.unmet:
+        yield f"The bound of {name} needs {', '.join(study.unmet)}, which this problem does not meet"
+    elif math.isfinite(study.least_promised):
+        least = percent(float(short(study.least_promised)))
+        yield f"The bound of {name} does not promise this accuracy; at best it promises {least} of the first error"

@@ -1,0 +1,315 @@
+"""What a comparison has found, as plain data.  Seconds are inf if the accuracy is never reached, and NaN if unknown."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Generic, TypeVar
+
+CLOSE = 2  # the factor within which a prediction counts as right
+Value = TypeVar("Value")
+
+
+@dataclass(frozen=True)
+class Pending(Generic[Value]):
+    """A value that is computed when it is first read.  Data and copies have ``unknown`` until then."""
+
+    compute: Callable[[], Value]
+    unknown: Value
+
+    def __reduce__(self) -> tuple[Callable[[Value], Value], tuple[Value]]:
+        return _itself, (self.unknown,)
+
+
+def _itself(value: Value) -> Value:
+    return value
+
+
+class OnDemand(Generic[Value]):
+    """A field of a dataclass that may be given a :class:`Pending` value."""
+
+    def __init__(self, default: Value) -> None:
+        self._default = default
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __set__(self, result: object, value: Value | Pending[Value]) -> None:
+        vars(result)[self._name] = value
+
+    def __get__(self, result: object, owner: type | None = None) -> Value:
+        if result is None:
+            return self._default
+        if isinstance(value := vars(result)[self._name], Pending):
+            vars(result)[self._name] = value.compute()
+        return vars(result)[self._name]
+
+
+class Outcome(StrEnum):
+    """The verdict on one bound."""
+
+    CONTRADICTED = "contradicted"  # by a concrete run
+    CONSISTENT = "consistent"
+    INCONCLUSIVE = "inconclusive"  # a limit of the search has stopped a growing constant
+    UNTESTED = "untested"
+
+
+class Growth(StrEnum):
+    """How the steps of tuned runs grow, beside those of the theorem."""
+
+    AGREES = "agrees"
+    FLATTER = "flatter"  # the theorem may be loose, or the function not hard enough
+    STEEPER = "steeper"  # between two sizes of the letter, which contradicts no theorem
+    UNCLEAR = "unclear"
+    SILENT = "no bound"  # the bound does not apply there, or promises nothing
+    UNREACHED = "not reached"  # by any run
+
+
+class Basis(StrEnum):
+    """Where the bound of a method comes from."""
+
+    THEOREM = "theorem"  # for all parameters, and proved
+    CLAIM = "claim"
+    ORDER = "order"  # a claim with unknown constants
+    RATE = "rate"  # for given parameter values
+    RUNS = "runs"  # there is no bound
+
+
+@dataclass(frozen=True)
+class Point:
+    """Seconds to the accuracy on one network.
+
+    Attributes
+    ----------
+    value : of the latency, the bandwidth or delta.
+    tuned, tuned_low, tuned_high : on the data, at the best settings and step size; with a 95 % interval over seeds.
+    tuned_steps : the steps of that run.
+    tuned_batches, predicted_batches, batches : those that a gradient averages: in runs, on the model and in the bound.
+    at_given_batch : the measured seconds of SGD without accumulation.
+    unpaid, at_ends : in words, the ideas that tuning has turned off, and the values at an end of their range.
+    predicted, predicted_settings, predicted_gamma : on the problem's quadratic model, at the model's best choice.
+    at_prediction : on the data, at that choice.
+    prediction_failed : those two differ by more than a factor of 1.5, or tuned runs are twice as fast.
+    forced : what an explicit function of the bound's class forces, at the best choice for it.
+    settings, gamma, pace : with which the bound needs the fewest seconds, and the seconds of such a step.
+    regime : what limits these seconds: compute, latency or bandwidth.
+    bound, at_numbers : by the bound, and by ``rate`` at the same settings and step size.
+    hard, data : runs at these settings and this step size.  They are made when they are first read.
+    """
+
+    value: float
+    tuned: float
+    tuned_low: float
+    tuned_high: float
+    tuned_settings: dict[str, float]
+    tuned_gamma: float
+    settings: dict[str, float] = field(default_factory=dict)
+    gamma: float = math.nan
+    regime: str = ""
+    bound: float = math.nan
+    at_numbers: OnDemand[float] = OnDemand(math.nan)
+    hard: OnDemand[float] = OnDemand(math.nan)
+    data: OnDemand[float] = OnDemand(math.nan)
+    pace: float = math.nan
+    forced: float = math.nan
+    predicted: float = math.nan
+    predicted_settings: dict[str, float] = field(default_factory=dict)
+    predicted_gamma: float = math.nan
+    at_prediction: float = math.nan
+    prediction_failed: bool = False
+    tuned_steps: float = math.nan
+    tuned_batches: int = 1
+    predicted_batches: int = 1
+    batches: int = 1
+    at_given_batch: float = math.nan
+    unpaid: str = ""
+    at_ends: str = ""
+
+
+@dataclass(frozen=True)
+class Trace:
+    """The tuned runs on one network, at their recorded steps.
+
+    Attributes
+    ----------
+    target : the error that they were to reach.
+    error, low, high : the mean over the seeds, and their range.
+    sent, received : the bits of one worker.
+    """
+
+    target: float
+    steps: list[float]
+    error: list[float]
+    low: list[float]
+    high: list[float]
+    sent: list[float]
+    received: list[float]
+    seconds: list[float]
+
+
+@dataclass(frozen=True)
+class Tuning:
+    """The freedom that a method had.
+
+    Attributes
+    ----------
+    settings : what was tuned beside the step size and the batch.
+    batches : the numbers of batches that a gradient could average; none if its gradients are exact.
+    """
+
+    settings: list[str]
+    batches: list[int]
+    schedule: str
+    has_momentum: bool
+
+
+@dataclass(frozen=True)
+class Exponent:
+    """The steps grow like a power of one letter: by the bound, and in tuned runs on the hard function.
+
+    Attributes
+    ----------
+    obstacle : what else makes the function hard, if that is not plain from the letter.
+    bound, near : the bound's exponent far out, and between the two runs.
+    low, high : 95 % of the draws of the seeds.
+    """
+
+    letter: str
+    obstacle: str
+    bound: float
+    near: float
+    measured: float
+    low: float
+    high: float
+    growth: Growth
+
+    @property
+    def is_measured(self) -> bool:
+        return self.growth not in (Growth.SILENT, Growth.UNREACHED)
+
+    @property
+    def name(self) -> str:
+        return f"{self.letter} with {self.obstacle}" if self.obstacle else self.letter
+
+
+@dataclass(frozen=True)
+class Gap:
+    """The bound's seconds over those of the tuned runs at one point, as a product.
+
+    Attributes
+    ----------
+    proof : the bound over the run on the hard function.
+    short_step : what a tuned step size gains on the hard function.
+    easy_data : what the data and their own best settings gain beyond that.
+    at_numbers : the part of ``proof`` that is left by ``rate`` for these parameter values.
+    """
+
+    value: float
+    proof: float
+    short_step: float
+    easy_data: float
+    at_numbers: float
+
+    @property
+    def total(self) -> float:
+        return self.proof * self.short_step * self.easy_data
+
+
+@dataclass(frozen=True)
+class Statement:
+    """A bound for all parameters on a quantity.
+
+    Attributes
+    ----------
+    compressor : "contractive", "unbiased", or empty if the method has none.
+    seconds : the order in seconds, with its regimes.  In LaTeX, ``remarks_latex`` has all but the order.
+    """
+
+    quantity: str
+    compressor: str
+    bound: str
+    region: list[str]
+    seconds: str
+    bound_latex: str
+    region_latex: list[str]
+    seconds_latex: str
+    remarks_latex: str
+
+
+@dataclass(frozen=True)
+class Study:
+    """One method on one problem.
+
+    Attributes
+    ----------
+    method, title : as the user has written it, and with its usual name.
+    accuracy, bound_accuracy : in words; that of the runs and the prediction, and that of the worst case.
+    origin : the claim's id; or why there is no theorem for all parameters.
+    compressor : in words; empty if the method has none.
+    defaults : the hyper-parameters that nobody has chosen.
+    fixed : in results of version 1.0, the hyper-parameters that the bound has imposed on the runs.
+    functions : the class of the problem, if it is neither "strongly convex" nor "nonconvex".
+    task : sentences on its data and its target.
+    traces : one for each point.
+    line, predicted_line : the bound's seconds and regime, and the predicted seconds; also between the points.
+    remarks : sentences on what is unusual about its task, or about the seconds of its steps.
+    shortfall : why runs have no time on some network.
+    has_unchecked_rate : a rate among its bounds is not independently checked.
+    unmet : conditions of the bound that the problem violates.
+    least_promised : the best accuracy of a bound that does not promise the wanted one, as a share of the first error.
+    outcome, finding, evidence : the verdict on the bound, its sentence, and its data with the witness.
+    runs_tested, runs_on_data : sampled runs that were held against the bound; all, and those on the data.
+    objections : what speaks against the bound.
+    exponents, gap : why the bound lies above the runs.  They are computed when they are first read.
+    """
+
+    method: str
+    problem: str
+    convex: bool
+    accuracy: str
+    basis: Basis
+    origin: str
+    points: list[Point]
+    statement: Statement | None = None
+    fixed: dict[str, str] = field(default_factory=dict)
+    line: list[tuple[float, float, str]] = field(default_factory=list)
+    exponents: OnDemand[Sequence[Exponent]] = OnDemand(())
+    gap: OnDemand[Gap | None] = OnDemand(None)
+    unmet: list[str] = field(default_factory=list)
+    runs_tested: int = 0
+    runs_on_data: int = 0
+    objections: list[str] = field(default_factory=list)
+    title: str = ""
+    bound_accuracy: str = ""
+    compressor: str = ""
+    defaults: dict[str, float] = field(default_factory=dict)
+    predicted_line: list[tuple[float, float]] = field(default_factory=list)
+    why_no_prediction: str = ""
+    why_not_forced: str = ""
+    shortfall: str = ""
+    has_unchecked_rate: bool = False
+    least_promised: float = math.nan
+    outcome: Outcome = Outcome.UNTESTED
+    finding: str = ""
+    evidence: dict[str, object] = field(default_factory=dict)
+    remarks: list[str] = field(default_factory=list)
+    functions: str = ""
+    task: list[str] = field(default_factory=list)
+    tuning: Tuning | None = None
+    traces: list[Trace] = field(default_factory=list)
+
+    @property
+    def is_claim(self) -> bool:
+        return self.basis in (Basis.CLAIM, Basis.ORDER)
+
+    @property
+    def is_doubtful(self) -> bool:
+        """Whether the search has left a doubt, or a claim was not tested at all."""
+        return self.outcome is Outcome.INCONCLUSIVE or (self.is_claim and self.outcome is Outcome.UNTESTED)
+
+    @property
+    def is_tested(self) -> bool:
+        """Whether a run could have spoken against the bound, and no doubt is left."""
+        return self.outcome in (Outcome.CONSISTENT, Outcome.CONTRADICTED)

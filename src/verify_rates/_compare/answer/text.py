@@ -1,0 +1,120 @@
+"""The verdict of a comparison, and what all its sentences share."""
+
+from __future__ import annotations
+
+import itertools
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Protocol, TypeVar
+
+from verify_rates._compare.answer.result import Basis, Outcome, Point, Study
+from verify_rates._compare.words import in_a_row, value_in_words
+from verify_rates.checks.reports.notes import counted
+
+CONSISTENT, DISAGREES, INCONCLUSIVE = "consistent", "disagrees", "inconclusive"
+WIDTH = 116
+
+Key = TypeVar("Key")
+
+
+class Sweep(Protocol):
+    """The studies of all problems and methods, over one range of networks."""
+
+    @property
+    def axis(self) -> str: ...
+    @property
+    def values(self) -> Sequence[float]: ...
+    @property
+    def fixed(self) -> Mapping[str, float]: ...
+    @property
+    def studies(self) -> Sequence[Study]: ...
+
+
+def kind(study: Study) -> str:
+    return "strongly convex" if study.convex else "nonconvex"
+
+
+def kind_of_problem(study: Study) -> str:
+    """A convex problem may be held against bounds that assume no convexity."""
+    return study.functions or kind(study)
+
+
+def by_problem(studies: Sequence[Study]) -> list[list[Study]]:
+    """The studies of each problem.  They follow each other, with the methods in the same order."""
+    count = len({study.method for study in studies})
+    return [list(studies[start : start + count]) for start in range(0, len(studies), count)]
+
+
+def upper_edge(point: Point) -> float:
+    """The bound, or the rate for its parameter values if that is known and sharper."""
+    sharper = vars(point)["at_numbers"]
+    return sharper if isinstance(sharper, float) and sharper < point.bound else point.bound
+
+
+def places_in_words(sweeps: Sequence[Sweep], keys: Sequence[Sequence[Key]]) -> dict[Key, str]:
+    """Where each key stands, as ``at a latency of 1 ms to 1 s``.  There is one key for each network of each sweep."""
+    spans: dict[Key, dict[str, list[str]]] = {}
+    for sweep, row in zip(sweeps, keys, strict=True):
+        for key, stretch in itertools.groupby(zip(row, sweep.values, strict=True), key=lambda pair: pair[0]):
+            values = [value_in_words(sweep.axis, value) for _, value in stretch]
+            span = values[0] if len(values) == 1 else f"{values[0]} to {values[-1]}"
+            spans.setdefault(key, {}).setdefault("share" if sweep.axis == "delta" else sweep.axis, []).append(span)
+    if len(spans) == 1 and len(sweeps[0].values) > 1:
+        return dict.fromkeys(spans, "on every network")
+    return {
+        key: in_a_row([f"at a {axis} of {' or '.join(each)}" for axis, each in by_axis.items()])
+        for key, by_axis in spans.items()
+    }
+
+
+def wrapped(sentence: str) -> str:
+    """As an item of a list."""
+    return textwrap.fill(sentence, WIDTH, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False)
+
+
+# --- the verdict ------------------------------------------------------------------------------------------------------
+
+
+def verdict(studies: Sequence[Study]) -> str:
+    """Every claim has its own verdict, and no other method vouches for it."""
+    if any(study.objections for study in studies):
+        return DISAGREES
+    is_tested = any(study.is_tested for study in studies)
+    return CONSISTENT if is_tested and not any(study.is_doubtful for study in studies) else INCONCLUSIVE
+
+
+def objections(studies: Sequence[Study]) -> list[str]:
+    found = (f"{_bound_name(study)}: {objection}" for study in studies for objection in study.objections)
+    return list(dict.fromkeys(found))
+
+
+def head(studies: Sequence[Study]) -> list[str]:
+    """The verdict, and what it rests on."""
+    return [_first_line(studies), *map(wrapped, dict.fromkeys(_findings(studies)))]
+
+
+def _bound_name(study: Study) -> str:
+    return f"{study.method} against {study.origin}" if study.is_claim else f"{study.method}, {kind(study)}"
+
+
+def _first_line(studies: Sequence[Study]) -> str:
+    found = verdict(studies)
+    if found == DISAGREES:
+        return f"disagrees: runs contradict {counted(len({_bound_name(s) for s in studies if s.objections}), 'bound')}"
+    if found == CONSISTENT:
+        return "consistent: no run lies above its bound"
+    if doubtful := {_bound_name(study) for study in studies if study.is_doubtful}:
+        return f"inconclusive: the test of {counted(len(doubtful), 'bound')} is open"
+    return "inconclusive: no bound was tested"
+
+
+def _findings(studies: Sequence[Study]) -> Iterator[str]:
+    yield from (f"{objection}." for objection in objections(studies))
+    proved = {_bound_name(s) for s in studies if s.outcome is Outcome.CONSISTENT and not s.is_claim}
+    for study in studies:
+        if study.basis is Basis.RUNS and study.origin:
+            yield f"{study.method} has runs alone on {study.problem}: {study.origin}."
+        elif study.finding and not study.objections and _bound_name(study) not in proved:
+            yield f"{_bound_name(study)}: {study.outcome}; {study.finding}."
+    if proved:
+        yield f"Runs on hard functions were held against {counted(len(proved), 'proved bound')}; see the details."

@@ -1,0 +1,135 @@
+"""The summary of a comparison: the fastest methods, and how well theory has predicted them."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import statistics
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.answer.result import CLOSE, Basis, Point, Study
+from verify_rates._compare.answer.text import (
+    Sweep,
+    by_problem,
+    head,
+    kind_of_problem,
+    places_in_words,
+    upper_edge,
+    wrapped,
+)
+from verify_rates._compare.words import in_a_row
+from verify_rates.checks.reports.notes import counted
+
+TIE = 1.1  # times within this factor tie, since all parameters are tuned on grids
+MOST_PAIRS = 3  # that are named for the worst case
+
+
+def summary(sweeps: Sequence[Sweep]) -> str:
+    """For each problem the fastest method, and what theory says.  A verdict on bounds comes before these."""
+    studies, parts = sweeps[0].studies, []
+    for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
+        networks = _networks(sweeps, groups)
+        sentences = [*_winners(sweeps, groups), *_unpaid(sweeps, groups)]
+        sentences += [*_predictions(networks), *_worst_cases(groups[0], networks)]
+        parts.append([f"{groups[0][0].problem} ({kind_of_problem(groups[0][0])}):", *map(wrapped, sentences)])
+    if any(study.basis is not Basis.RUNS for study in studies):
+        parts.insert(0, head(studies))
+    elif any(study.origin for study in studies):
+        parts.append(head(studies))
+    return "\n\n".join(map("\n".join, parts))
+
+
+def _networks(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> list[list[Point]]:
+    """The points of all methods on each network.  One that lies in both ranges counts once."""
+    networks = {}
+    for sweep, group in zip(sweeps, groups, strict=True):
+        for place, value in enumerate(sweep.values):
+            networks[frozenset({**sweep.fixed, sweep.axis: value}.items())] = [study.points[place] for study in group]
+    return list(networks.values())
+
+
+def fastest(points: Sequence[Point]) -> tuple[int, ...]:
+    """The places of the fastest method and of those that tie with it."""
+    arrived = [point for point in points if math.isfinite(point.tuned)]
+    if not arrived:
+        return ()
+    best = min(arrived, key=lambda point: point.tuned)
+    return tuple(
+        place
+        for place, point in enumerate(points)
+        if point.tuned <= TIE * best.tuned or point.tuned_low <= best.tuned_high
+    )
+
+
+def _winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
+    titles = [study.title for study in groups[0]]
+    winners = [[fastest(points) for points in zip(*(s.points for s in group), strict=True)] for group in groups]
+    for places, where in places_in_words(sweeps, winners).items():
+        if not places:
+            yield f"No run reaches the accuracy {where}."
+        elif len(titles) == 1:
+            yield f"{titles[0]} reaches the accuracy {where}."
+        elif len(places) == 1:
+            yield f"{titles[places[0]]} is the fastest {where}."
+        elif len(places) == len(titles):
+            yield f"{'Both' if len(titles) == 2 else 'All'} methods tie {where}."
+        else:
+            yield f"{in_a_row([titles[place] for place in places])} tie for first place {where}."
+
+
+def _unpaid(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
+    for studies in zip(*groups, strict=True):
+        rows = [[point.unpaid for point in study.points] for study in studies]
+        for unpaid, where in places_in_words(sweeps, rows).items():
+            if unpaid:
+                yield f"For {studies[0].title} {where}, {unpaid}."
+
+
+def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
+    """One run may be the best on several networks.  It counts once, where it is predicted worst."""
+    points = [point for network in networks for point in network]
+    by_run: dict[str, list[float]] = {}
+    for network in networks:
+        for method, point in enumerate(network):
+            if math.isfinite(point.tuned) and not math.isnan(point.predicted):
+                settings = "plain SGD" if point.unpaid.endswith("plain SGD") else (method, point.tuned_settings)
+                settings = "plain SGD" if math.isfinite(point.at_given_batch) else settings
+                run = str([settings, point.tuned_batches, f"{point.tuned_gamma:.6g}"])
+                by_run.setdefault(run, []).append(point.predicted / point.tuned)
+    ratios = [max(each, key=lambda ratio: abs(math.log(ratio))) for each in by_run.values()]
+    if not ratios:
+        return
+    close = sum(1 / CLOSE <= ratio <= CLOSE for ratio in ratios)
+    sentence = f"Theory predicts {close} of {counted(len(ratios), 'distinct run')} within a factor of {CLOSE}"
+    if math.isfinite(median := statistics.median(ratios)):
+        sentence += f"; the median of predicted over measured is {median:.2f}"
+    yield f"{sentence}."
+    known = [network for network in networks if len(network) > 1 and not any(math.isnan(p.predicted) for p in network)]
+    if known:
+        named = [min(range(len(network)), key=lambda k: network[k].predicted) for network in known]
+        right = sum(k in fastest(network) for k, network in zip(named, known, strict=True))
+        yield f"It picks the fastest method, or one that ties with it, on {right} of {counted(len(known), 'network')}."
+    if failed := sum(point.prediction_failed for point in points):
+        yield (
+            f"The prediction failed in {counted(failed, 'case')}, marked ! below: "
+            "runs at the model's own choice differ from it by more than 1.5 times, or tuned runs are twice as fast."
+        )
+
+
+def _worst_cases(group: Sequence[Study], networks: Sequence[Sequence[Point]]) -> Iterator[str]:
+    """One method beats another only where its proved time lies clearly below what a function forces on the other."""
+    with_band = [k for k, study in enumerate(group) if any(math.isfinite(point.forced) for point in study.points)]
+    pairs = [
+        (a, b) for a, b in itertools.permutations(with_band, 2) if group[a].bound_accuracy == group[b].bound_accuracy
+    ]
+    pairs = [(a, b) for a, b in pairs if not group[a].is_claim]
+    if not pairs:
+        return
+    wins = {(a, b): sum(TIE * upper_edge(network[a]) < network[b].forced for network in networks) for a, b in pairs}
+    parted = sorted((pair for pair in pairs if wins[pair]), key=lambda pair: -wins[pair])
+    if not parted:
+        yield "The worst case favours no method, since no proved bound lies clearly below the band of another."
+        return
+    named = [f"{group[a].title} beats {group[b].title} on {wins[a, b]}" for a, b in parted[:MOST_PAIRS]]
+    more = " More pairs have a winner." if len(parted) > MOST_PAIRS else ""
+    yield f"In the worst case, of {counted(len(networks), 'network')}, {in_a_row(named)}.{more}"

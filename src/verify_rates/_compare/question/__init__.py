@@ -1,0 +1,1 @@
+"""What is asked: the methods and what is tuned in them, the tasks, and the networks."""

@@ -1,0 +1,136 @@
+"""What is tuned beside the step size.  Each setting is declared here, and the searches know none by its name."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+# All other settings are hyper-parameters, whose names have no spaces.
+SHARE = "delta"  # of the entries that a sparsifier keeps
+BATCHES = "batches a gradient"  # B of them cost B times the computation, and divide the noise's variance by B
+
+COUNTS = tuple(2**power for power in range(11))  # of local steps, of a delay, and of 1/delta
+BATCH_COUNTS = tuple(2**power for power in range(17))
+
+Settings = Mapping[str, float]
+
+
+class Choice(Mapping[str, float]):
+    """The values of some settings.  It cannot change, so it can be a key.
+
+    >>> Choice({"H": 1, "tau": 0}) | {"H": 4}
+    Choice({'H': 4, 'tau': 0})
+    """
+
+    def __init__(self, values: Settings) -> None:
+        self._values = dict(values)
+
+    def __getitem__(self, name: str) -> float:
+        return self._values[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._values)
+
+    def __len__(self) -> int:
+        return len(self._values)
+
+    def __hash__(self) -> int:
+        return hash(frozenset(self._values.items()))
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Choice) and self._values == other._values
+
+    def __or__(self, changes: Settings) -> Choice:
+        return Choice({**self._values, **changes})
+
+    def __repr__(self) -> str:
+        return f"Choice({self._values})"
+
+
+def hyper_of(settings: Settings) -> dict[str, float]:
+    """The hyper-parameters among the settings."""
+    return {name: value for name, value in settings.items() if name not in (SHARE, BATCHES)}
+
+
+def batches_of(settings: Settings) -> int:
+    return int(settings.get(BATCHES, 1))
+
+
+def without_batches(settings: Settings) -> dict[str, float]:
+    return {name: value for name, value in settings.items() if name != BATCHES}
+
+
+class Setting(NamedTuple):
+    """One thing that is tuned.
+
+    Attributes
+    ----------
+    values : the mildest comes first.
+    least_ratio : of a known value and another one.  The other is taken to need at least this multiple of the known
+        one's steps, which lets a search leave it out.  It is 0 where nothing can be said.
+    letter : its name in the answer.
+    limits : the values beyond which there can be no others.
+    leaps : values that are worth a try also if their neighbours are bad.
+    off, when_off : the value that turns the method's idea off, and what the answer says if it is the best one.
+    """
+
+    name: str
+    values: tuple[float, ...]
+    least_ratio: Callable[[float, float], float]
+    letter: str
+    limits: tuple[float, ...] = ()
+    leaps: tuple[float, ...] = ()
+    off: float | None = None
+    when_off: str = ""
+
+    @property
+    def is_tuned(self) -> bool:
+        return len(self.values) > 1
+
+    def ends_at(self, value: float) -> bool:
+        """Whether a value beyond this one is possible, but was not on offer."""
+        return self.is_tuned and value in (self.values[0], self.values[-1]) and value not in self.limits
+
+
+def _if_larger(known: float, other: float) -> float:
+    return float(other >= known)
+
+
+def _if_smaller(known: float, other: float) -> float:
+    return float(other <= known)
+
+
+def _if_equal(known: float, other: float) -> float:
+    return float(other == known)
+
+
+def _at_best_in_proportion(known: float, other: float) -> float:
+    return min(1.0, known / other)
+
+
+def local_steps(name: str, values: Iterable[float] | None = None) -> Setting:
+    counts = tuple(sorted(values or COUNTS))
+    return Setting(name, counts, _if_larger, name, limits=(1,), off=1, when_off="local steps do not pay")
+
+
+def delay(name: str, values: Iterable[float] | None = None) -> Setting:
+    counts = tuple(sorted(values or (0, *COUNTS)))
+    return Setting(name, counts, _if_larger, name, limits=(0,), off=0, when_off="a delay does not pay")
+
+
+def share(values: Iterable[float]) -> Setting:
+    shares = tuple(sorted(values, reverse=True))
+    return Setting(SHARE, shares, _if_smaller, SHARE, limits=(1,), off=1, when_off="compression does not pay")
+
+
+def accumulation(values: Iterable[float]) -> Setting:
+    """Noise may keep a method from the accuracy until the batch is much larger."""
+    counts = tuple(sorted(values))
+    leaps = (16, 256) if counts == BATCH_COUNTS else counts[-1:]
+    return Setting(BATCHES, counts, _at_best_in_proportion, "B", limits=(1,), leaps=leaps)
+
+
+def one_of(name: str, values: Iterable[float], limits: Iterable[float] = ()) -> Setting:
+    """A parameter whose values the user has listed.  None of them is milder than another."""
+    each = tuple(sorted(values))
+    return Setting(name, each, _if_equal, name, limits=(0, *limits), leaps=each)

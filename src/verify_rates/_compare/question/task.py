@@ -1,0 +1,169 @@
+"""A task is a problem with a start, an error and a target.  It needs none of the constants of a theorem."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from functools import cached_property
+
+import numpy as np
+
+from verify_rates._compare.words import in_a_row, problem_in_words
+from verify_rates.errors import Unsupported
+from verify_rates.problems._accumulated import accumulated
+from verify_rates.problems._identity import fingerprint_of
+from verify_rates.problems._known import unknown
+from verify_rates.problems.base import Problem
+from verify_rates.solvers._losses import LOSSES
+from verify_rates.solvers._operators.measures import State
+from verify_rates.solvers.engine.plan import Measure
+from verify_rates.solvers.oracle import Oracle
+from verify_rates.solvers.words import World, grad, mean, spread, sqnorm
+
+NUDGE = 1e-9  # the size of an entry of a start next to the origin; too small to change a constant
+
+
+@dataclass(frozen=True)
+class Task:
+    """What the methods race for.
+
+    Attributes
+    ----------
+    convex : the class is that of strongly convex functions; otherwise that of smooth ones.
+    target : the accuracy, as a share of the first error.
+    is_hard : it is our own hard function, and not the user's problem.
+    remark : what tells it from another problem of the same name.
+    allocates : the workers keep the sum of their vectors, and the task is to make their gradients equal.
+    is_nudged : the runs start at a random point next to the origin.
+    error : the name of its measure, unless that is the usual one of its class.
+    loss : the value that is to be reached in place of a share, if the measure is a loss.
+    set_by : the run that has set this loss, in words.
+    """
+
+    problem: Oracle
+    convex: bool
+    target: float
+    is_hard: bool = False
+    remark: str = ""
+    allocates: bool = False
+    is_nudged: bool = False
+    error: str = ""
+    loss: float | None = None
+    set_by: str = ""
+
+    @property
+    def name(self) -> str:
+        name = problem_in_words(self.problem)
+        return f"{name} ({self.remark})" if self.remark else name
+
+    @property
+    def functions(self) -> str:
+        """What the answer calls its class, where that is neither "strongly convex" nor "nonconvex"."""
+        constants = self.problem.constants
+        if self.convex or is_strongly_convex(self.problem):
+            return ""
+        if constants.convex or constants.mu >= 0:
+            return "convex"
+        return "" if math.isfinite(constants.mu) else "not known to be convex"
+
+    @property
+    def in_words(self) -> list[str]:
+        """Sentences on its data and its gradients, and on a constant whose lack changes the question."""
+        problem = self.problem
+        batch = getattr(problem, "batch", None)
+        gradients = f"a batch has {batch} samples" if batch else "the gradients are exact" * (not problem.stochastic)
+        sentences = [f"The target is the loss that {self.set_by}"] if self.set_by else []
+        if read := getattr(problem, "data_read", ""):
+            sentences.append("; ".join(filter(None, [f"The data are {read}", gradients])))
+        if problem.constants.mu > 0 and (missing := unknown(problem, "L_max", "mu_min", "x_star")):
+            sentences.append(f"Its distance and its strongly convex bounds need the constants {in_a_row(missing)}")
+        return sentences
+
+    @property
+    def measure(self) -> str | Measure:
+        """The error of the task."""
+        if self.allocates:
+            return gradient_spread
+        return self.error or ("distance" if self.convex else "grad_norm")
+
+    @property
+    def is_training(self) -> bool:
+        """Whether its measure is a loss, whose least value nobody knows."""
+        return self.error in LOSSES
+
+    @cached_property
+    def fingerprint(self) -> str | None:
+        """A digest of the problem; None if its content is hidden."""
+        return fingerprint_of(self.problem)
+
+    @property
+    def identity(self) -> list[object]:
+        """What its runs depend on.  The target is no part of that."""
+        return [self.fingerprint or self.name, self.convex, self.is_hard, self.is_nudged]
+
+    def problem_at(self, batches: int) -> Oracle:
+        """The problem whose gradients are means of so many batches."""
+        if batches not in self._accumulated:
+            self._accumulated[batches] = accumulated(self.problem, batches)
+        return self._accumulated[batches]
+
+    @cached_property
+    def _accumulated(self) -> dict[int, Oracle]:
+        return {}
+
+    def values_at(self, batches: int) -> dict[str, float]:
+        """The letters if gradients are means of so many batches."""
+        return {name: value / batches if name == "sigma2" else value for name, value in self.values.items()}
+
+    @cached_property
+    def start(self) -> np.ndarray:
+        if self.is_nudged:
+            return NUDGE * np.random.default_rng(0).standard_normal(self.problem.d)
+        return np.asarray(getattr(self.problem, "start", np.zeros(self.problem.d)))
+
+    @cached_property
+    def values(self) -> dict[str, float]:
+        """The letters of the class that are known and finite."""
+        problem, constants = self.problem, self.problem.constants
+        values = {
+            "n": problem.n,
+            "d": problem.d,
+            "L": constants.L_max,
+            "sigma2": constants.sigma2_sup if problem.stochastic else 0.0,
+            "zeta2_sup": constants.zeta2_sup,
+            "G0": np.sum(problem.grads(self.start).mean(axis=0) ** 2),
+        }
+        if math.isfinite(constants.f_star[0]):
+            values["F0"] = problem.value(self.start) - constants.f_star[0]
+        if self.allocates:
+            values["Z0"] = np.sum(problem.grads(self.start).var(axis=0))
+        if self.convex:
+            distance = np.sum((self.start - constants.x_star) ** 2)
+            values |= {"mu": constants.mu_min, "zeta2_star": constants.zeta2_star, "D": distance}
+        return {name: float(value) for name, value in values.items() if value is not None and math.isfinite(value)}
+
+    def settling_steps(self, gamma: float, eps: float) -> float:
+        """About the steps in which exact gradient steps of this size reach the accuracy on the hard function."""
+        if self.convex:
+            return math.log(1 / self.target) / (2 * gamma * self.values["mu"])
+        return self.values.get("F0", self.values["G0"] / self.values.get("L", 1.0)) / (gamma * eps)
+
+
+def gradient_spread(s: State, w: World, h: object) -> float:
+    """``mean_i ||g_i - mean g||^2`` for the gradients at the workers' own vectors.  It is 0 at the best allocation."""
+    g = grad(w, s.x)
+    return sqnorm(w, g - spread(w, mean(w, g)))
+
+
+def described(problem: Oracle) -> dict[str, object] | None:
+    """The name and the options that make the problem again; None if it cannot be written down."""
+    try:
+        return problem.describe() if isinstance(problem, Problem) else None
+    except Unsupported:
+        return None
+
+
+def is_strongly_convex(problem: Oracle) -> bool:
+    """Whether every worker's function is, and the minimiser is known."""
+    constants = problem.constants
+    return bool(constants.convex and constants.mu_min > 0 and constants.x_star is not None)

@@ -1,0 +1,36 @@
+"""Arguments that may be one thing or several, and numbers that may be texts."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from verify_rates.arguments.values import number
+from verify_rates.errors import UsageError, real
+from verify_rates.solvers.specs import comma_parts
+
+
+def listed(given: object) -> list:
+    """One thing or several, as a list."""
+    return [] if given is None else list(given) if isinstance(given, list | tuple | range | np.ndarray) else [given]
+
+
+def as_number(value: object, name: str) -> float:
+    try:
+        return number(value, what=name) if isinstance(value, str) else real(value)
+    except TypeError:
+        raise UsageError(f"{name} must be a number, not {value!r}.") from None
+
+
+def as_numbers(given: object, name: str) -> tuple[float, ...]:
+    """One number or a list of them.
+
+    >>> as_numbers("[0, 1/2]", "beta"), as_numbers("0|0.9", "beta"), as_numbers(3, "H")
+    ((0.0, 0.5), (0.0, 0.9), (3.0,))
+    """
+    if isinstance(given, str):
+        text = given.strip()
+        inside = text[1:-1] if text.startswith("[") and text.endswith("]") else text
+        given = comma_parts(inside.replace("|", ",")) if inside.strip() else []
+    if not (values := listed(given)):
+        raise UsageError(f"{name} needs a number, or a list of numbers such as [1, 2, 4].")
+    return tuple(as_number(value, name) for value in values)

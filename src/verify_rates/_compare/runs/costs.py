@@ -1,0 +1,148 @@
+"""The seconds and the bits of a run.  A warm-up is followed step by step, and later steps have a steady pace."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from functools import cache
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates._compare.question.axes import Link
+from verify_rates._compare.question.settings import SHARE, Choice, Settings, batches_of, hyper_of
+from verify_rates.errors import UsageError
+from verify_rates.solvers.kinds import every_word
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.traced.graph import Hyper
+from verify_rates.theory._seconds.network import Network
+from verify_rates.theory.letters import units
+from verify_rates.theory.timeline._in_letters import entries_of
+from verify_rates.theory.timeline._warm_up import WarmUp, messages_by_step, seconds_by_step, warm_up_of
+from verify_rates.theory.timeline.question import asked
+from verify_rates.theory.timeline.tasks.periods import SOME_STEP
+from verify_rates.theory.timeline.traffic import _down, _graph, message_of, traffic
+
+
+class Bits(NamedTuple):
+    """What one worker has sent and received."""
+
+    up: np.ndarray
+    down: np.ndarray
+
+
+class Costs:
+    """Those of one method.  ``complete`` adds its other hyper-parameters to a choice.
+
+    Attributes
+    ----------
+    pieces : the model is sent in so many pieces of the network's size.
+    counted : where the length of a message depends on the data, the shares of the entries that runs have sent.
+        A choice that has not run yet is timed by its own delta, or else like the latest one.
+    refusal : the first one of the time line.
+    """
+
+    def __init__(
+        self, method: Method, network: Network, complete: Callable[[Choice], Settings], pieces: float = 1
+    ) -> None:
+        self._method = method
+        self._first = network
+        self._complete = cache(complete)
+        self.pieces = pieces
+        self.counted: dict[Choice, float] = {}
+        self.refusal: UsageError | None = None
+        self._networks: dict[tuple[Link, int], Network] = {}
+        self._paces: dict[tuple[Link, Choice], float] = {}
+        self._warm_ups: dict[Hyper, WarmUp] = {}
+        self._early: dict[tuple[Link, Choice], np.ndarray] = {}
+
+    def network(self, link: Link, batches: int = 1) -> Network:
+        if (link, batches) not in self._networks:
+            compute = batches * units.seconds(self._first.given["compute"], "compute")
+            bandwidth = link.bandwidth if self.pieces == 1 else link.bandwidth / self.pieces
+            self._networks[link, batches] = self._first.replace(
+                latency=link.latency, bandwidth=bandwidth, compute=compute
+            )
+        return self._networks[link, batches]
+
+    def pace(self, link: Link, choice: Choice) -> float:
+        """The seconds of a late step; inf for values that the method refuses, such as fewer local steps than parts."""
+        choice = self._as_sent(choice)
+        if (link, choice) not in self._paces:
+            try:
+                seconds = self.network(link, batches_of(choice)).seconds_per_step(self._method, self._steady(choice))
+            except UsageError as refusal:
+                self.refusal = self.refusal or refusal
+                seconds = math.inf
+            self._paces[link, choice] = float(seconds)
+        return self._paces[link, choice]
+
+    def seconds(self, link: Link, choice: Choice, steps: float) -> float:
+        """Of the first so many steps."""
+        if not math.isfinite(steps):
+            return steps
+        early = min(int(steps), self.early_steps(choice))
+        return self._early_seconds(link, self._as_sent(choice), early) + (steps - early) * self.pace(link, choice)
+
+    def most_steps(self, link: Link, choice: Choice, seconds: float) -> float:
+        """No more steps fit into these seconds."""
+        early = self.early_steps(choice)
+        if (pace := self.pace(link, choice)) == 0:
+            return math.inf
+        return early + seconds / pace
+
+    def bits(self, choice: Choice, steps: np.ndarray) -> Bits:
+        """After each of these numbers of steps."""
+        steady = self._steady(self._as_sent(choice))
+        given = self._first.sending(steady)
+        d, width = entries_of(given["size"]), 8 * units.number_bytes(given["size"])
+        named = {name: given.get(name) for name in ("compressor", "topology", "sampled")}
+        late = traffic(self._method, hyper_of(steady), d=d, n=given["n"], dtype_bits=width, **named)
+        early = np.minimum(steps, self.early_steps(choice)).astype(int)
+        totals = np.zeros((early.max() + 1, 2))
+        if early.any():
+            message, values, _ = message_of(named["compressor"], d, ("compress", "outside"), width)
+            degree, changing = _graph(named["topology"], given["n"], named["topology"] is not None)
+            for t, sent in enumerate(messages_by_step(self._method, self._hyper(choice), early.max(), changing)):
+                for one in sent:
+                    size = one.load.bits(message or 0.0, width * d, values, width)
+                    received = _down(one, size, width * d, degree, given["n"], named["sampled"])
+                    totals[t + 1] += size * one.copies(degree), received
+        in_late_steps = np.outer(steps - early, np.array([late.up_per_step, late.down_per_step], float))
+        return Bits(*self.pieces * (totals.cumsum(axis=0)[early] + in_late_steps).T)
+
+    def warm_up(self, choice: Choice) -> WarmUp:
+        hyper = self._hyper(choice)
+        if hyper not in self._warm_ups:
+            self._warm_ups[hyper] = warm_up_of(self._method, hyper)
+        return self._warm_ups[hyper]
+
+    def early_steps(self, choice: Choice) -> int:
+        """The steps that are followed one by one.  That cannot be done where coins decide what is sent."""
+        steps = self.warm_up(choice).steps
+        if steps and ("chance" in every_word(self._method, self._hyper(choice)) or self._first.draws_graphs):
+            return 0
+        return steps
+
+    def _early_seconds(self, link: Link, choice: Choice, steps: int) -> float:
+        if not steps:
+            return 0.0
+        if len(self._early.get((link, choice), ())) <= steps:
+            steady = self._steady(choice)
+            question = asked(self._method, hyper_of(steady), **self.network(link, batches_of(choice)).sending(steady))
+            followed = min(2 * steps, self.early_steps(choice))
+            self._early[link, choice] = seconds_by_step(question, self._hyper(choice), followed)
+        return float(self._early[link, choice][steps])
+
+    def _as_sent(self, choice: Choice) -> Choice:
+        if not self.counted:
+            return choice
+        latest = next(reversed(self.counted.values()))
+        return choice | {SHARE: self.counted.get(choice, choice.get(SHARE, latest))}
+
+    def _hyper(self, choice: Choice) -> Hyper:
+        return self._method.hyper(**hyper_of(self._complete(choice)), gamma=SOME_STEP)
+
+    def _steady(self, choice: Choice) -> Settings:
+        name = self.warm_up(choice).name
+        return {**self._complete(choice), name: 0} if name else self._complete(choice)

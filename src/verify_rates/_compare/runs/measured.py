@@ -1,0 +1,163 @@
+"""The measured steps: runs on the problem, tuned for each network.  A prediction only says where the tuning starts."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from verify_rates._compare.question.plan import CONSTANT
+from verify_rates._compare.question.settings import Choice, batches_of
+from verify_rates._compare.runs import scheduled, tuning
+from verify_rates._compare.runs.lattice import Lattice
+from verify_rates._compare.runs.runner import MOST_STEPS, Arrival
+from verify_rates._compare.runs.subject import Subject
+from verify_rates._compare.runs.tuning import PATIENCE, Ending, Start, Tuned, blind_start
+from verify_rates.theory.quadratic._prediction import Prediction
+
+AGREES = 1.5  # a prediction has failed if the run at its choice differs by more than this factor
+NEAR = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one
+RETRY = 1.5  # a choice that was cut short is searched again if this many times the steps could win
+MOST_BUDGETS = 16  # a run that needs more than this multiple of the budget is cut
+NO_PREDICTION = Prediction(math.nan, math.inf)
+
+
+class Measured:
+    """The runs of one study.  A search with few seeds picks the choices, and fresh seeds measure them.
+
+    ``first`` is where the search for a step size begins without a prediction.  If it ``is_final``, none is searched.
+    """
+
+    def __init__(
+        self,
+        subject: Subject,
+        predicted: Callable[[Choice], Prediction] = lambda _: NO_PREDICTION,
+        first: Callable[[Choice], float] | None = None,
+        is_final: bool = False,
+    ) -> None:
+        self._subject = subject
+        self._predicted = predicted
+        self._first = first
+        self._is_final = is_final
+        self._tuner = tuning if subject.plan.schedule == CONSTANT else scheduled
+        self._eps = subject.runner.eps(subject.task)
+        self._searched: dict[Choice, Tuned] = {}
+        self._steps: dict[Choice, float] = {}  # of the search
+        self._measured: dict[Choice, Tuned] = {}
+
+    def at_prediction(self, choice: Choice) -> float:
+        """The steps of fresh seeds at the model's step size; NaN if they have not arrived long after the model."""
+        gamma, expected = self._predicted(choice)
+        if expected > MOST_STEPS:
+            return math.nan
+        arrival = self._arrival(choice, gamma, PATIENCE * expected, fresh=True)
+        if math.isinf(arrival.steps):
+            return math.nan
+        self._keep(choice, Tuned(gamma, arrival, PATIENCE * expected, Ending.REACHED))
+        return arrival.steps
+
+    def has_failed(self, choice: Choice) -> bool:
+        """Whether the run at the model's choice is far from the prediction.  A run that is too long says nothing."""
+        expected = self._predicted(choice).steps
+        return expected <= MOST_STEPS and not 1 / AGREES <= self.at_prediction(choice) / expected <= AGREES
+
+    def tune(self, lattice: Lattice, expected: Sequence[Choice] = ()) -> None:
+        """Search for the fastest choice, and measure it.  ``expected`` has the model's best one, and its runners-up."""
+
+        def search(choice: Choice, most: float) -> float:
+            return self._search(lattice, choice, most)
+
+        def if_promising(choice: Choice, most: float) -> float:
+            is_worth_it = (
+                choice in expected or choice in self._steps or self._may_win(lattice, choice, expected[0], most)
+            )
+            return search(choice, most) if is_worth_it else math.inf
+
+        if expected and not self.has_failed(expected[0]):
+            best = lattice.descend(if_promising, self._steps, expected)
+        else:
+            for choice in self._measured.keys() & expected[:1]:
+                search(choice, math.inf)
+            best = replace(lattice, reach=2).search(search, self._steps)
+        subject, found = self._subject, self._searched.get(best)
+        if found and not self._is_final:
+            found = self._tuner.confirmed(subject.runner, subject.task, subject.complete(best), self._eps, found)
+        if found:
+            self._keep(best, found)
+
+    def best_on(self, lattice: Lattice) -> tuple[Choice, Tuned]:
+        """The fastest of all measured choices on this network; or else the one that came nearest."""
+        best = lattice.best_of({choice: tuned.arrival.steps for choice, tuned in self._measured.items()})
+        if best is not None:
+            return best, self._measured[best]
+        tried = {choice: tuned for choice, tuned in (self._searched | self._measured).items() if choice in lattice}
+        nearest = min(tried, key=lambda choice: tried[choice].arrival.level)
+        if tried[nearest].ending is Ending.REACHED and nearest not in self._measured:
+            self.tune(lattice.fixing(nearest))
+            return self.best_on(lattice)
+        return nearest, tried[nearest]
+
+    def _arrival(self, choice: Choice, gamma: float, horizon: float, fresh: bool) -> Arrival:
+        subject = self._subject
+        return subject.runner.arrival(subject.task, subject.complete(choice), gamma, self._eps, horizon, fresh)
+
+    def _keep(self, choice: Choice, tuned: Tuned) -> None:
+        if choice not in self._measured or tuned.arrival.steps < self._measured[choice].arrival.steps:
+            self._measured[choice] = tuned
+            self._count_bits(choice, tuned)
+
+    def _count_bits(self, choice: Choice, tuned: Tuned) -> None:
+        subject = self._subject
+        if subject.messages and subject.messages.is_counted and tuned.ending is Ending.REACHED:
+            share = subject.runner.sent_share(subject.task, subject.complete(choice), tuned.gamma, tuned.arrival.steps)
+            subject.costs.counted[choice] = share
+
+    def _may_win(self, lattice: Lattice, choice: Choice, best: Choice, most: float) -> bool:
+        """Where runs agree with the model, a choice is searched only if it does well at the model's step size."""
+        gamma, expected = self._predicted(choice)
+        if expected > MOST_STEPS:
+            return True
+        if lattice.seconds(choice, expected) > NEAR * lattice.seconds(best, self._predicted(best).steps):
+            return False
+        return self._arrival(choice, gamma, min(most, 2 * expected), fresh=False).steps < math.inf
+
+    def _search(self, lattice: Lattice, choice: Choice, most: float) -> float:
+        subject, known = self._subject, self._searched.get(choice)
+        settings = subject.complete(choice)
+        if most < subject.runner.period(settings):
+            return math.inf
+        most = min(most, self._longest(choice, has_rival=most < math.inf))
+        if known and not (known.ending is Ending.CUT and RETRY * known.horizon < most):
+            return known.arrival.steps
+        if self._is_final and self._first:
+            gamma = self._first(choice)
+            arrival = self._arrival(choice, gamma, most, fresh=True)
+            found = Tuned(gamma, arrival, most, Ending.REACHED if arrival.steps < math.inf else Ending.CUT)
+        else:
+            start = self._start(lattice, choice)
+            found = self._tuner.searched(subject.runner, subject.task, settings, self._eps, start, most)
+        self._searched[choice] = found
+        self._steps[choice] = found.arrival.steps
+        if choice not in self._measured:
+            self._count_bits(choice, found)
+        return found.arrival.steps
+
+    def _longest(self, choice: Choice, has_rival: bool) -> float:
+        """The steps after which a run is cut.  While nothing has arrived, a larger batch gets no more work."""
+        subject = self._subject
+        steps: float = MOST_BUDGETS * subject.plan.budget if subject.plan.budget else MOST_STEPS
+        if not has_rival and self._predicted(choice).steps > MOST_STEPS:
+            steps /= batches_of(choice) / batches_of(subject.mildest)
+        return min(steps, MOST_STEPS, subject.plan.most_rounds * subject.runner.period(subject.complete(choice)))
+
+    def _start(self, lattice: Lattice, choice: Choice) -> Start:
+        """The model's step size; or else that of the nearest choice that has arrived."""
+        subject = self._subject
+        if (prediction := self._predicted(choice)).steps <= MOST_STEPS:
+            return Start(*prediction, is_close=True)
+        reached = [one for one, steps in self._steps.items() if steps < math.inf and one in lattice]
+        if reached:
+            nearest = self._searched[min(reached, key=lambda one: lattice.distance(one, choice))]
+            return Start(nearest.gamma, nearest.arrival.steps, is_close=False)
+        start = blind_start(subject.runner, subject.task, subject.complete(choice))
+        return Start(self._first(choice) if self._first else start.gamma, subject.plan.budget or start.steps, False)

@@ -1,0 +1,75 @@
+"""What a few steps on arrays show about a method, whatever its parameters are called."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from types import ModuleType
+from typing import cast
+
+import numpy as np
+
+from verify_rates._compare.question.messages import Messages
+from verify_rates._compare.question.settings import SHARE, Choice, hyper_of
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.runs.subject import Subject
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.problems import get_problem
+from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.solvers.method import get_method
+from verify_rates.solvers.oracle import Oracle
+
+DIMENSION = 8
+GAMMA = 0.125
+STEPS = 12
+LAGS = (4, 6)  # after the first so many, only momentum still moves a model
+ROUNDING = 1e-9
+
+
+@dataclass
+class _Impulse:
+    """A problem whose gradient is 1 at the start, and 0 everywhere else."""
+
+    n: int
+    d: int = DIMENSION
+    name = "impulse"
+    stochastic = False
+    constants = NOTHING_KNOWN
+
+    def grads(self, x: np.ndarray, gens: object = None, xp: ModuleType = np) -> np.ndarray:
+        return np.broadcast_to(x == 0, (self.n, self.d)).astype(float)
+
+
+def has_momentum(subject: Subject, choice: Choice) -> bool:
+    """Whether one gradient still moves the model long after it has reached every worker."""
+    runner = _uncompressed(subject)
+    counts = {one.name: subject.mildest[one.name] for one in subject.entry.settings if one.when_off}
+    settings = hyper_of(subject.complete(choice | counts))
+    task = Task(cast(Oracle, _Impulse(subject.task.problem.n)), convex=False, target=1.0)
+    try:
+        early, late = (runner.moves(task, settings, GAMMA, lags * runner.lag(settings)).mean() for lags in LAGS)
+    except (Unsupported, UsageError, AttributeError):  # the step asks for more than gradients
+        return False
+    return bool(early and late / early > 1 + ROUNDING)
+
+
+def is_plain_sgd(subject: Subject, choice: Choice) -> bool:
+    """Whether it takes the steps of SGD at this choice."""
+    compresses = subject.messages and not (subject.messages.is_sparse and choice[SHARE] == 1)
+    settings = hyper_of(subject.complete(choice))
+    if compresses or subject.runner.lag(settings) > 1 or subject.full_gradient_batches > 1:
+        return False
+    n = subject.task.problem.n
+    task = Task(get_problem("quadratic", n=n, d=DIMENSION, zeta2_star=float(n > 1)), convex=True, target=1.0)
+    of_sgd = Runner(get_method("gd"), "distance", "last").moves(task, {}, GAMMA, STEPS, away=1e3)
+    try:
+        own = _uncompressed(subject).moves(task, settings, GAMMA, STEPS, away=1e3)
+    except (Unsupported, UsageError):
+        return False
+    return np.allclose(own, of_sgd, rtol=ROUNDING, atol=0)
+
+
+def _uncompressed(subject: Subject) -> Runner:
+    runner = subject.runner
+    messages = runner.messages and Messages.of("identity", DIMENSION)
+    return replace(runner, messages=messages, options={**runner.options, "engine": "numpy"})

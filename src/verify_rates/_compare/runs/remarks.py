@@ -1,0 +1,78 @@
+"""Sentences on what is unusual about the runs of a study."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from verify_rates._compare.question.settings import SHARE, Choice
+from verify_rates._compare.runs.subject import Subject
+from verify_rates._compare.runs.tuning import Ending, Tuned
+from verify_rates._compare.words import percent, short
+from verify_rates.solvers.topologies import get_topology
+
+SAME_SHARE = 1.1  # a share that was rounded by less than this factor is not worth a word
+
+
+def remarks_on(subject: Subject, chosen: Collection[Choice]) -> Iterator[str]:
+    task, name = subject.task, subject.entry.title
+    if task.allocates:
+        yield "The workers keep the sum of their vectors, so the task is to allocate it: their gradients must agree"
+    if task.is_nudged:
+        yield "All runs start at a random point next to 0, since a method cannot leave 0 itself"
+    for parameter, tie in subject.entry.ties.items():
+        yield f"{name} runs with {parameter} = {tie}"
+    if subject.full_gradient_batches > 1:
+        yield f"{name} takes full gradients, and each costs as much as {short(subject.full_gradient_batches)} batches"
+    topology = subject.plan.runs_of(subject.entry).get("topology")
+    if topology is not None and getattr(get_topology(topology, task.problem.n), "random", False):
+        yield f"A step of {name} takes the mean time of the graphs that it may draw, each with its slowest worker"
+    yield from _on_warm_ups(subject, chosen)
+    yield from _on_messages(subject)
+
+
+def _on_warm_ups(subject: Subject, chosen: Collection[Choice]) -> Iterator[str]:
+    costs, name = subject.costs, subject.entry.title
+    if any(map(costs.early_steps, chosen)):
+        yield f"The first steps of {name} send other messages than the later ones, and each is timed as it is"
+    elif any(costs.warm_up(choice).steps for choice in chosen):
+        yield f"The first steps of {name} differ, but are timed like later ones, since chance decides what is sent"
+
+
+def _on_messages(subject: Subject) -> Iterator[str]:
+    messages, name, d = subject.messages, subject.entry.title, subject.task.problem.d
+    if counted := subject.costs.counted.values():
+        sent = " to ".join(dict.fromkeys(_rounded(pick(counted)) for pick in (min, max)))
+        yield (
+            f"The messages of {name} vary in length, and its runs have sent {sent} of the entries; "
+            "its step size is tuned for the fewest steps, and its worst case sends whole vectors"
+        )
+    if subject.costs.pieces != 1:
+        yield f"The compressor of {name} is timed on pieces of {d} entries, so it saves the same share as in the runs"
+    if not (messages and messages.is_sparse):
+        return
+    meant = subject.plan.links[0].delta if messages.is_tuned else messages.meant
+    used = subject.mildest[SHARE]
+    if meant and not 1 / SAME_SHARE < used / meant < SAME_SHARE:
+        yield (
+            f"{name} runs and is timed with {percent(float(short(used)))} of the entries, "
+            f"and not with {_rounded(meant)}, since the problem has only {d}; take a wider one, such as 'language'"
+        )
+
+
+def shortfall_of(subject: Subject, tuned: Tuned) -> str:
+    """Why the runs have no time; empty if they have one."""
+    error, level = "error", f"{_rounded(tuned.arrival.level)} of its start"
+    if subject.task.is_training:
+        zero = subject.runner.zero(subject.task)
+        error, level = "loss", short(zero + tuned.arrival.level * (subject.runner.first_error(subject.task) - zero))
+    return {
+        Ending.REACHED: "",
+        Ending.CUT: f"the runs were cut at {tuned.horizon:,.0f} steps, with the {error} at {level}",
+        Ending.STALLS: f"the {error} stays at {level} for {tuned.horizon:,.0f} steps, at the best step size",
+        Ending.FLOOR: f"the {error} stays at {level}; other step sizes and longer runs do not lower it",
+        Ending.DIVERGES: f"the runs diverge at every step size down to {tuned.gamma:.1g}",
+    }[tuned.ending]
+
+
+def _rounded(share: float) -> str:
+    return percent(float(f"{share:.2g}"))

@@ -1,0 +1,160 @@
+"""One method on one task: how it runs, what its steps cost, and what can be tuned in it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+
+import numpy as np
+
+from verify_rates._compare.question.axes import Axis, Link
+from verify_rates._compare.question.entries import Entry
+from verify_rates._compare.question.messages import Messages, messages_of
+from verify_rates._compare.question.plan import Plan
+from verify_rates._compare.question.settings import COUNTS, SHARE, Choice, Setting, Settings, accumulation, share
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.costs import Costs
+from verify_rates._compare.runs.lattice import Lattice
+from verify_rates._compare.runs.runner import Runner
+from verify_rates._work.kept import Kept
+from verify_rates.problems._accumulated import is_noisy
+from verify_rates.solvers._models import method_on
+from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers.own import is_own
+from verify_rates.theory._seconds.network import Network
+from verify_rates.theory.letters import units
+from verify_rates.theory.timeline._in_letters import entries_of
+
+NOISY_WORDS = frozenset({"grad", "grad_pair", "uneven_grad"})
+NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
+SHORTER = 0.95  # a share is worth trying if its message is shorter than this share of the last one
+
+
+@dataclass(frozen=True)
+class Subject:
+    """``messages`` is its compressor, if it compresses."""
+
+    entry: Entry
+    task: Task
+    plan: Plan
+    kept: Kept
+    messages: Messages | None = None
+
+    @classmethod
+    def of(cls, entry: Entry, task: Task, plan: Plan, kept: Kept | None = None) -> Subject:
+        return cls(entry, task, plan, kept or Kept(), messages_of(entry, task.problem))
+
+    def __reduce__(self) -> tuple[type[Subject], tuple[object, ...]]:
+        """Another process gets the question, and none of the work on it."""
+        return Subject, (self.entry, self.task, self.plan, self.kept, self.messages)
+
+    @cached_property
+    def runner(self) -> Runner:
+        """It measures the task's error at the last iterate."""
+        plan = self.plan
+        return Runner(
+            self.entry.method,
+            self.task.measure,
+            "last",
+            messages=self.messages,
+            words=self.entry.words,
+            options=plan.runs_of(self.entry),
+            seeds=plan.seeds,
+            seed=plan.seed,
+            kept=self.kept,
+            schedule=plan.schedule,
+            overshoot=plan.overshoot,
+            cores=plan.cores,
+        )
+
+    def complete(self, choice: Settings) -> dict[str, float]:
+        """The choice with the values that the user and the method have fixed."""
+        tied = {name: self._tied(tie, choice) for name, tie in self.entry.ties.items()}
+        return {**self.entry.fixed, **tied, **choice}
+
+    def _tied(self, tie: str, choice: Settings) -> float:
+        problem = self.task.problem
+        if tie != SHARE:
+            return (self.plan.sampled or problem.n) / problem.n
+        constants = self.messages.at(problem.d, choice.get(SHARE, 1)).constants(problem.d) if self.messages else {}
+        return 1 / (1 + constants["omega"]) if "omega" in constants else constants.get("delta", 1.0)
+
+    # --- its costs ---
+
+    @cached_property
+    def costs(self) -> Costs:
+        return self.costs_with(self.complete)
+
+    def costs_with(self, complete: Callable[[Choice], Settings]) -> Costs:
+        """The costs if the other hyper-parameters follow from a choice in this way."""
+        method = method_on(shapes_of(self.task.problem), self.entry.method, self.entry.variants[0])
+        return Costs(method, self._network, complete, self._pieces)
+
+    @cached_property
+    def full_gradient_batches(self) -> float:
+        """The compute time is that of one batch.  A method that takes only full gradients reads all samples."""
+        problem, words = self.task.problem, self.entry.words
+        batch = getattr(problem, "batch", None)
+        if not batch or "full_grad" not in words or NOISY_WORDS & words:
+            return 1.0
+        samples = getattr(problem, "_sizes", getattr(problem, "m", batch))  # of each worker
+        return max(1.0, float(np.max(samples)) / batch)
+
+    @cached_property
+    def _pieces(self) -> float:
+        """Nobody knows which share a user's compressor keeps of a longer vector, so it gets pieces of length d."""
+        if self.messages and is_own(self.messages.compressor) and not self.messages.is_counted:
+            return entries_of(self.plan.network["size"]) / self.task.problem.d
+        return 1
+
+    @cached_property
+    def _network(self) -> Network:
+        problem, link = self.task.problem, self.plan.links[0]
+        given = {**self.plan.network, **self.plan.workers_of(self.entry)}
+        given["compute"] = self.full_gradient_batches * units.seconds(given["compute"], "compute")
+        if self._pieces != 1:
+            given["size"] = size_of_model(problem.d, units.number_bytes(given["size"]))
+        network = Network(**given, latency=link.latency, bandwidth=link.bandwidth, n=problem.n)
+        return network.with_messages(self.messages.timed) if self.messages else network
+
+    # --- its choices ---
+
+    def lattice(self, link: Link) -> Lattice:
+        """The choices that runs have on this network."""
+        settings = self.entry.settings
+        if self.messages and self.messages.is_sparse:
+            given = None if link.delta is None else share(self.messages.shares(self.task.problem.d, [link.delta]))
+            settings = (given or self._shares, *settings)
+        if is_noisy(self.task.problem) and NOISY_WORDS & self.entry.words:
+            settings = (*settings, accumulation(self.plan.batches))
+        return Lattice(settings, self.costs, link)
+
+    @cached_property
+    def mildest(self) -> Choice:
+        return self.lattice(self.plan.links[0]).mildest
+
+    def line(self, axis: Axis, steps: Mapping[Choice, float]) -> list[tuple[float, float]]:
+        """The fewest seconds that these steps give, also between the networks of the axis."""
+        best = {self.lattice(link).best_of(steps) for link in axis.links}
+        line = []
+        for value in axis.between:
+            lattice = self.lattice(axis.link_at(value))
+            seconds = [lattice.seconds(one, steps[one]) for one in best if one is not None and one in lattice]
+            line.append((value, min(seconds, default=np.inf)))
+        return line
+
+    @cached_property
+    def _shares(self) -> Setting:
+        """With their indices, large shares are as long as whole vectors.  These are left out."""
+        assert self.messages is not None
+        first, *others = self.messages.shares(self.task.problem.d, [1 / count for count in COUNTS])
+        lattice = Lattice((share([first]), *self.entry.settings), self.costs, NARROW_LINK)
+        longest = SHORTER * lattice.pace(lattice.mildest)
+        return share([first, *(one for one in others if lattice.pace(lattice.mildest | {SHARE: one}) < longest)])
+
+
+def size_of_model(entries: int, number_bytes: int) -> str:
+    """As a time line reads it."""
+    dtype = next(name for name, width in units.DTYPES.items() if width == number_bytes)
+    return f"{entries}:{dtype}"

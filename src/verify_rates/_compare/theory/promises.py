@@ -1,0 +1,67 @@
+"""What a bound promises at one step size, and runs that are held against it."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+import numpy as np
+from scipy import special
+
+from verify_rates._compare.question.settings import Choice, Settings
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.runner import FRESH, MOST_STEPS, Run, Runner
+
+LEVEL = 1e-6  # of the test whether runs lie above a bound
+TEST_SEEDS = 32  # of that test
+CAP = 10  # multiple of the bound at which a run is cut for that test; this can only lower the mean
+ROUNDING = 1e-6  # of a run without randomness
+
+
+class Promise(NamedTuple):
+    """A bound says that this step size reaches the accuracy within so many steps."""
+
+    gamma: float
+    steps: float
+    is_unchecked: bool = False  # it is a rate that no certificate can state
+    floor: float = math.nan  # of a rate that does not reach the accuracy
+
+
+def as_promised(runner: Runner, task: Task, settings: Settings, eps: float, promise: Promise) -> float:
+    """The steps at the promised step size: inf if the promised steps do not suffice, NaN if the run is too long."""
+    settling = task.settling_steps(promise.gamma, eps)
+    horizon = min(settling + runner.lag(settings), promise.steps)
+    if horizon > MOST_STEPS:
+        return math.nan
+    while True:
+        run = runner.arrival(task, settings, promise.gamma, eps, horizon, fresh=False)
+        if run.steps < math.inf or run.diverged or horizon >= promise.steps:
+            return run.steps
+        if horizon >= MOST_STEPS:
+            return math.nan
+        horizon = min(3 * horizon, promise.steps)
+
+
+def excess(runner: Runner, task: Task, settings: Settings, eps: float, promise: Promise) -> float:
+    """The error after the promised steps as a multiple of eps, if fresh seeds show that it is more; or else 0."""
+
+    def multiple() -> list[float]:
+        steps = int(min(promise.steps, MOST_STEPS))
+        seeds = TEST_SEEDS if runner.is_random(task, settings) else 1
+        every = steps if runner.take in ("last", "average_iterate") else runner.term(settings)
+        run = Run(Choice(settings), promise.gamma, steps, every, seeds, runner.seed + FRESH)
+        curve = runner.curve(task, run, eps, runner.new_record(task, run))
+        if steps < promise.steps and not curve.diverged:
+            return [0.0]
+        record = curve.errors.mean(axis=0).argmin() if runner.take == "best" else -1
+        multiples = curve.errors[:, record] / eps
+        return [multiples.mean() if _is_above_one(multiples) else 0.0]
+
+    return runner.kept.get(runner.key("excess", task, settings, eps, promise), multiple)[0]
+
+
+def _is_above_one(samples: np.ndarray) -> bool:
+    capped = np.minimum(samples, CAP)
+    count = len(capped)
+    margin = -special.stdtrit(count - 1, LEVEL) * capped.std(ddof=1) / math.sqrt(count) if count > 1 else 0.0
+    return bool(capped.mean() - margin > 1 + ROUNDING)

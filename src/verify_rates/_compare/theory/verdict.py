@@ -1,0 +1,95 @@
+"""The verdict on one bound.  It comes from the search that ``check`` uses, and not from the data.
+
+Real data lie far below every bound, true or false.  That search follows linear steps and bounds for all parameters.
+Any other bound is held against sampled runs on the hard function.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple, cast
+
+from verify_rates._compare.answer.result import Outcome
+from verify_rates._compare.question.settings import (
+    Choice,
+    without_batches,
+)
+from verify_rates._compare.theory.bounded import Bounded
+from verify_rates._compare.theory.hard import HARD_TARGETS, hard_task
+from verify_rates._compare.theory.worst_case import WorstCase
+from verify_rates.checks.attacks._growth import examine
+from verify_rates.checks.reports.notes import counted
+
+ERRORS = (1, 100)  # the noise and the heterogeneity of the hard function, in units of the accuracy
+HARSH = 3  # the place among the choices of each setting at which it is tested too
+
+
+class Verdict(NamedTuple):
+    """``evidence`` is plain data, with the witness if there is one."""
+
+    outcome: Outcome
+    sentence: str
+    evidence: dict[str, object]
+
+
+def verdict_on(bounded: Bounded, worst_case: WorstCase) -> Verdict:
+    """The verdict on the method's bound for all parameters, or else on its rate."""
+    if bounded.law is None:
+        return _by_samples(bounded, worst_case, "")
+    verdict = _by_search(bounded)
+    if verdict.outcome is Outcome.UNTESTED and bounded.law.has_constants:
+        return _by_samples(bounded, worst_case, verdict.sentence)
+    return verdict
+
+
+def _by_search(bounded: Bounded) -> Verdict:
+    entry, law = bounded.subject.entry, bounded.law
+    assert law is not None
+
+    def examined() -> list[object]:
+        finding = examine(entry.method, law, bounded.hyper, **bounded.subject.plan.workers_of(entry))  # type: ignore[arg-type]
+        return [str(finding.outcome), finding.sentence, finding.to_data()]
+
+    stated = [law.bound, law.limit, law.conditions, dict(law.hyper), law.has_constants, law.unbiased]
+    key = bounded.judge.runner.key("verdict", bounded.subject.task, dict(bounded.hyper), stated)
+    outcome, sentence, evidence = bounded.subject.kept.get(key, examined)
+    return Verdict(Outcome(str(outcome)), str(sentence), cast(dict[str, object], evidence))
+
+
+def _by_samples(bounded: Bounded, worst_case: WorstCase, why_not_searched: str) -> Verdict:
+    judge, task = bounded.judge, bounded.subject.task
+    for errors in ERRORS if bounded.law else ERRORS[:1]:
+        heterogeneity = errors * (task.problem.n > 1)
+        hard = hard_task(
+            task.convex,
+            HARD_TARGETS[task.convex],
+            n=task.problem.n,
+            d=task.problem.d,
+            noise=errors,
+            heterogeneity=heterogeneity,
+        )
+        eps = judge.runner.eps(hard)
+        for choice in _tested_choices(bounded, worst_case):
+            settings = judge.complete(hard.values, without_batches(choice))
+            settings = settings if bounded.law else bounded.complete(settings)
+            promise = judge.promise(hard.values, settings, eps) if bounded.law else worst_case.rate(settings, task=hard)
+            if math.isfinite(promise.steps) and math.isfinite(promise.gamma):  # these runs keep their step size
+                judge.run(hard, settings, eps, promise)
+    if judge.objections:
+        return Verdict(Outcome.CONTRADICTED, judge.objections[0], {})
+    if not judge.tested:
+        reason = why_not_searched or "no run on the hard function could be held against it"
+        return Verdict(Outcome.UNTESTED, reason, {})
+    sentence = (
+        f"sampled runs on a hard function stay below it for {counted(len(judge.tested), 'choice')} of the parameters"
+    )
+    return Verdict(Outcome.CONSISTENT, f"{sentence}; no single term was tested", {})
+
+
+def _tested_choices(bounded: Bounded, worst_case: WorstCase) -> list[Choice]:
+    if bounded.law is None:
+        return list(worst_case.promised)[:1]
+    choices = worst_case.choices(bounded.lattice(bounded.subject.plan.axes[0].links[0]).values)
+    mildest = Choice({name: values[0] for name, values in choices.items()})
+    harsh = Choice({name: values[: HARSH + 1][-1] for name, values in choices.items()})
+    return list(dict.fromkeys([mildest, harsh]))

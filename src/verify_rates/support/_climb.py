@@ -1,0 +1,20 @@
+"""A local search along one line, such as that of the logarithm of a step size."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+
+def climbed(
+    is_better: Callable[[float, float], bool], place: float, strides: Iterable[float], ends: tuple[float, float]
+) -> float:
+    """Move by each stride, and then against it, for as long as ``is_better(next place, place)``.
+
+    >>> climbed(lambda a, b: abs(a - 2.6) < abs(b - 2.6), 0.0, (1, 0.5), ends=(-8, 8))
+    2.5
+    """
+    for stride in strides:
+        for move in (stride, -stride):
+            while ends[0] <= place + move <= ends[1] and is_better(place + move, place):
+                place += move
+    return place
