@@ -22,7 +22,7 @@ def notes(sweeps: Sequence[Sweep], network: str) -> str:
     for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
         group = groups[0]
         of_methods = (note for study in group for note in (*_how_it_ran(study), *_what_is_missing(study)))
-        for note in dict.fromkeys([*_tuning(group), *_warnings(sweeps, groups), *group[0].task, *of_methods]):
+        for note in dict.fromkeys([*_tuning(group), *_warnings(groups), *group[0].task, *of_methods]):
             problems.setdefault(note, []).append(group[0].problem)
     lines = [f"Steps are measured, and their seconds are modelled: {network}."]
     if any(point.tuned_low < point.tuned_high for study in studies for point in study.points):
@@ -53,18 +53,17 @@ def _tuning(group: Sequence[Study]) -> Iterator[str]:
     yield f"For each network, tuning chose {in_a_row(tuned)}, but not {' or '.join(untuned)}"
 
 
-def _warnings(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
+def _warnings(groups: Sequence[Sequence[Study]]) -> Iterator[str]:
     with_momentum = [study.title for study in groups[0] if study.tuning and study.tuning.has_momentum]
     if 0 < len(with_momentum) < len(groups[0]):
         yield (
             f"Warning: only {in_a_row(with_momentum)} {'has' if len(with_momentum) == 1 else 'have'} momentum, "
             "which alone may explain a lead; a fair baseline is 'sgd_momentum(beta=[0, 0.5, 0.9])'"
         )
-    for studies in zip(*groups, strict=True):
-        rows = [[point.at_ends for point in study.points] for study in studies]
-        for values, where in places_in_words(sweeps, rows).items():
-            if values:
-                yield f"Warning: {where}, {studies[0].title} is best with {values}, at the end of the range"
+    ends = [f"{p.at_ends} of {study.title}" for group in groups for study in group for p in study.points if p.at_ends]
+    if ends:
+        named = in_a_row(list(dict.fromkeys(ends)))
+        yield f"Warning: a wider range may be faster where the best value lies at its end, as for {named}"
 
 
 def _how_it_ran(study: Study) -> Iterator[str]:

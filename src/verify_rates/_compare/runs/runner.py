@@ -38,7 +38,7 @@ from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS
 
 MOST_STEPS = 400_000  # to the accuracy, in one run
-RECORDS = {False: 60, True: 60}  # of a run that searches, and of one that measures
+RECORDS = {False: 60, True: 150}  # of a run that searches, and of one that measures
 AVERAGES = 16  # runs of different lengths, in which the error of the averaged iterate is measured
 MEAN_RECORDS = 10  # over the target: with fewer, the first trapezoid spoils a running mean
 COARSE = 8  # a run that needs less than its horizon over this has too few records there, and is made again

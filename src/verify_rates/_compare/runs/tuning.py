@@ -26,6 +26,8 @@ STALLED = 0.8  # longer runs have not helped if they keep this share of the erro
 SETTLED = 10  # times the steps of exact gradient descent; after them, slowness no longer explains an error
 LEAST_PATIENCE = {True: 80_000, False: 20_000}  # steps before stalled runs are given up, with and without convexity
 UNMOVED = 0.5  # share of the first error; a run above it says nothing about the best step size
+SHORT_RUN = 500  # steps; a longer run is too noisy and too costly for the fine strides
+FINE_STRIDES = (1 / 4, 1 / 8)  # of the binary logarithm of the step size
 LUCKY = 1.25  # if fresh seeds need this many times the steps of the search, shorter step sizes are measured too
 PATIENCE = 3  # times the expected steps that fresh seeds get
 
@@ -94,6 +96,8 @@ def confirmed(runner: Runner, task: Task, settings: Settings, eps: float, found:
     """What fresh seeds measure at the step size that a search has found, or just below it."""
     if found.ending is not Ending.REACHED:
         return found
+    if found.arrival.steps <= SHORT_RUN or not runner.is_random(task, settings):
+        found = _refined(runner, task, settings, eps, found)
     horizon = PATIENCE * found.arrival.steps
     runs = {}
     for gamma in (found.gamma * 2 ** (-half / 2) for half in range(4)):
@@ -103,6 +107,14 @@ def confirmed(runner: Runner, task: Task, settings: Settings, eps: float, found:
             break
     best = min(runs, key=lambda gamma: (runs[gamma].steps, runs[gamma].level))
     return Tuned(best, runs[best], horizon, Ending.REACHED if runs[best].steps < math.inf else Ending.CUT)
+
+
+def _refined(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
+    """With little noise, the best step size lies just below those that diverge.  A coarse grid would miss it."""
+    climb = _Climb(runner, task, settings, eps, found.gamma, found.horizon)
+    climb.runs[0] = found.arrival
+    place = climbed(climb.is_better, 0, FINE_STRIDES, (-1, 1))
+    return found._replace(gamma=found.gamma * 2**place, arrival=climb.runs[place])
 
 
 def _has_stalled(levels: list[float]) -> bool:
@@ -152,10 +164,10 @@ class _Climb:
         for stride in (0.5,) if is_close else (1, 0.5):
             if stride < 1 and not is_close and self.horizon > LONG_RUN and math.isinf(self._run(place).steps):
                 break
-            place = climbed(self._is_better, place, [stride], (-MOST_HALVINGS, MOST_HALVINGS))
+            place = climbed(self.is_better, place, [stride], (-MOST_HALVINGS, MOST_HALVINGS))
         return self.gamma * 2**place, self._run(place)
 
-    def _is_better(self, place: float, other: float) -> bool:
+    def is_better(self, place: float, other: float) -> bool:
         known = self._run(other)
         run = self._run(place)
         if min(run.steps, known.steps) < math.inf:
