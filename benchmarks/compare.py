@@ -19,10 +19,12 @@ from pathlib import Path
 from page import processor, write_section
 
 import verify_rates as vr
+from verify_rates._compare.question.entries import Entry
 from verify_rates._compare.question.messages import CONTRACTIVE, UNBIASED, Messages
-from verify_rates._compare.question.task import HARD_TARGETS, hard_task
 from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.theory.hard import HARD_TARGETS, hard_task
 from verify_rates._compare.theory.judge import Judge
+from verify_rates._compare.theory.promises import as_promised
 from verify_rates.guaranteed._laws import OF_VARIANTS
 from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.claims import papers
@@ -64,13 +66,13 @@ def over_hard_run(theorem, errors: float) -> float:
     convex = law.take == "last"
     task = hard_task(convex, HARD_TARGETS[convex], n=4, d=30, mu=0.1, noise=errors, heterogeneity=errors)
     messages = Messages.of(UNBIASED if law.unbiased else CONTRACTIVE, 30) if "delta" in law.settings else None
-    runner = Runner(law.method, law.measure, law.take, messages, tosses_coins=True)
+    runner = Runner(law.method, law.measure, law.take, messages, Entry(law.method, {}).words)
     judge = Judge(runner, law, {})
     settings = judge.complete(task.values, {name: SETTINGS[name] for name in law.settings})
     promise = judge.promise(task.values, settings, runner.eps(task))
     if math.isinf(promise.steps):
         return math.nan
-    return promise.steps / runner.as_promised(task, settings, runner.eps(task), promise)
+    return promise.steps / as_promised(runner, task, settings, runner.eps(task), promise)
 
 
 def theorems_over_runs() -> list[str]:

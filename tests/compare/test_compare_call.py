@@ -39,15 +39,14 @@ def run(line):
 
 @pytest.fixture
 def one_probe(monkeypatch, tmp_path):
-    """Only the cheapest exponent, and no kept runs of other tests."""
+    """Only the cheapest exponent."""
     monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.letter == "L/mu"])
-    monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path / "kept")
     monkeypatch.chdir(tmp_path)
 
 
 @pytest.mark.slow
 def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(one_probe):
-    result = vr.compare("gd", **SMALL, collective="ring")
+    result = vr.compare("gd", **SMALL, collective="ring", accumulate=1)
     (study,) = result.studies
     assert result.ok and study.basis is Basis.THEOREM
     paces = [

@@ -6,7 +6,8 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import Promise, Runner
+from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.theory.promises import Promise, excess
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.claimed import law_of_claim
@@ -80,9 +81,9 @@ def test_runs_measure_the_averaged_iterate():
     task = Task(get_problem("quadratic(n=1, d=1, L=1, mu=1)"), convex=True, target=1e-4)
     runner = Runner(get_method("gd"), "distance", "average_iterate")
     eps = runner.eps(task)
-    assert runner.run(task, {}, 1.0, eps, 200, fresh=False).steps == pytest.approx(100, abs=2)
-    assert runner.excess(task, {}, eps, Promise(1.0, 50)) == pytest.approx(4)
-    assert runner.excess(task, {}, eps, Promise(1.0, 100)) == 0
+    assert runner.arrival(task, {}, 1.0, eps, 200, fresh=False).steps == pytest.approx(100, abs=2)
+    assert excess(runner, task, {}, eps, Promise(1.0, 50)) == pytest.approx(4)
+    assert excess(runner, task, {}, eps, Promise(1.0, 100)) == 0
 
 
 @pytest.mark.slow

@@ -41,13 +41,8 @@ def clipped_descent(s, w, h, t):
     return State(x=s.x - h.gamma * vr.rescale(w, vr.mean(w, vr.grad(w, s.x)), 0, h.c))
 
 
-@pytest.fixture(autouse=True)
-def no_kept_runs(monkeypatch, tmp_path):
-    monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path / "kept")
-
-
 def study_of(method, **options):
-    options = {"latency": "10ms", "seeds": 3, "engine": "numpy", "worst_case": False} | options
+    options = {"latency": "10ms", "seeds": 3, "engine": "numpy", "worst_case": False, "accumulate": 1} | options
     result = vr.compare([method], **options)
     return result.studies[0], " ".join(str(result).split())
 
@@ -58,7 +53,7 @@ class Accepted(Exception):
 
 @pytest.mark.parametrize("slug", OPTIMISERS)
 def test_compare_accepts_the_optimiser(slug, monkeypatch):
-    def instead_of_runs(studying, origin):
+    def instead_of_runs(studying):
         subject = studying.subject
         lattice = subject.lattice(subject.plan.axes[0].links[0])
         assert 0 < lattice.pace(lattice.mildest) < math.inf

@@ -41,13 +41,10 @@ def shrinks(s, w, h, t):
     return State(x=s.x - h.gamma * (vr.mean(w, vr.grad(w, s.x)) + 0.5 * s.x))
 
 
-@pytest.fixture(autouse=True)
-def no_kept_runs(monkeypatch, tmp_path):
-    monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path / "kept")
-
-
 def runs(methods, problem=HARD, **options):
-    return vr.compare(methods, problem=problem, **{"latency": "100ms", "worst_case": False, "seeds": 3} | options)
+    return vr.compare(
+        methods, problem=problem, **{"latency": "100ms", "worst_case": False, "seeds": 3, "accumulate": 1} | options
+    )
 
 
 def first_point(result):
@@ -170,13 +167,13 @@ def test_the_hard_function_starts_as_far_away_as_the_data():
 def test_a_clipped_step_that_is_far_too_long_is_no_floor():
     problem = "logistic(data=digits_squares, lam=0.0002, batch=8)"
     methods = ["co2(H=48, tau=1, limit=1)", "co2(H=48, tau=1)"]
-    result = vr.compare(methods, problem=problem, workers=8, worst_case=False, **SLOW_LINK)
+    result = vr.compare(methods, problem=problem, workers=8, worst_case=False, accumulate=1, **SLOW_LINK)
     clipped, plain = (study.points[0].tuned for study in result.studies)
     assert clipped < 2 * plain < math.inf
 
 
 def test_a_bound_with_a_floor_says_which_accuracy_it_promises():
-    result = vr.compare("ef21", problem="hard(sigma2=1)", latency="100ms", seeds=3)
+    result = vr.compare("ef21", problem="hard(sigma2=1)", latency="100ms", seeds=3, accumulate=1)
     assert first_point(result).bound == math.inf and "at best it promises" in " ".join(str(result).split())
 
 

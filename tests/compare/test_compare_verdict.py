@@ -8,18 +8,20 @@ import pytest
 from planted import FAULTS, TRUE, Planted
 
 import verify_rates as vr
-from verify_rates._compare import question
 from verify_rates._compare.answer.result import Growth, Outcome
-from verify_rates._compare.question.plan import Plan, Subject
+from verify_rates._compare.question.axes import axes_of
+from verify_rates._compare.question.entries import Entry
+from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
-from verify_rates._compare.runs.runner import Promise, Runner
+from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.runs.tuning import Start, searched
 from verify_rates._compare.theory import exponents
-from verify_rates._compare.theory.bounds import messages_of
+from verify_rates._compare.theory.bounded import Bounded
+from verify_rates._compare.theory.promises import Promise, excess
 from verify_rates._compare.theory.verdict import verdict_on
 from verify_rates._compare.theory.worst_case import WorstCase
-from verify_rates._work.kept import Kept
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.claimed import law_of_claim
@@ -31,9 +33,9 @@ NOISY = {"noise": True, "per_worker": True}
 
 def subject_with(law, convex=True):
     task = Task(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
-    plan = Plan(question.axes_of("100ms", None, None), {"compute": "10ms", "size": "50MB"})
-    entry = question.Entry(law.method, {})
-    return Subject(entry, task, plan, Kept(), messages_of(entry, task, law), law)
+    plan = Plan(axes_of("100ms", None, None), {"compute": "10ms", "size": "50MB"})
+    entry = Entry(law.method, {})
+    return Bounded(Subject.of(entry, task, plan), {}, law)
 
 
 def verdict_of(law, convex=True):
@@ -143,8 +145,8 @@ def test_noise_alone_puts_no_run_above_an_exact_bound(share, is_above):
     gamma = 0.5
     exact = gamma / (4 * (2 - gamma))
     runners = [Runner(get_method("gd"), "distance", "last", seed=seed) for seed in range(10)]
-    excesses = [runner.excess(task, {}, share * exact, Promise(gamma, 60)) for runner in runners]
-    assert [excess > 1 for excess in excesses] == [is_above] * 10
+    excesses = [excess(runner, task, {}, share * exact, Promise(gamma, 60)) for runner in runners]
+    assert [multiple > 1 for multiple in excesses] == [is_above] * 10
 
 
 def curve_of(errors):

@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question.entries import tasks_of
+from verify_rates._compare.question.problems import tasks_of
+from verify_rates._compare.theory.hard import twin_of
 
 OPTIONS = [
     {"n": 4, "zeta2_star": 0.5},
@@ -49,7 +50,7 @@ def test_a_bad_option_is_refused(options):
 @pytest.mark.parametrize("spec", ["logistic(lam=0.02, batch=16)", "nonconvex_logistic(lam=0.02, batch=16)"])
 def test_the_twin_of_the_data_lies_in_their_class(spec):
     (task,) = tasks_of(spec, None, None, None, [])
-    twin = task.twin().values
+    twin = twin_of(task).values
     for letter in task.values.keys() - {"G0"}:
         assert twin[letter] <= task.values[letter] * (1 + 1e-9)
     assert twin.get("mu") == task.values.get("mu")

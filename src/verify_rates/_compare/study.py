@@ -131,7 +131,9 @@ class Studying:
         low, high = (lattice.seconds(choice, steps) for steps in tuned.arrival.interval)
         point = Point(value, seconds, low, high, without_batches(choice), math.nan, tuned_batches=batches_of(choice))
         if math.isfinite(seconds):
-            ends = [f"{one.letter} = {choice[one.name]:.5g}" for one in lattice.settings if one.ends_at(choice[one.name])]
+            ends = [
+                f"{one.letter} = {choice[one.name]:.5g}" for one in lattice.settings if one.ends_at(choice[one.name])
+            ]
             point = replace(
                 point,
                 tuned_gamma=tuned.gamma,

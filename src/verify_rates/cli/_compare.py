@@ -11,7 +11,7 @@ import click
 
 from verify_rates.arguments.userfile import load_all
 from verify_rates.cli.common.measured import Measured, _rest_of_network
-from verify_rates.cli.common.options import AS_JSON, COUNT, FROM, NATURAL, NUMBER, OUTPUT, PICTURE, Value
+from verify_rates.cli.common.options import _DATA, AS_JSON, COUNT, FROM, NATURAL, NUMBER, OUTPUT, PICTURE, Value
 from verify_rates.cli.common.output import print_json, say
 from verify_rates.cli.front import main
 from verify_rates.errors import Unsupported
@@ -45,7 +45,7 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--topology", help="The graph of methods that gossip (default: ring).")
 @click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
 @click.option("--problem", multiple=True, help="A problem, or several (default: the logistic and the sigmoid loss).")
-@click.option("--data", metavar="FILE", help="LIBSVM file, breast_cancer or digits (default: digits_squares).")
+@_DATA
 @click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: by the problem).")
 @click.option("--loss", type=NUMBER, help="Race to this loss instead, on held-out data if there are some.")
 @click.option("--budget", type=COUNT, help="Race to the loss of the first method after so many steps (models: 256).")

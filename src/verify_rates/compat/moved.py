@@ -188,6 +188,7 @@ HOMES = {
 # Old module -> a file of the folder retired, and the names that it keeps for that module: "a=b" is called b there.
 RETIRED = {
     "checks.processes": "_values T",
+    "plots.comparison": "_figures FURTHER LAST_SHARE MAX_CHOICES Search best_of",
     "theory.formulas.reading": "_formulas LetterWorld",
     "theory.papers.khaled_2025": "_values ONE",
     "theory.worst_case.classes": "_values Inequalities Products Rows",

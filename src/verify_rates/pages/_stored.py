@@ -19,7 +19,7 @@ import json
 from pathlib import Path
 from types import ModuleType
 
-from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison, without_traces
 from verify_rates.errors import UsageError
 from verify_rates.support.plain import plain
 from verify_rates.theory._compared import LOGISTIC, Asked
@@ -74,7 +74,7 @@ def store(slug: str, questions: Questions, part: str, result: Comparison) -> Non
     for study in data["studies"]:
         if not study["objections"]:
             study.update(finding="", evidence={})
-    parts = _read(slug) | {part: {"asked": questions[part], **data}}
+    parts = _read(slug) | {part: {"asked": questions[part], **without_traces(data)}}
     lines = [f"{json.dumps(name)}: {json.dumps(parts[name])}" for name in questions if name in parts]
     (FOLDER / f"{slug}.json").write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="utf-8")
 

@@ -1,4 +1,4 @@
-"""The two figures of a comparison: the seconds, and the exponents with the gap."""
+"""The figures of a comparison: the seconds, the errors, and the exponents with the gap."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING
 
 from matplotlib.figure import Figure
 
+from verify_rates._compare.answer.comparison import without_traces
 from verify_rates.plots import figures as house
+from verify_rates.plots._compare_errors import errors_figure
 from verify_rates.plots._compare_gap import gap_figure
 from verify_rates.plots._compare_seconds import seconds_figure
 from verify_rates.plots.canvas import save
@@ -17,12 +19,24 @@ if TYPE_CHECKING:
     from verify_rates._compare.answer.comparison import Comparison
 
 
-def draw(result: Comparison, path: str | Path | None, *, part: str, venue: str) -> Figure:
-    """``part`` is "seconds" or "gap"."""
+def draw(
+    result: Comparison,
+    path: str | Path | None,
+    *,
+    part: str,
+    venue: str,
+    at: str | float | None = None,
+    bits: str = "up",
+) -> Figure:
+    """``part`` is "seconds", "errors" or "gap"."""
     check_format(path)
-    settings = house.style(venue, wide=part == "gap" or len(result.studies) * len(result.sweeps) > 1)
+    settings = house.style(venue, wide=part != "seconds" or len(result.studies) * len(result.sweeps) > 1)
     with house.context(settings):
         width = settings["figure.figsize"][0]
-        figure = seconds_figure(result, width) if part == "seconds" else gap_figure(result, width)
-        save(figure, path, result.to_dict())
+        if part == "errors":
+            figure = errors_figure(result, width, at, bits)
+            save(figure, path, result.to_dict())
+        else:
+            figure = seconds_figure(result, width) if part == "seconds" else gap_figure(result, width)
+            save(figure, path, without_traces(result.to_dict()))
     return figure

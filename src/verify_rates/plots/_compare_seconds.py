@@ -13,12 +13,14 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure, SubFigure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
-from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
+from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
+from matplotlib.transforms import ScaledTranslation
+from numpy.typing import ArrayLike
 
 from verify_rates._compare.answer.result import Basis, Study
 from verify_rates._compare.answer.tables import fixed_in_words
-from verify_rates._compare.answer.text import by_problem, kind, upper_edge
-from verify_rates._compare.words import YEAR, short, value_in_words
+from verify_rates._compare.answer.text import by_problem, kind_of_problem, upper_edge
+from verify_rates._compare.words import YEAR, duration, short, value_in_words
 from verify_rates.plots import figures as house
 from verify_rates.plots.canvas import new_figure
 from verify_rates.support.plain import no_formula
@@ -26,12 +28,14 @@ from verify_rates.support.plain import no_formula
 if TYPE_CHECKING:
     from verify_rates._compare.answer.comparison import Comparison
 
-COLOURS = ("#444444", house.TEAL, house.ORANGE, house.BLUE, house.MAGENTA, house.CYAN, "#997700", "#663399")
+COLOURS = house._COLOURS
 MARKERS = "osD^vP<>"
 MOST_ACROSS = 2  # problems in a row
 PANEL_HEIGHT, STRIP_HEIGHT, MARGIN = 2.6, 1.0, 0.6  # inches
 STRIP = "#f3f3f3"
-BAND_ALPHA = 0.22
+BAND_ALPHA = 0.13
+FAINT = 0.35  # opacity of SGD at the given batch
+APART = 2.2  # points between the marks of two methods on one network
 MOST_TICKS = 5
 LETTERS_AN_INCH = 21  # of small text
 AXES = {"latency": "latency", "bandwidth": "bandwidth in bit/s", "delta": r"share of the entries sent, $\delta$"}
@@ -57,7 +61,9 @@ def seconds_figure(result: Comparison, width: float) -> Figure:
     for part, groups in zip(parts, problems, strict=False):
         _problem(part, result, groups, has_strip)
     _legends(figure, result, width)
-    modelled = f"Each method is tuned for each network. Steps are measured, and seconds modelled: {result.network}."
+    batch = ", with its batch," * any(study.tuning and len(study.tuning.batches) > 1 for study in result.studies)
+    modelled = f"Each method{batch} is tuned for each network. "
+    modelled += f"Steps are measured, and seconds modelled: {result.network}."
     figure.supxlabel(no_formula(textwrap.fill(modelled, round(LETTERS_AN_INCH * width))), size=7)
     return figure
 
@@ -69,39 +75,58 @@ def _problem(part: SubFigure, result: Comparison, groups: Sequence[Sequence[Stud
         for axes in column:
             axes.set(xscale="log", yscale="log")
             axes.grid(False)
-        for study, colour, marker in zip(group, COLOURS, MARKERS, strict=False):
-            _runs(column[-1], study, colour, marker)
+        for number, study in enumerate(group):
+            _runs(column[-1], study, number, shift=APART * (number - (len(group) - 1) / 2))
             if has_strip:
-                _band(column[0], study, colour)
+                _band(column[0], study, COLOURS[number])
         _networks(column[-1], sweep)
     first = groups[0][0]
     _seconds(grid[-1, 0], first)
     if has_strip:
         _strip(grid[0], groups[0])
-    loss, on, data = first.problem.partition(" on ")
+    part.suptitle(title_of(first), size=9, weight="bold")
+
+
+def title_of(study: Study) -> str:
+    """That of its problem."""
+    loss, on, data = study.problem.partition(" on ")
     title = f"{LOSSES.get(loss, loss)}{on}{data.replace('digits_squares', 'the digits')}".replace("_", " ")
-    part.suptitle(no_formula(f"{title} ({kind(first)})"), size=9, weight="bold")
+    return no_formula(f"{title} ({kind_of_problem(study)})")
 
 
-def _finite(seconds: Sequence[float]) -> np.ndarray:
+def _finite(seconds: ArrayLike) -> np.ndarray:
     return np.where(np.isfinite(seconds), seconds, np.nan)
 
 
-def _runs(axes: Axes, study: Study, colour: str, marker: str) -> None:
-    """Without a prediction, a dotted line joins the dots.  Where it has failed, the line is faint and the dot open."""
+def _runs(axes: Axes, study: Study, number: int, shift: float) -> None:
+    """Where no prediction holds, a thin line joins the dots.  Where one has failed, it is faint and the dot is open.
+
+    The marks stand ``shift`` points beside their network, so that those of equal methods all show.
+    """
+    colour, marker, dashes = COLOURS[number], MARKERS[number], house._DASHES[number]
     values = np.array([point.value for point in study.points])
-    measured = _finite([point.tuned for point in study.points])
+    measured, low, high, given = _finite(
+        [(p.tuned, p.tuned_low, p.tuned_high, p.at_given_batch) for p in study.points]
+    ).T
     failed = np.array([point.prediction_failed for point in study.points])
+    alone = "_" if len(values) == 1 else ""
+    if np.isfinite(given).any():
+        axes.plot(values, given, color=colour, lw=1.0, alpha=FAINT, marker=alone, ms=20)
     if study.predicted_line:
         places, seconds = np.array(study.predicted_line).T
         nearest = np.abs(np.log(places[:, None] / values)).argmin(axis=1)
-        axes.plot(places, _finite(seconds), color=colour, lw=1.2, alpha=0.3)
+        axes.plot(places, _finite(seconds), color=colour, lw=1.2, ls=dashes, alpha=0.3)
         trusted = np.where(failed[nearest], np.nan, _finite(seconds))
-        axes.plot(places, trusted, color=colour, lw=1.2, marker="_" if len(places) == 1 else "", ms=20)
-    else:
-        axes.plot(values, measured, color=colour, lw=0.8, ls=":")
-    axes.plot(values[~failed], measured[~failed], marker, color=colour, ms=4, mec="white", mew=0.4, zorder=3)
-    axes.plot(values[failed], measured[failed], marker, color=colour, ms=3.6, mfc="white", mew=0.8, zorder=3)
+        axes.plot(places, trusted, color=colour, lw=1.2, ls=dashes, marker=alone, ms=20)
+    marks = [
+        *axes.plot(np.array([values, values]), np.array([low, high]), color=colour, lw=0.7, zorder=3),
+        *axes.plot(values[~failed], measured[~failed], marker, color=colour, ms=3.6, mec="white", mew=0.3, zorder=4),
+        *axes.plot(values[failed], measured[failed], marker, color=colour, ms=3.2, mfc="white", mew=0.8, zorder=4),
+    ]
+    if failed.all() or not study.predicted_line:
+        marks += axes.plot(values, measured, color=colour, lw=0.7, ls=dashes)
+    for mark in marks:
+        mark.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
 
 
 def _band(axes: Axes, study: Study, colour: str) -> None:
@@ -133,8 +158,10 @@ def _seconds(axes: Axes, study: Study) -> None:
         axes.text(0.5, 0.5, "no run reaches\nthe accuracy", transform=axes.transAxes, ha="center", size="small")
         axes.set_ylim(1, 10)
     low, high = axes.get_ylim()
-    steps = (1,) if high > 30 * low else (1, 2, 5) if high > 3 * low else (1, 1.5, 2, 3, 4, 5, 6, 8)
-    axes.yaxis.set(major_locator=LogLocator(subs=steps), minor_locator=NullLocator())
+    steps = (1,) if high > 100 * low else (1, 2, 5) if high > 5 * low else (1, 1.5, 2, 3, 4, 5, 6, 8)
+    axes.yaxis.set(
+        major_locator=LogLocator(subs=steps) if high > 2 * low else MaxNLocator(4), minor_locator=NullLocator()
+    )
     axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:,.0f}" if 1000 <= y < 1e7 else short(y)))
 
 
@@ -174,8 +201,10 @@ def _strip(row: Sequence[Axes], group: Sequence[Study]) -> None:
         names = list(named)[:: math.ceil(len(named) / 3)]
         axes.set_yticks([named[name] for name in names], names)
     else:
-        axes.yaxis.set_major_locator(LogLocator(subs=(1, 3) if high < 30 * low else (1,), numticks=4))
-        axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{short(y)} s"))
+        unit = max([1.0, *(size for size in (3600.0, 86400.0, YEAR) if size <= low)])
+        locator = LogLocator(subs=(1, 3)) if high > 10 * low else MaxNLocator(3)
+        ticks = [unit * tick for tick in locator.tick_values(low / unit, high / unit) if low <= unit * tick <= high]
+        axes.set_yticks(ticks, [duration(tick) for tick in ticks])
     axes.yaxis.set_minor_locator(NullLocator())
 
 
@@ -194,7 +223,15 @@ def _legends(figure: Figure, result: Comparison, width: float) -> None:
         for study, colour, marker in zip(by_problem(result.studies)[0], COLOURS, MARKERS, strict=False)
     ]
     ink = house.BLACK
-    marks: list[Artist] = [Line2D([], [], color=ink, marker="o", ms=4, ls="", mew=0, label="measured runs")]
+    points = [point for study in studies for point in study.points]
+    runs = (
+        "runs, with 95 % intervals" if any(point.tuned_low < point.tuned_high for point in points) else "measured runs"
+    )
+    marks: list[Artist] = [Line2D([], [], color=ink, marker="o", ms=4, ls="", mew=0, label=runs)]
+    for study, colour in zip(by_problem(result.studies)[0], COLOURS, strict=False):
+        if any(math.isfinite(point.at_given_batch) for point in study.points):
+            label = no_formula(f"{study.title} at the given batch")
+            marks.append(Line2D([], [], color=colour, lw=1.0, alpha=FAINT, label=label))
     if any(study.predicted_line for study in studies):
         marks.append(Line2D([], [], color=ink, label="theory, with nothing fitted"))
     if any(point.prediction_failed for study in studies for point in study.points):

@@ -1,47 +1,55 @@
-"""The data of the figure "methods": several methods on one problem, each at its best step size."""
+"""The data of the figure "methods": several methods on one problem, tuned and timed as in ``compare``."""
 
 from __future__ import annotations
 
-import itertools
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import NamedTuple, NotRequired, Protocol, TypedDict, cast
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from typing import NamedTuple, NotRequired, TypedDict, cast
 
 import numpy as np
 
+from verify_rates._compare.question import entries
+from verify_rates._compare.question.axes import Axis
+from verify_rates._compare.question.errors import MEASURES
+from verify_rates._compare.question.messages import Messages
+from verify_rates._compare.question.plan import Plan, batch_counts
+from verify_rates._compare.question.settings import BATCHES, SHARE, Choice, batches_of, hyper_of
+from verify_rates._compare.question.task import Task, is_strongly_convex
+from verify_rates._compare.question.values import as_numbers
+from verify_rates._compare.runs.measured import Measured
+from verify_rates._compare.runs.remarks import remarks_on
+from verify_rates._compare.runs.runner import FRESH, OVERSHOOT, Run
+from verify_rates._compare.runs.subject import Subject, size_of_model
+from verify_rates._compare.work import subject_of
 from verify_rates.arguments.values import PROBLEM, number
-from verify_rates.errors import Unsupported, UsageError, found, whole
+from verify_rates.errors import UsageError, found, whole
 from verify_rates.plots.data import Frame
 from verify_rates.problems import get_problem
-from verify_rates.runs import problem_facts, rounds_repeat
-from verify_rates.solvers.compressors import get_compressor
+from verify_rates.runs import problem_facts
 from verify_rates.solvers.compressors.base import FLOAT_BITS
-from verify_rates.solvers.compressors.common import RandK, TopK
-from verify_rates.solvers.engine.run import simulate
-from verify_rates.solvers.method import Method, get_method
-from verify_rates.solvers.oracle import Compressor, Oracle
-from verify_rates.solvers.own import is_own
+from verify_rates.solvers.method import Method, _NameOf, get_method
+from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.specs import split_spec
-from verify_rates.theory.letters.units import DTYPES, bits_per_second, number_bytes, seconds, size_bytes, with_prefix
-from verify_rates.theory.timeline.coins import expected_time
-from verify_rates.theory.timeline.line import timeline
-from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
-from verify_rates.theory.timeline.traffic import traffic
+from verify_rates.theory.letters.units import (
+    FLOAT_BYTES,
+    bits_per_second,
+    seconds,
+    size_bytes,
+    with_prefix,
+)
 
 # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
 SHOWN = 1e-10
 TARGET = 1e-4  # share of the first gap that a step size is tuned for
-LAST_SHARE = 0.25  # of the rounds, over which the final gap is averaged
-OVERSHOOT = 1.01  # a gap above this multiple of the starting gap has risen visibly
-FURTHER = 20  # doublings or halvings of the step size beyond the grid, at most
-MAX_CHOICES = 16  # combinations of further parameters that are tried for one method
 COUNTED = {
     "up": "a worker's own messages",
     "down": "what a worker receives",
     "both": "what a worker sends and gets",
 }
 HARDLY_LESS = 0.8  # of a cost without compression; above this share, compression has saved next to nothing
+_ERRORS = ("function_gap", "distance", "grad_norm")
 MAX_LABEL = 40  # characters of a label in the first line
 
 
@@ -70,38 +78,6 @@ COMPARED: tuple[Entry, ...] = (
 )
 
 
-class Search(NamedTuple):
-    """The search for one method's step size, in units of 1/L."""
-
-    best: float
-    low: float
-    high: float
-    at_edge: bool
-    peak: float  # the largest median gap at the best step size, divided by the starting gap
-    runs: int
-
-
-class _Merit(NamedTuple):
-    """Less is better.  All runs that end below the target have the same ``final_gap``, so their rounds decide."""
-
-    final_gap: float
-    rounds: int
-
-
-class _Tuned(NamedTuple):
-    """A method with all of its parameters chosen, and its gaps (seeds, rounds + 1)."""
-
-    entry: Entry
-    search: Search
-    merit: _Merit
-    gaps: np.ndarray
-
-
-class _Pace(Protocol):
-    @property
-    def seconds_per_step(self) -> float: ...
-
-
 class _Costs(NamedTuple):
     """Of one round."""
 
@@ -116,9 +92,9 @@ def data_methods(
     compared: Sequence[Entry] = COMPARED,
     rounds: int = 600,
     records: int = 5000,
-    seeds: int = 5,
+    seeds: int = 8,
     data: str = "breast_cancer",
-    grid: Sequence[float] = tuple((2.0 ** np.arange(-8.0, 6.0)).tolist()),
+    grid: Sequence[float] = (),
     problem: str | None = None,
     n: int | None = None,
     lam: float = 1e-2,
@@ -132,22 +108,24 @@ def data_methods(
     xscale: str | None = None,
     progress: Callable[[str], None] = lambda text: None,
     bits: str = "up",
+    accumulate: int | str | Sequence[int] | None = None,
+    measure: str = "function_gap",
 ) -> Frame:
     """Function gap against rounds, bits and seconds of several methods on real data, each at its own best step size.
 
-    The best step size of ``grid`` (in units of 1/L) needs the fewest rounds until the median gap stays below ``target``
-    times the starting gap.  If none gets there, the least mean gap over the last quarter of the rounds wins.
-    The search goes on beyond the grid while its best step size lies at an end.
-    ``overshoot=False`` rejects step sizes whose median gap rises above its start.
+    Each method is tuned as in ``compare``, for the fewest seconds until its mean gap is ``target`` times the first one.
+    If no run gets there within ``rounds``, the one that comes nearest wins.  The search for a step size begins in the
+    middle of ``grid``, in units of 1/L, if that is given.  ``overshoot=False`` rejects step sizes whose gap rises above
+    its start.  ``measure`` may put "distance" or "grad_norm" in the place of the gap.
 
     Bits are those that a worker sends, indices included; with ``bits="down"`` or ``"both"``, those that it receives,
-    or their sum.  Seconds are the steady state of the time line.  With
+    or their sum.  Seconds are those of the time line.  With
     ``size``, both are those of a model of this size that sends the same share of its entries.
     ``xscale`` is "linear" for a strongly convex problem, so that a linear rate is a straight line, and else "log".
 
     Columns
     -------
-    rounds (M, R), gap, gap_low, gap_high (M, R): median and range of the seeds; bits, seconds (M, R); gamma,
+    rounds (M, R), gap, gap_low, gap_high (M, R): mean and range of the seeds; bits, seconds (M, R); gamma,
     bits_per_round, seconds_per_round, rounds_to_target (M,).
 
     >>> frame = data_methods(compared=COMPARED[:1], rounds=20, records=2, seeds=1, grid=(0.5, 1.0), engine="numpy")
@@ -172,14 +150,23 @@ def data_methods(
         raise UsageError(f"figures draws the gap to f_star, which is not known for {oracle.name}; use compare.")
     usual_scale = "linear" if oracle.constants.mu > 0 else "log"
     xscale = found(xscale or usual_scale, ("linear", "log"), "scale")
-    contest = _Contest(oracle, whole(rounds, "rounds"), seeds, grid, engine, overshoot, target, progress)
-    for entry in compared:  # wrong input is refused before the runs
-        _fixed_step(entry, oracle)
-        _costs(oracle, next(_variants(entry)), network, size, bits)
-    winners = [contest.tuned(entry) for entry in compared]
-    costs = [_costs(oracle, winner.entry, network, size, bits) for winner in winners]
-    shown = _shown_rounds(contest.rounds, records)
-    curves = [contest.curve(winner, cost, shown) for winner, cost in zip(winners, costs, strict=True)]
+    task = Task(oracle, is_strongly_convex(oracle), target, error=found(measure, _ERRORS, "measure of a figure"))
+    plan = Plan(
+        axes=(Axis("latency", [network["latency"]], {"bandwidth": network["bandwidth"]}),),
+        network={"compute": network["compute"], "size": size_of_model(oracle.d, FLOAT_BYTES) if size is None else size},
+        runs={"engine": engine},
+        seeds=whole(seeds, "seeds"),
+        batches=batch_counts(1 if accumulate is None and not network["compute"] else accumulate),
+        most_rounds=whole(rounds, "rounds"),
+        overshoot=overshoot,
+    )
+    subjects = [_subject(entry, task, plan) for entry in compared]  # wrong input is refused before the runs
+    winners = []
+    for entry, subject in zip(compared, subjects, strict=True):
+        progress(f"running {entry['label']}")
+        winners.append(_tuned(entry, subject, grid))
+    shown = _shown_rounds(rounds, records)
+    curves = [winner.columns(shown, bits) for winner in winners]
     parameters = {
         "problem": spec,
         "L": _unit(oracle),
@@ -191,26 +178,24 @@ def data_methods(
         "target_gap": target * float(winners[0].gaps[0, 0]),
         "xscale": xscale,
         **network,
-        "methods": [_described(winner) for winner in winners],
+        "methods": [winner.described for winner in winners],
         "link": "fifo",
     }
-    notes = [contest.headline(winners)]
-    for winner, cost in zip(winners, costs, strict=True):
-        if "compressor" in winner.entry:
-            uncompressed = _costs(oracle, winner.entry | {"compressor": "identity"}, network, size)
-            notes += _cancelled_gain(winner.entry, cost, uncompressed, oracle.n)
-    notes += _setting(contest, network, bits)
+    notes = [_headline(winners), *(line for winner in winners for line in _cancelled_gain(winner))]
+    notes += _setting(task, rounds, network, bits)
+    if task.error != _ERRORS[0]:
+        parameters["error"] = MEASURES[task.error].words
     if bits != "up":
         parameters["bits"] = bits
-    if any(winner.search.runs > 1 for winner in winners):
+    if any(len(winner.gaps) > 1 for winner in winners):
         notes.append("The picture smooths random runs over short stretches of each axis; the data have every point.")
     if not overshoot:
         parameters["overshoot"] = False
         notes.append("Step sizes at which the gap rises above its start are rejected.")
     if len(shown) < rounds:
         notes.append(f"The curves show {len(shown)} of the {rounds} rounds, so they may hide short spikes.")
-    for winner, cost in zip(winners, costs, strict=True):
-        notes += _choice(contest, winner, cost)
+    for winner in winners:
+        notes += _choice(winner, bits)
     columns = {name: np.array([curve[name] for curve in curves]) for name in curves[0]}
     return Frame("methods", parameters, columns, tuple(notes))
 
@@ -224,15 +209,18 @@ def _shown_rounds(rounds: int, records: int) -> np.ndarray:
 # --- what is compared -------------------------------------------------------------------------------------------------
 
 
-def compared(spec: str, label: str | None = None) -> Entry:
+def compared(spec: str | Method, label: str | None = None) -> Entry:
     """A method to compare, from text: its name with hyper-parameters, compressor, topology and collective.
 
-    A given gamma is not tuned.  Of values such as ``beta=0.5|0.9``, the best is taken.
+    A given gamma is not tuned.  Of values such as ``beta=[0.5, 0.9]``, the best is taken.
 
     >>> entry = compared("dd_ef_sgd(tau=2, compressor=topk:3)")
     >>> entry["label"], entry["hyper"]
     ('dd_ef_sgd, tau = 2, topk:3', {'tau': 2.0})
     """
+    if not isinstance(spec, str):
+        method = get_method(spec)
+        return Entry(label=label or method.name, method=_NameOf(method), hyper={})
     name, unnamed, texts = split_spec(spec, "method")
     if unnamed:
         raise UsageError(f"{spec!r} takes key=value pairs, as in local_sgd(H=8).")
@@ -240,45 +228,51 @@ def compared(spec: str, label: str | None = None) -> Entry:
     for key, text in texts.items():
         if key in ("compressor", "topology", "collective", "gamma"):
             entry.update(cast(Entry, {key: text}))
-        elif "|" in text:
-            entry.setdefault("choices", {})[key] = [number(part, what=f"{key} of {name}") for part in text.split("|")]
+        elif _is_list(text):
+            entry.setdefault("choices", {})[key] = list(as_numbers(text, f"{key} of {name}"))
         else:
             entry["hyper"][key] = number(text, what=f"{key} of {name}")
     if not entry.get("collective", "ring").isidentifier():  # the scaling to another size would miss links in a node
         raise UsageError(
             f"the collective of {name} takes no options here; write a name such as ring or ring_all_gather."
         )
-    count = math.prod(map(len, entry.get("choices", {}).values()))
-    if count > MAX_CHOICES:
-        raise UsageError(f"{name} has {count} combinations of values; at most {MAX_CHOICES} are tried.")
-    for variant in _variants(entry):
-        get_method(name).hypers(gamma=1.0, **variant["hyper"])  # refuse a wrong name or value before the runs
+    _checked(entry)  # refuse a wrong name or value before the runs
     return entry
+
+
+def _is_list(text: str) -> bool:
+    return "|" in text or text.startswith("[")
 
 
 def _label(name: str, texts: Mapping[str, str]) -> str:
     parts = [name]
     for key, text in texts.items():
-        if "|" not in text:
+        if not _is_list(text):
             parts.append(text if key in ("compressor", "topology", "collective") else f"{key} = {text}")
     return ", ".join(parts)
 
 
-def _variants(entry: Entry) -> Iterator[Entry]:
-    """The entry with every combination of its choices."""
-    choices = entry.get("choices", {})
-    for values in itertools.product(*choices.values()):
-        variant = entry.copy()
-        variant["hyper"] = entry.get("hyper", {}) | dict(zip(choices, values, strict=True))
-        yield variant
+def _checked(entry: Entry) -> entries.Entry:
+    checked = entries.entry_of((entry["method"], {**entry.get("hyper", {}), **entry.get("choices", {})}))
+    return replace(checked, compressor=entry.get("compressor"))
 
 
-def _fixed_step(entry: Entry, problem: Oracle) -> float | None:
-    """The given step size, if there is one.  Its text may use the problem's constants."""
+def _subject(entry: Entry, task: Task, plan: Plan) -> Subject:
+    network = {**plan.network, "collective": entry.get("collective")}
+    runs = {**plan.runs, "topology": entry.get("topology", "ring")}
+    subject = subject_of(_checked(entry), task, replace(plan, network=network, runs=runs))
+    _first_step(entry, subject, [1.0], subject.mildest)
+    return subject
+
+
+def _first_step(entry: Entry, subject: Subject, grid: Sequence[float], choice: Choice) -> float:
+    """The given step size, whose text may use the problem's constants; or else the middle of the grid."""
+    problem = subject.task.problem
     if "gamma" not in entry:
-        return None
+        return sorted(grid)[len(grid) // 2] / _unit(problem)
     letters = {name: value for name, value in problem.constants._asdict().items() if name in PROBLEM}
-    gamma = number(entry["gamma"], letters | {"n": problem.n} | entry.get("hyper", {}), f"gamma of {entry['method']}")
+    letters |= {"n": problem.n, **hyper_of(subject.complete(choice))}
+    gamma = number(entry["gamma"], letters, f"gamma of {entry['method']}")
     if gamma <= 0:
         raise UsageError(f"gamma of {entry['method']} must be positive, not {gamma:g}.")
     return gamma
@@ -290,208 +284,101 @@ def _unit(problem: Oracle) -> float:
     return L if L and math.isfinite(L) else 1.0
 
 
-class _Parts(NamedTuple):
-    """The objects that an entry names."""
-
-    method: Method
-    hyper: dict[str, float]
-    compressor: Compressor | None
-    topology: str | None
-    words: frozenset[str]
-    steps_per_round: float  # in expectation
+# --- the runs ---------------------------------------------------------------------------------------------------------
 
 
-def _parts(entry: Entry, problem: Oracle) -> _Parts:
-    method = get_method(entry["method"])
-    hyper = entry.get("hyper", {})
-    h = method.hypers(gamma=1.0, **hyper)
-    words = frozenset(words_used(method, h))
-    for needing, key, example in (({"compress", "masked"}, "compressor", "topk:3"), ({"gossip"}, "topology", "ring")):
-        if key not in entry and needing & words:
-            raise UsageError(f"{method.name} needs a {key}; write for example '{method.name}({key}={example})'.")
-    compressor = get_compressor(entry["compressor"], problem.d) if "compressor" in entry else None
-    return _Parts(method, hyper, compressor, entry.get("topology"), words, float(method.rounds(h)))
+def _tuned(entry: Entry, subject: Subject, grid: Sequence[float]) -> _Tuned:
+    first = partial(_first_step, entry, subject, grid) if len(grid) or "gamma" in entry else None
+    measured = Measured(subject, first=first, is_final="gamma" in entry)
+    lattice = subject.lattice(subject.plan.links[0])
+    if "gamma" in entry:  # it was chosen for the values that stand beside it
+        usual = {BATCHES: subject.plan.batches[0], **subject.entry.method.hyper._field_defaults, **subject.entry.fixed}
+        lattice = lattice.fixing({name: value for name, value in usual.items() if name not in subject.entry.lists})
+    measured.tune(lattice)
+    choice, found = measured.best_on(lattice)
+    tuned = {setting.letter: choice[setting.name] for setting in lattice.settings if setting.is_tuned}
+    return _Tuned(entry, subject, choice, tuned, found.gamma, found.arrival.steps)
 
 
-def _tosses_coins(entry: Entry) -> bool:
-    method = get_method(entry["method"])
-    return not {"chance", "each", "sample"}.isdisjoint(words_used(method, method.hypers(gamma=1.0, **entry["hyper"])))
+@dataclass(frozen=True)
+class _Tuned:
+    """A method with all of its parameters chosen.  ``tuned`` has those that a search chose, by their letters."""
 
+    entry: Entry
+    subject: Subject
+    choice: Choice
+    tuned: Mapping[str, float]
+    gamma: float
+    steps: float
 
-# --- costs ------------------------------------------------------------------------------------------------------------
+    @property
+    def label(self) -> str:
+        """A user's own label stays as it is."""
+        label = self.entry["label"]
+        if label.split(",")[0] != self.entry["method"]:
+            return label
+        return label + "".join(f", {name} = {value:.5g}" for name, value in self.tuned.items())
 
+    @property
+    def hyper(self) -> dict[str, float]:
+        return hyper_of(self.subject.complete(self.choice))
 
-def _costs(problem: Oracle, entry: Entry, network: Mapping[str, float], size: object, bits: str = "up") -> _Costs:
-    """Bits of a worker in a round, and the seconds of a round."""
-    method, hyper, compressor, topology, words, steps_per_round = _parts(entry, problem)
-    width = number_bytes(size)
-    entries = problem.d if size is None else math.ceil(network["size"] / width)
-    d = entries
-    if compressor is not None:
-        compressor, d = _resized(compressor, problem.d, entries)
-    sent = traffic(method, hyper, d=d, n=problem.n, dtype_bits=8 * width, compressor=compressor, topology=topology)
-    counted = {"up": [sent.up_per_step], "down": [sent.down_per_step], "both": [sent.up_per_step, sent.down_per_step]}
-    if None in counted[bits]:
-        raise UsageError(
-            f"the bits of {entry['compressor']} depend on the data; compare methods with compressors of fixed length."
-        )
-    pieces = entries / d
-    dtype = next(name for name in DTYPES if DTYPES[name] == width)
-    link = {
-        **network,
-        "size": f"{d}:{dtype}",
-        "bandwidth": network["bandwidth"] / pieces,  # many pieces take as long as a slower link
-        "collective": entry.get("collective"),
-    }
-    timed: Callable[..., _Pace] = expected_time if "chance" in words else timeline
-    pace = timed(method, hyper, n=problem.n, compressor=compressor, topology=topology, **link).seconds_per_step
-    of_a_round = {name: pieces * sum(filter(None, parts)) * steps_per_round for name, parts in counted.items()}
-    return _Costs(of_a_round[bits], pace * steps_per_round, sent=of_a_round["up"], received=of_a_round["down"])
+    @property
+    def described(self) -> dict[str, object]:
+        marks = {"expected": self.subject.entry.tosses_coins, "tuned": dict(self.tuned)}
+        return {**self.entry, "label": self.label, "hyper": self.hyper, **{k: v for k, v in marks.items() if v}}
 
+    @cached_property
+    def steps_per_round(self) -> float:
+        """Coins make it a fraction."""
+        method = self.subject.entry.method
+        return float(method.rounds(method.hypers(gamma=1.0, **self.hyper)))
 
-def _resized(compressor: Compressor, d: int, entries: int) -> tuple[Compressor, int]:
-    """The compressor for a model with so many entries, and the length of the pieces that it compresses.
+    @property
+    def rounds(self) -> float:
+        """To the target; NaN if the figure ends before."""
+        rounds = float(np.ceil(self.steps / self.steps_per_round))
+        return rounds if rounds <= self.subject.plan.most_rounds else math.nan
 
-    Top-k and rand-k keep their share.  Block compressors and a user's own ones stay as they are,
-    on pieces of the problem's length d.
-    """
-    if isinstance(compressor, (TopK, RandK)):
-        return replace(compressor, k=-(-compressor.k * entries // d)), entries
-    return compressor, d if is_own(compressor) or hasattr(compressor, "k") else entries
-
-
-# --- tuning -----------------------------------------------------------------------------------------------------------
-
-
-def best_of(grid: Sequence[float], merit: Callable[[float], tuple[float, int]]) -> tuple[float, bool]:
-    """The value with the least merit, and whether it still lies at an end.
-
-    The grid grows by factors of 2 while it does.
-
-    >>> best_of([1.0, 2.0], lambda c: (abs(c - 16), 0))
-    (16.0, False)
-    """
-    tried = {c: merit(c) for c in sorted(grid)}
-    for _ in range(FURTHER):
-        best = min(tried, key=tried.__getitem__)
-        if math.isinf(tried[best][0]) or best == min(tried):
-            further = min(tried) / 2
-        elif best == max(tried):
-            further = best * 2
-        else:
-            return best, False
-        tried[further] = merit(further)
-    return min(tried, key=tried.__getitem__), True
-
-
-@dataclass
-class _Contest:
-    """What all compared methods share."""
-
-    problem: Oracle
-    rounds: int
-    seeds: int
-    grid: Sequence[float]
-    engine: str
-    overshoot: bool
-    target: float
-    progress: Callable[[str], None]
-    has_run: bool = field(default=False, init=False)
-
-    def tuned(self, entry: Entry) -> _Tuned:
-        """The best of the entry's choices, each at its best step size."""
-        best = min(map(self._with_best_step, _variants(entry)), key=lambda tuned: tuned.merit)
-        if entry["label"].split(",")[0] == entry["method"]:  # a user's own label stays as it is
-            best.entry["label"] += "".join(f", {k} = {best.entry['hyper'][k]:g}" for k in entry.get("choices", {}))
-        return best
-
-    def _with_best_step(self, entry: Entry) -> _Tuned:
-        L = _unit(self.problem)
-        fixed = _fixed_step(entry, self.problem)
-        first, second = self._gaps(entry, fixed or min(self.grid) / L, seeds=2)
-        seeds = 1 if np.array_equal(first, second) else self.seeds
-        runs: dict[float, np.ndarray] = {}
-
-        def merit(step: float) -> _Merit:
-            if step not in runs:
-                runs[step] = self._gaps(entry, step / L, seeds)
-            return self._merit(np.median(runs[step], axis=0))
-
-        best, at_edge = best_of(self.grid, merit) if fixed is None else (fixed * L, False)
-        reached = merit(best)
-        search = Search(best, min(runs), max(runs), at_edge, _peak(np.median(runs[best], axis=0)), seeds)
-        return _Tuned(entry, search, reached, runs[best])
-
-    def _merit(self, gap: np.ndarray) -> _Merit:
-        """The gap of one round would be jitter, so the last rounds are averaged."""
-        never = self.rounds + 1
-        final_gap = float(np.mean(gap[-math.ceil(LAST_SHARE * self.rounds) :]))
-        if not math.isfinite(final_gap) or (not self.overshoot and _peak(gap) > OVERSHOOT):
-            return _Merit(math.inf, never)
-        goal = self.target * float(gap[0])
-        above = np.flatnonzero(gap > goal)
-        return _Merit(max(final_gap, goal), int(above.max(initial=-1)) + 1)
-
-    def _gaps(self, entry: Entry, gamma: float, seeds: int) -> np.ndarray:
-        """(seeds, rounds + 1) the gap at the start and after every round."""
-        method, hyper, compressor, topology, _, steps_per_round = _parts(entry, self.problem)
-        ends = np.round(np.arange(self.rounds + 1) * steps_per_round).astype(int)  # coins make the length a fraction
+    @cached_property
+    def gaps(self) -> np.ndarray:
+        """(seeds, rounds + 1) of the seeds that have measured it, at the start and after every round."""
+        subject, runner = self.subject, self.subject.runner
+        settings = Choice(subject.complete(self.choice))
+        ends = np.round(np.arange(subject.plan.most_rounds + 1) * self.steps_per_round).astype(int)
         every = int(np.gcd.reduce(ends))
-        compiles = self.engine == "numba" and not self.has_run
-        self.progress(f"running {entry['label']} with gamma = {gamma:.3g}{'; the first run compiles' * compiles}")
-        self.has_run = True
+        seeds = runner.seeds_for(subject.task, settings, 1, fresh=True)
+        record = runner.record(subject.task, Run(settings, self.gamma, int(ends[-1]), every, seeds, FRESH))
+        gaps = record.values[:, ends // every]
+        if record.drifts:  # the mean of workers that drift apart may still converge
+            gaps[:, 1:] = math.nan
+        return gaps
 
-        def run(engine: str) -> np.ndarray:
-            history = simulate(
-                method,
-                self.problem,
-                {"gamma": gamma, **hyper},
-                steps=int(ends[-1]),
-                seeds=seeds,
-                compressor=compressor,
-                topology=topology,
-                measures="function_gap",
-                every=every,
-                engine=engine,
-            )
-            gaps = history.values["function_gap"][:, ends // every]
-            gaps[history.apart, 1:] = math.nan  # the mean of workers that drift apart may still converge
-            return gaps
+    def costs(self, bits: str = "up") -> _Costs:
+        """Of a late round."""
+        costs = self.subject.costs
+        sent, received = (self.steps_per_round * one for one in costs.bits_per_step(self.choice))
+        seconds = self.steps_per_round * costs.pace(self.subject.plan.links[0], self.choice)
+        return _Costs(sent * (bits != "down") + received * (bits != "up"), seconds, sent, received)
 
-        try:
-            return run(self.engine)
-        except Unsupported:
-            if self.engine != "numba":
-                raise
-            return run("numpy")  # it runs what Numba cannot compile
-
-    def reaches(self, tuned: _Tuned) -> bool:
-        """Whether the median gap stays below the target from some round on."""
-        return tuned.merit.rounds <= self.rounds
-
-    def curve(self, tuned: _Tuned, costs: _Costs, shown: np.ndarray) -> dict[str, np.ndarray | float]:
-        """The columns of one method."""
-        resolved = np.isfinite(tuned.gaps) & (tuned.gaps > SHOWN * tuned.gaps[:, :1])
-        gaps = np.where(resolved, tuned.gaps, math.nan)[:, shown]
+    def columns(self, shown: np.ndarray, bits: str) -> dict[str, np.ndarray | float]:
+        costs, link = self.subject.costs, self.subject.plan.links[0]
+        resolved = np.isfinite(self.gaps) & (self.gaps > SHOWN * self.gaps[:, :1])
+        gaps = np.where(resolved, self.gaps, math.nan)[:, shown]
+        steps = shown * self.steps_per_round
+        sent, received = costs.bits(self.choice, steps)
         return {
             "rounds": shown.astype(float),
-            "gap": np.median(gaps, axis=0),
+            "gap": gaps.mean(axis=0).clip(gaps.min(axis=0), gaps.max(axis=0)),
             "gap_low": gaps.min(axis=0),
             "gap_high": gaps.max(axis=0),
-            "gamma": tuned.search.best / _unit(self.problem),
-            "bits": shown * costs.bits,
-            "seconds": shown * costs.seconds,
-            "bits_per_round": costs.bits,
-            "seconds_per_round": costs.seconds,
-            "rounds_to_target": float(tuned.merit.rounds) if self.reaches(tuned) else math.nan,
+            "gamma": self.gamma,
+            "bits": sent * (bits != "down") + received * (bits != "up"),
+            "seconds": np.array([costs.seconds(link, self.choice, count) for count in steps]),
+            "bits_per_round": self.costs(bits).bits,
+            "seconds_per_round": self.costs().seconds,
+            "rounds_to_target": self.rounds,
         }
-
-    def headline(self, winners: Sequence[_Tuned]) -> str:
-        """Who needs the fewest rounds."""
-        first = min(winners, key=lambda tuned: tuned.merit.rounds)
-        if not self.reaches(first):
-            return f"no method cuts the gap to {self.target:g} of its start in {self.rounds} rounds"
-        return f"fewest rounds to the target: {first.merit.rounds}, by {first.entry['label'][:MAX_LABEL]}"
 
 
 def _peak(gap: np.ndarray) -> float:
@@ -502,14 +389,20 @@ def _peak(gap: np.ndarray) -> float:
 # --- in words ---------------------------------------------------------------------------------------------------------
 
 
-def _described(tuned: _Tuned) -> dict[str, object]:
-    marks = {"at_edge": tuned.search.at_edge, "expected": _tosses_coins(tuned.entry)}
-    return {**tuned.entry, **{name: True for name, applies in marks.items() if applies}}
+def _headline(winners: Sequence[_Tuned]) -> str:
+    """Who needs the fewest rounds."""
+    if arrived := [winner for winner in winners if math.isfinite(winner.rounds)]:
+        first = min(arrived, key=lambda winner: winner.rounds)
+        return f"fewest rounds to the target: {first.rounds:.0f}, by {first.label[:MAX_LABEL]}"
+    task, plan = winners[0].subject.task, winners[0].subject.plan
+    return (
+        f"no method cuts the {MEASURES[task.error].words} to {task.target:g} of its start in {plan.most_rounds} rounds"
+    )
 
 
-def _setting(contest: _Contest, network: Mapping[str, float], bits: str) -> list[str]:
+def _setting(task: Task, rounds: int, network: Mapping[str, float], bits: str) -> list[str]:
     """What all curves share, as lines of text."""
-    problem = contest.problem
+    problem, error = task.problem, MEASURES[task.error].words
     size = with_prefix(network.get("size", problem.d * FLOAT_BITS / 8), "B")
     scaled = " Costs are those of a model of this size; top-k and rand-k keep the share k/d of the runs."
     return [
@@ -520,17 +413,21 @@ def _setting(contest: _Contest, network: Mapping[str, float], bits: str) -> list
         f"Bits count {COUNTED[bits]}, with indices. They leave out what a collective forwards.",
         "Seconds are those of 'timeline'. An average lasts as long as its download;",
         "  in a method, collective=ring or collective=ring_all_gather charges every transfer.",
-        "Curves show f(x) - f* at the workers' mean model. "
-        f"They begin after round 1, and end early below {SHOWN:g} of the starting gap.",
-        f"The target is {contest.target:g} of the starting gap. "
-        "gamma is tuned by factors of 2, for the fewest rounds until the gap stays below it,",
-        f"  or else for the least mean gap in the last quarter of the {contest.rounds} rounds.",
-        "It fits this problem only, and may be far above a step size with a guarantee.",
+        f"Curves show the {error} at the workers' mean model. "
+        f"They begin after round 1, and end early below {SHOWN:g} of the starting {error}.",
+        f"The target is {task.target:g} of the starting {error}. Each method is tuned for the fewest seconds to it,",
+        f"  or else for the least {error} after {rounds} rounds.",
+        "Its step size fits this problem only, and may be far above one with a guarantee.",
     ]
 
 
-def _cancelled_gain(entry: Entry, costs: _Costs, uncompressed: _Costs, n: int) -> Iterator[str]:
+def _cancelled_gain(tuned: _Tuned) -> Iterator[str]:
     """A warning if compression shortens a worker's upload, but neither its download nor the round."""
+    subject, n = tuned.subject, tuned.subject.task.problem.n
+    if subject.messages is None:
+        return
+    whole_vectors = replace(subject, messages=Messages.of("identity", subject.task.problem.d))
+    costs, uncompressed = tuned.costs(), replace(tuned, subject=whole_vectors).costs()
     sends_less = costs.sent < HARDLY_LESS * uncompressed.sent
     receives_as_much = costs.received >= HARDLY_LESS * uncompressed.received > 0
     takes_as_long = costs.seconds >= HARDLY_LESS * uncompressed.seconds
@@ -539,7 +436,7 @@ def _cancelled_gain(entry: Entry, costs: _Costs, uncompressed: _Costs, n: int) -
     sent, dense, received = (with_prefix(bits, "bit") for bits in (costs.sent, uncompressed.sent, costs.received))
     is_dense = costs.received >= uncompressed.received
     yield (
-        f"warning: the download cancels {'' if is_dense else 'most of '}the gain of compression for {entry['label']}. "
+        f"warning: the download cancels {'' if is_dense else 'most of '}the gain of compression for {tuned.label}. "
         f"A round takes {costs.seconds:.4g} s, and {uncompressed.seconds:.4g} s without compression."
     )
     download = "the dense average" if is_dense else f"the messages of the other {n - 1} workers"
@@ -549,51 +446,34 @@ def _cancelled_gain(entry: Entry, costs: _Costs, uncompressed: _Costs, n: int) -
     )
 
 
-def _choice(contest: _Contest, tuned: _Tuned, costs: _Costs) -> Iterator[str]:
-    """The step size of one method, how it was chosen, and its costs."""
-    entry, search = tuned.entry, tuned.search
-    problem = contest.problem
-    parts = _parts(entry, problem)
-    h = parts.method.hypers(gamma=1.0, **parts.hyper)
-    details = [f"{name}={value:g}" for name, value in h._asdict().items() if name != "gamma"]
-    details += [f"the best of {len(values)} values of {name}" for name, values in entry.get("choices", {}).items()]
-    if isinstance(parts.compressor, (TopK, RandK)):
-        details.append(f"{parts.compressor} keeps {parts.compressor.k / problem.d:.1%}")
-    elif parts.compressor is not None:
-        details.append(str(parts.compressor))
-    if search.runs > 1:
-        details.append(f"median and range of {search.runs} runs")
+def _choice(tuned: _Tuned, bits: str) -> Iterator[str]:
+    """The parameters of one method, how they were chosen, and its costs."""
+    subject, costs = tuned.subject, tuned.costs(bits)
+    hyper = subject.entry.method.hypers(gamma=1.0, **tuned.hyper)._asdict()
+    details = [f"{name}={value:g}" for name, value in hyper.items() if name != "gamma"]
+    if batches_of(tuned.choice) > 1:
+        details.append(f"B={batches_of(tuned.choice)} batches a gradient")
+    if tuned.tuned:
+        details.append(f"with the best {' and '.join(tuned.tuned)}")
+    if compressor := subject.runner.compressor(subject.task, tuned.choice):
+        details.append(f"{compressor} keeps {tuned.choice[SHARE]:.1%}" if SHARE in tuned.choice else str(compressor))
+    if len(tuned.gaps) > 1:
+        details.append(f"mean and range of {len(tuned.gaps)} runs")
     in_brackets = f" ({', '.join(details)})" if details else ""
-    outcome = f"needs {tuned.merit.rounds} rounds" if contest.reaches(tuned) else "misses the target"
+    outcome = f"needs {tuned.rounds:.0f} rounds" if math.isfinite(tuned.rounds) else "misses the target"
     yield (
-        f"{entry['label']}: {_step_size(tuned, problem)}{in_brackets}. It {outcome}. "
+        f"{tuned.label}: {_step_size(tuned)}{in_brackets}. It {outcome}. "
         f"A round sends {with_prefix(costs.bits, 'bit')} and takes {costs.seconds:.4g} s."
     )
-    if search.at_edge:
-        yield "  warning: the search ended without finding a best value."
-    if search.peak > OVERSHOOT:
-        advice = "" if "gamma" in entry else " overshoot=False rejects such step sizes."
-        yield f"  warning: the gap rises to {search.peak:.3g} times its start.{advice}"
-    steady = constants(parts.method, h)
-    period = period_steps(parts.method, steady)
-    if not rounds_repeat(parts.method, h, steady, period, period):
-        yield (
-            "  warning: its first round differs from later ones, as in a warm-up. "
-            "Bits and seconds count all rounds as late ones."
-        )
-    if _tosses_coins(entry):
-        yield (
-            f"  {entry['label']} tosses coins, so its costs are expectations. "
-            "An average is timed as if all workers send."
-        )
+    if (peak := _peak(tuned.gaps.mean(axis=0))) > OVERSHOOT:
+        advice = "" if "gamma" in tuned.entry else " overshoot=False rejects such step sizes."
+        yield f"  warning: the {MEASURES[subject.task.error].words} rises to {peak:.3g} times its start.{advice}"
+    yield from (f"  {remark}." for remark in remarks_on(subject, [tuned.choice]))
+    if subject.entry.tosses_coins:
+        yield f"  {tuned.label} tosses coins, so its costs are expectations. Averages are timed as if all workers send."
 
 
-def _step_size(tuned: _Tuned, problem: Oracle) -> str:
-    search = tuned.search
-    L = _unit(problem)
-    unit = "/L" if L == problem.constants.L else ""
-    gamma = f"gamma = {search.best / L:.6g}" + (f" = {search.best:g}{unit}" if unit else "")
-    if "gamma" in tuned.entry:
-        return f"{gamma}, as given"
-    place = "at an edge of" if search.at_edge else "inside"
-    return f"{gamma}, {place} the searched range {search.low:.3g}{unit} to {search.high:g}{unit}"
+def _step_size(tuned: _Tuned) -> str:
+    problem = tuned.subject.task.problem
+    in_units = f" = {tuned.gamma * _unit(problem):.4g}/L" if _unit(problem) == problem.constants.L else ""
+    return f"gamma = {tuned.gamma:.6g}{in_units}, {'as given' if 'gamma' in tuned.entry else 'tuned'}"

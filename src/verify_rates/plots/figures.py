@@ -26,6 +26,8 @@ from verify_rates.plots.data import Frame
 # Paul Tol's vibrant colours, which people with colour vision deficiencies tell apart.
 BLUE, CYAN, TEAL, ORANGE, RED, MAGENTA, GREY = (f"#{c}" for c in palettes.paultol_vibrant)
 BLACK = "#222222"
+_COLOURS = ("#444444", TEAL, ORANGE, BLUE, MAGENTA, CYAN, "#997700", "#663399")  # of methods, in their order
+_DASHES = ("-", (0, (5, 2.5)), (0, (1.5, 2)), (0, (6, 1.5, 1.5, 1.5))) * 2  # so that lines that coincide all show
 LIGHT = "#dddddd"
 RING: dict[str, Any] = {"marker": "o", "markersize": 6, "markeredgewidth": 0.7, "linestyle": ""}
 LONG_NUMBER = 1e4  # larger ticks get a prefix, as in 20k
@@ -319,16 +321,6 @@ def _duration(seconds: float) -> str:
 def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
     """Function gap against communication rounds, bits sent by a worker, and seconds."""
     c, p = frame.columns, frame.parameters
-    looks = (
-        (BLACK, "-"),
-        (ORANGE, "-."),
-        (BLUE, ":"),
-        (TEAL, "--"),
-        (CYAN, "-"),
-        (MAGENTA, "--"),
-        (RED, "-."),
-        (GREY, ":"),
-    )
     bits = f"bits {DIRECTIONS[p.get('bits', 'up')]} by a worker"
     axes_of = (("rounds", "communication rounds"), ("bits", bits), ("seconds", "time (s)"))
     with context(settings):
@@ -336,13 +328,10 @@ def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
         for axes, (axis, label) in zip(figure.subplots(1, 3, sharey=True), axes_of, strict=True):
             scale = p.get("xscale", "log")
             ends = float(c[axis].min()), _right_end(frame, axis)
-            for k, (entry, (colour, dash)) in enumerate(zip(p["methods"], looks, strict=False)):
+            for k, entry in enumerate(p["methods"][: len(_COLOURS)]):
                 curves = np.array([c[name][k] for name in (axis, "gap", "gap_low", "gap_high")])
                 is_random = (c["gap_high"][k] > c["gap_low"][k]).any()
-                x, gap, low, high = _smoothed(curves, ends, scale) if is_random else curves
-                axes.plot(x, gap, dash, color=colour, label=entry["label"])
-                if is_random:
-                    axes.fill_between(x, low, high, color=colour, alpha=BAND_ALPHA, linewidth=0)
+                _curve(axes, k, _smoothed(curves, ends, scale) if is_random else curves, entry["label"])
             if "target_gap" in p:
                 axes.axhline(p["target_gap"], color=GREY, linewidth=0.6, zorder=1)
             axes.set(yscale="log", xlabel=label)
@@ -351,11 +340,19 @@ def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
             _scale_x(axes, scale)
         if "target_gap" in p:
             _label_level(figure.axes[0], p["target_gap"], "target", side="left")
-        figure.axes[0].set_ylabel(r"$f(x)-f^\star$")
+        figure.axes[0].set_ylabel(p.get("error", r"$f(x)-f^\star$"))
         labels = [entry["label"] for entry in p["methods"]]
         figure.legend(figure.axes[0].lines[: len(labels)], labels, loc="outside upper center", ncols=4)
         figure.draw_without_rendering()  # makes the ticks, which read the settings when they are made
     return figure
+
+
+def _curve(axes: Axes, method: int, curves: np.ndarray, label: str = "") -> None:
+    """The line of the method with this number, in the range of its seeds."""
+    x, middle, low, high = curves
+    axes.plot(x, middle, linestyle=_DASHES[method], color=_COLOURS[method], label=label)
+    if (high > low).any():
+        axes.fill_between(x, low, high, color=_COLOURS[method], alpha=BAND_ALPHA, linewidth=0)
 
 
 def _right_end(frame: Frame, axis: str) -> float:
@@ -364,7 +361,7 @@ def _right_end(frame: Frame, axis: str) -> float:
     lasts = np.where(np.isfinite(c["gap"]), c[axis], c[axis][:, :1]).max(axis=1)
     if frame.parameters.get("xscale") != "linear":
         return float(lasts.max())
-    to_target = c["rounds_to_target"] * c[axis][:, 0] / c["rounds"][:, 0]
+    to_target = np.array([np.interp(*one) for one in zip(c["rounds_to_target"], c["rounds"], c[axis], strict=True)])
     if np.isfinite(to_target).all():
         return float(min(PAST_TARGET * to_target.max() or np.inf, lasts.max()))
     usual = np.sort(lasts)[(len(lasts) - 1) // 2]

@@ -13,6 +13,7 @@ from typing import Any
 from verify_rates.errors import UsageError, nearest
 from verify_rates.plots import comparison, data
 from verify_rates.plots.data import Frame
+from verify_rates.solvers.method import Method
 from verify_rates.support._progress import doing, shown
 from verify_rates.support.later import later
 from verify_rates.support.plain import Plain
@@ -82,9 +83,9 @@ FIGURES = {
         True,
         0.42,
         1e-4,
-        "Function gap of every method. Unless a step size was given, it is the one of a grid with factor 2 that "
-        "needs the fewest rounds to the target (grey line). Bits: those of one worker, indices included. Time: "
-        "the exact time line. Random runs: median and range of the seeds, smoothed.",
+        "Error of every method. Unless a step size was given, a method is tuned for the fewest seconds to the target "
+        "(grey line). Bits: those of one worker, indices included. Time: the exact time line. "
+        "Random runs: mean and range of the seeds, smoothed.",
     ),
 }
 
@@ -117,7 +118,7 @@ def figures(
     out: str | Path,
     *,
     only: str | Iterable[str] | None = None,
-    methods: Sequence[str] = (),
+    methods: Sequence[str | Method] = (),
     labels: Sequence[str] = (),
     venue: str = "neurips",
     check: bool = False,
@@ -136,11 +137,11 @@ def figures(
     only : names of figures; by default all.
     methods : what the figure "methods" compares, as ``"ef_sgd(compressor=topk:3)"`` or ``"local_sgd(H=8)"``;
         then no other is made.  ``"gd(gamma=0.5/L)"`` fixes the step size,
-        and ``"heavy_ball(beta=0.5|0.9)"`` also tunes beta.
+        and ``"heavy_ball(beta=[0.5, 0.9])"`` also tunes beta.
     labels : their names in the legend, in the same order.
     setting : of that figure: ``problem``, ``workers``, ``rounds``, ``compute``, ``latency``, ``bandwidth``, ``size``,
-        ``engine``, ``xscale``, and ``bits`` ("up", "down" or "both").
-        Step sizes are tuned for the rounds to ``target``, a share of the starting gap.
+        ``engine``, ``xscale``, ``seeds``, ``accumulate``, ``measure``, and ``bits`` ("up", "down" or "both").
+        Methods are tuned as in :func:`verify_rates.compare`, for ``target``, a share of the starting gap.
         ``overshoot=False`` rejects step sizes at which the gap rises above its start.
     venue : as in tueplots, without the year: "neurips", "icml", "iclr", "jmlr", "aistats", ...
     check : write nothing, but compute the data and compare them with those stored in the folder.

@@ -39,6 +39,7 @@ with later():
     from verify_rates._compare.answer.latex import side_by_side
 
 FORMAT = "comparison 1"
+Data = Mapping[str, Any]  # as read from JSON
 
 
 @dataclass(frozen=True, repr=False)
@@ -148,11 +149,17 @@ class Comparison(Plain):
         return plain({"format": FORMAT, "verdict": self.verdict, "objections": self.objections, **_known(self)})
 
     @classmethod
-    def from_dict(cls, data: Mapping[str, Any]) -> Comparison:
+    def from_dict(cls, data: Data) -> Comparison:
         """The comparison that :meth:`to_dict` has written."""
         studies = [study_from(study) for study in data["studies"]]
         over_bandwidth = cls.from_dict(data["over_bandwidth"]) if data.get("over_bandwidth") else None
         return cls(data["axis"], data["values"], data["network"], studies, over_bandwidth, data.get("fixed", {}))
+
+
+def without_traces(data: Data) -> Data:
+    """The data of a comparison without the errors of its runs, which are most of them."""
+    shorter = {**data, "studies": [{**study, "traces": []} for study in data["studies"]]}
+    return shorter | {"over_bandwidth": data["over_bandwidth"] and without_traces(data["over_bandwidth"])}
 
 
 def _known(result: object) -> dict[str, object]:
@@ -168,11 +175,11 @@ def as_data(value: object) -> object:
     return _known(value) if is_dataclass(value) else value
 
 
-def _with_numbers(fields: Mapping[str, Any]) -> dict[str, Any]:
+def _with_numbers(fields: Data) -> dict[str, Any]:
     return {name: float(value) if value in ("inf", "-inf", "nan") else value for name, value in fields.items()}
 
 
-def study_from(data: Mapping[str, Any]) -> Study:
+def study_from(data: Data) -> Study:
     exponents = [_with_numbers(fields) | {"growth": Growth(fields["growth"])} for fields in data["exponents"]]
     parts = {
         "basis": Basis(data["basis"]),
@@ -191,13 +198,13 @@ def study_from(data: Mapping[str, Any]) -> Study:
     return Study(**{**data, **parts})
 
 
-def _trace(fields: Mapping[str, Any]) -> Trace:
+def _trace(fields: Data) -> Trace:
     columns = {name: column for name, column in fields.items() if name != "target"}
     numbers = {name: [float(x) if isinstance(x, str) else x for x in column] for name, column in columns.items()}
     return Trace(fields["target"], **numbers)
 
 
-def _outcome(data: Mapping[str, Any]) -> Outcome:
+def _outcome(data: Data) -> Outcome:
     """Data without an outcome keep the verdict of their time, which rested on sampled runs and on exponents."""
     if "outcome" in data:
         return Outcome(data["outcome"])

@@ -9,7 +9,6 @@ from verify_rates._compare.answer.result import Basis, Study
 from verify_rates._compare.answer.text import (
     Sweep,
     by_problem,
-    places_in_words,
     wrapped,
 )
 from verify_rates._compare.words import in_a_row, percent, short

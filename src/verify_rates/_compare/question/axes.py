@@ -93,7 +93,7 @@ def _share(value: Amount, name: str) -> float:
     return share
 
 
-_READERS: dict[str, Callable[[Amount, str], float]] = {
+READERS: dict[str, Callable[[Amount, str], float]] = {
     "latency": units.seconds,
     "bandwidth": units.bits_per_second,
     "delta": _share,
@@ -103,7 +103,7 @@ _READERS: dict[str, Callable[[Amount, str], float]] = {
 def _values(name: str, given: Range) -> list[float]:
     if name == "bandwidth" and isinstance(given, BentBandwidth):  # it carries the measured rows to the time line
         return [given]
-    read = _READERS[name]
+    read = READERS[name]
     if isinstance(given, str) and ":" in given:
         return _spaced(name, given)
     parts = given.split(",") if isinstance(given, str) else listed(given)
@@ -119,7 +119,7 @@ def _spaced(name: str, text: str) -> list[float]:
     parts = text.removesuffix(":log").split(":")
     if len(parts) != 3:
         raise UsageError(f"cannot read the range {text!r} of {name}; write LOW:HIGH:COUNT, as {EXAMPLES[name]}.")
-    low, high = (float(_READERS[name](end, name)) for end in parts[:2])
+    low, high = (float(READERS[name](end, name)) for end in parts[:2])
     count = parts[2].strip()
     if not (count.isascii() and count.isdigit() and len(count) < 9 and 2 <= int(count) <= MOST_POINTS):
         raise UsageError(f"the range of {name} needs a whole count from 2 to {MOST_POINTS}, not {count!r}.")

@@ -11,7 +11,9 @@ from verify_rates._compare.question.task import Task, described, is_strongly_con
 from verify_rates._compare.question.values import as_number, listed
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
+from verify_rates.problems._language import Language
 from verify_rates.problems._tasks import TARGETS, default_tasks
+from verify_rates.problems.data import _has_clients
 from verify_rates.solvers._losses import has_held_out
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.oracle import Oracle
@@ -80,9 +82,18 @@ def _problem(spec: str | Oracle, data: object, workers: int | None) -> Oracle:
     options = {name: value for name, value in {"data": data, "n": workers}.items() if value is not None}
     if isinstance(spec, str) and not is_sum(spec) and workers is None:
         name, _, named = split_spec(spec, "problem")
-        if "n" not in named and isinstance(problems().get(name), type):
+        family = problems().get(name)
+        has_own_workers = family is Language or "client" in named or _comes_by_client(named.get("data", data))
+        if "n" not in named and isinstance(family, type) and not has_own_workers:
             options["n"] = WORKERS
     problem = get_problem(spec, **options)
     if hasattr(problem, "terms"):
         raise UsageError("compare takes one smooth function for each worker, and no sum of terms.")
     return problem
+
+
+def _comes_by_client(data: object) -> bool:
+    try:
+        return _has_clients(data)
+    except UsageError:  # the problem may have the options that reading needs; if not, it names the fault
+        return False

@@ -110,7 +110,8 @@ def _at_best_in_proportion(known: float, other: float) -> float:
 
 def local_steps(name: str, values: Iterable[float] | None = None) -> Setting:
     counts = tuple(sorted(values or COUNTS))
-    return Setting(name, counts, _if_larger, name, limits=(1,), off=1, when_off="local steps do not pay")
+    leaps = counts if values else ()
+    return Setting(name, counts, _if_larger, name, limits=(1,), leaps=leaps, off=1, when_off="local steps do not pay")
 
 
 def delay(name: str, values: Iterable[float] | None = None) -> Setting:

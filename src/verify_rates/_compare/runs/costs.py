@@ -91,25 +91,39 @@ class Costs:
             return math.inf
         return early + seconds / pace
 
-    def bits(self, choice: Choice, steps: np.ndarray) -> Bits:
-        """After each of these numbers of steps."""
+    def bits_per_step(self, choice: Choice) -> tuple[float, float]:
+        """What a worker sends and receives in a late step."""
         steady = self._steady(self._as_sent(choice))
         given = self._first.sending(steady)
-        d, width = entries_of(given["size"]), 8 * units.number_bytes(given["size"])
-        named = {name: given.get(name) for name in ("compressor", "topology", "sampled")}
-        late = traffic(self._method, hyper_of(steady), d=d, n=given["n"], dtype_bits=width, **named)
+        named = {name: given[name] for name in ("n", "compressor", "topology", "sampled") if name in given}
+        late = traffic(self._method, hyper_of(steady), d=entries_of(given["size"]), dtype_bits=self._width, **named)
+        assert late.up_per_step is not None and late.down_per_step is not None  # counted messages are timed like top-k
+        return self.pieces * late.up_per_step, self.pieces * late.down_per_step
+
+    def bits(self, choice: Choice, steps: np.ndarray) -> Bits:
+        """After each of these numbers of steps."""
         early = np.minimum(steps, self.early_steps(choice)).astype(int)
-        totals = np.zeros((early.max() + 1, 2))
-        if early.any():
-            message, values, _ = message_of(named["compressor"], d, ("compress", "outside"), width)
-            degree, changing = _graph(named["topology"], given["n"], named["topology"] is not None)
-            for t, sent in enumerate(messages_by_step(self._method, self._hyper(choice), early.max(), changing)):
-                for one in sent:
-                    size = one.load.bits(message or 0.0, width * d, values, width)
-                    received = _down(one, size, width * d, degree, given["n"], named["sampled"])
-                    totals[t + 1] += size * one.copies(degree), received
-        in_late_steps = np.outer(steps - early, np.array([late.up_per_step, late.down_per_step], float))
-        return Bits(*self.pieces * (totals.cumsum(axis=0)[early] + in_late_steps).T)
+        of_early = self.pieces * self._early_bits(choice, early.max()).cumsum(axis=0)[early]
+        return Bits(*(of_early + np.outer(steps - early, self.bits_per_step(choice))).T)
+
+    def _early_bits(self, choice: Choice, steps: int) -> np.ndarray:
+        """(1 + steps, 2) those of each step, up and down."""
+        bits = np.zeros((1 + steps, 2))
+        if not steps:
+            return bits
+        given = self._first.sending(self._as_sent(choice))
+        d, n, width = entries_of(given["size"]), given["n"], self._width
+        message, values, _ = message_of(given.get("compressor"), d, ("compress", "outside"), width)
+        degree, changing = _graph(given.get("topology"), n, "topology" in given)
+        for t, sent in enumerate(messages_by_step(self._method, self._hyper(choice), steps, changing), 1):
+            for one in sent:
+                size = one.load.bits(message or 0.0, width * d, values, width)
+                bits[t] += size * one.copies(degree), _down(one, size, width * d, degree, n, given.get("sampled"))
+        return bits
+
+    @property
+    def _width(self) -> int:
+        return 8 * units.number_bytes(self._first.given["size"])
 
     def warm_up(self, choice: Choice) -> WarmUp:
         hyper = self._hyper(choice)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.theory.quadratic._prediction.curve import DIVERGED, arrival
+from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS, arrival
 
 DRAWS = 100  # of the seeds, for an interval
 
@@ -35,12 +35,17 @@ class Curve(NamedTuple):
         return in_whole_rounds(steps, self.period)
 
     def drawn_again(self) -> list[float]:
-        """The needed steps if the seeds are drawn again from these."""
+        """The needed steps if the seeds are drawn again from these.
+
+        A run ends soon after the mean of all seeds has arrived.  A slower draw is taken to keep its last error.
+        """
         count = len(self.errors)
         if count == 1:
             return [self.needed()] * DRAWS
         longest = float(self.steps[-1])
-        return [min(self.needed(seeds), longest) for seeds in drawn_seeds(count)]
+        errors = np.column_stack([self.errors, self.errors[:, -1]])
+        continued = self._replace(steps=np.append(self.steps, STAYS * longest), errors=errors)
+        return [min(continued.needed(seeds), longest) for seeds in drawn_seeds(count)]
 
     @property
     def level(self) -> float:

@@ -108,8 +108,9 @@ class Measured:
 
     def _count_bits(self, choice: Choice, tuned: Tuned) -> None:
         subject = self._subject
-        if subject.messages and subject.messages.is_counted and tuned.ending is Ending.REACHED:
-            share = subject.runner.sent_share(subject.task, subject.complete(choice), tuned.gamma, tuned.arrival.steps)
+        if subject.messages and subject.messages.is_counted and not tuned.arrival.diverged:
+            steps = tuned.arrival.steps if tuned.ending is Ending.REACHED else tuned.horizon
+            share = subject.runner.sent_share(subject.task, subject.complete(choice), tuned.gamma, steps)
             subject.costs.counted[choice] = share
 
     def _may_win(self, lattice: Lattice, choice: Choice, best: Choice, most: float) -> bool:

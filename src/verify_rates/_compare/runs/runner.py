@@ -38,7 +38,7 @@ from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS
 
 MOST_STEPS = 400_000  # to the accuracy, in one run
-RECORDS = {False: 60, True: 150}  # of a run that searches, and of one that measures
+RECORDS = {False: 60, True: 90}  # of a run that searches, and of one that measures
 AVERAGES = 16  # runs of different lengths, in which the error of the averaged iterate is measured
 MEAN_RECORDS = 10  # over the target: with fewer, the first trapezoid spoils a running mean
 COARSE = 8  # a run that needs less than its horizon over this has too few records there, and is made again
@@ -168,7 +168,7 @@ class Runner:
         return task.target
 
     def first_error(self, task: Task) -> float:
-        if not (size_of(self.measure) or task.is_training):
+        if not (size_of(self.measure) or task.error):
             return task.values[MEASURES[self.measure_name].first]
 
         def at_start() -> list[float]:
@@ -202,8 +202,11 @@ class Runner:
         A search uses few seeds, and favours lucky ones.  ``fresh`` seeds are more, and have had no part in it.
         """
         horizon = math.ceil(min(horizon, MOST_STEPS))
-        run = self._until_accurate(task, settings, gamma, eps, horizon, fresh)
-        curve = self.curve(task, run, eps, self.record(task, run))
+        for length in (math.ceil(horizon / 2), horizon) if fresh else (horizon,):  # half is mostly enough for these
+            run = self._until_accurate(task, settings, gamma, eps, length, fresh)
+            curve = self.curve(task, run, eps, self.record(task, run))
+            if curve.needed() < math.inf or curve.diverged:
+                break
         if COARSE * curve.needed() < horizon and curve.steps[1] > curve.period:
             shorter = self._until_accurate(task, settings, gamma, eps, 2 * curve.needed(), fresh)
             finer = self.curve(task, shorter, eps, self.record(task, shorter))

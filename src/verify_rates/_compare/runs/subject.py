@@ -28,6 +28,7 @@ from verify_rates.theory.timeline._in_letters import entries_of
 
 NOISY_WORDS = frozenset({"grad", "grad_pair", "uneven_grad"})
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
+CONTENDS = 1.6  # a choice within this factor of the best on some network may be the best between two
 SHORTER = 0.95  # a share is worth trying if its message is shorter than this share of the last one
 
 
@@ -136,12 +137,15 @@ class Subject:
 
     def line(self, axis: Axis, steps: Mapping[Choice, float]) -> list[tuple[float, float]]:
         """The fewest seconds that these steps give, also between the networks of the axis."""
-        best = {self.lattice(link).best_of(steps) for link in axis.links}
+        near = set()
+        for lattice in map(self.lattice, axis.links):
+            seconds = {one: lattice.seconds(one, steps[one]) for one in steps if one in lattice}
+            near |= {one for one in seconds if seconds[one] < CONTENDS * min(seconds.values())}
         line = []
         for value in axis.between:
             lattice = self.lattice(axis.link_at(value))
-            seconds = [lattice.seconds(one, steps[one]) for one in best if one is not None and one in lattice]
-            line.append((value, min(seconds, default=np.inf)))
+            best = lattice.best_of({one: steps[one] for one in near})
+            line.append((value, np.inf if best is None else lattice.seconds(best, steps[best])))
         return line
 
     @cached_property
