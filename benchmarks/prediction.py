@@ -31,10 +31,12 @@ Neither the data nor the five methods of this section were used to develop it.
 The methods are {methods}.
 The last one is read from the file `benchmarks/prediction_method.py`.
 
-A case is one task, one method and one of six networks, from 1 ms to 1 s at 10 Gbit/s and at 100 Mbit/s.
-The prediction and the runs each choose their own step size, H, tau and delta. The ratio is predicted over tuned time.
+Each method is tuned on each task for six networks, from 1 ms to 1 s at 10 Gbit/s and at 100 Mbit/s.
+A case is one distinct run. If it is the best on several networks, it counts where it is predicted worst.
+The prediction and the runs each choose their own step size, batch, H, tau and delta.
+The ratio is predicted over tuned time.
 Tuning starts at the model's choice; the model also rules out choices far behind a confirmed one.
-Both use the same modelled time for a step, so this tests the number of steps. Networks often share their runs.
+Both use the same modelled time for a step, so this tests the number of steps.
 Where only one side arrives, the case counts as a miss. {left_out}
 
 {table}
@@ -50,14 +52,20 @@ It has 610 weights, and its squared gradient must fall to 5 %. It was used once 
 """
 
 
+def distinct(frame: pd.DataFrame) -> pd.DataFrame:
+    """A run that is the best on several networks counts once, where it is predicted worst."""
+    run = [name for name in frame if name.startswith("tuned_") and name not in ("tuned_low", "tuned_high")]
+    worst_first = frame.sort_values("ratio", key=lambda ratio: ratio.where(ratio < 1, 1 / ratio))
+    return worst_first.drop_duplicates(run)
+
+
 def cases(problem: object, methods: tuple[str, ...]) -> pd.DataFrame:
     frames = []
     for method in methods:
-        for bandwidth in BANDWIDTHS:
-            found = vr.compare([method], problem=problem, latency=LATENCIES, bandwidth=bandwidth, worst_case=False)
-            frame = found.to_frame().assign(method=method)
-            frames.append(frame.assign(ratio=frame.predicted / frame.tuned))
-            print(frames[-1][["problem", "method", "tuned", "ratio", "prediction_failed"]].to_string(header=False))
+        asked = {"problem": problem, "latency": LATENCIES, "worst_case": False}
+        frame = pd.concat(vr.compare([method], bandwidth=one, **asked).to_frame() for one in BANDWIDTHS)
+        frames.append(distinct(frame.assign(method=method, ratio=frame.predicted / frame.tuned)))
+        print(frames[-1][["problem", "method", "tuned", "ratio", "prediction_failed"]].to_string(header=False))
     return pd.concat(frames)
 
 

@@ -1,6 +1,5 @@
 """Run the comparisons that the papers declare, and store their results.  ``make docs`` then puts them on the pages.
 
-They are made at the given batch, as the papers make theirs.
 A comparison that is stored with the same arguments is skipped, so an interrupted call goes on.
 """
 
@@ -21,7 +20,7 @@ def run(slug: str, questions: Questions, again: bool) -> None:
     for part, asked in questions.items():
         if again or not is_stored(slug, part, asked):
             start = time.process_time()
-            store(slug, questions, part, vr.compare(**asked, accumulate=1, jobs=1))
+            store(slug, questions, part, vr.compare(**asked, jobs=1))
             print(f"{slug}, {part}: {time.process_time() - start:.1f} CPU seconds", flush=True)
 
 

@@ -38,21 +38,21 @@ def test_a_figure_warns_of_an_overshoot_and_can_avoid_it(tmp_path):
         f"figures --out {tmp_path} --method gd --problem logistic:data=digits --workers 2 --rounds 100 --engine numpy"
     )
     told = run(line)
-    assert "= 4/L, inside the searched range 0.00391/L to 32/L" in told and "times its start. --no-overshoot" in told
+    assert "/L, tuned" in told and "times its start. --no-overshoot" in told
     assert all(part in told for part in ("d = 64", "L = 2.61", "mu = 0.001", "full batch"))
     assert "warning" not in run(f"{line} --no-overshoot")
     (gaps,) = json.loads((tmp_path / "methods.json").read_text())["columns"]["gap"]
     assert max(gaps) == gaps[0]
 
 
-def test_a_figure_can_charge_the_download_and_prints_a_widened_range():
+def test_a_figure_can_charge_the_download_and_leaves_its_grid():
     methods = [compared(f"ef_sgd(compressor=topk:10%{more})") for more in ("", ", collective=ring_all_gather")]
     frame = data_methods(
         compared=methods, n=4, rounds=2, grid=(0.01,), compute=0, latency=0, size="1MB", engine="numpy"
     )
     alone, gathered = frame.columns["seconds_per_round"]
     assert gathered == pytest.approx(alone)  # both receive three messages
-    assert "range 0.005/L to" in frame.notes[-1] and "topk(k=3)" in frame.notes[-1]
+    assert frame.columns["gamma"][0] * frame.parameters["L"] > 0.5 and "topk(k=3)" in frame.notes[-1]
 
 
 @pytest.mark.parametrize(

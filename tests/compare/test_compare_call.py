@@ -135,6 +135,7 @@ def test_a_claim_that_does_not_apply_to_the_problem_says_why(one_probe):
 def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
     monkeypatch.setattr("verify_rates._work.kept.folder", lambda: tmp_path)
     alone = vr.compare(["gd", "local_sgd"], **SMALL, seed=7)
+    shutil.rmtree(tmp_path / "comparisons")
     assert vr.compare(["gd", "local_sgd"], **SMALL, seed=7, jobs=2).to_json() == alone.to_json()
 
 
@@ -160,6 +161,14 @@ def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
         ("ef_sgd --delta 0.1:2:3", "at most 1"),
         ("gd gamma=0.1", "inside its method"),
         ("'gd(gamma=0.1)'", "chooses gamma itself"),
+        ("gd --accumulate 0 --problem hard", "from 1 to 65536"),
+        ("gd --accumulate 1.5 --problem hard", "whole numbers of batches"),
+        ("gd --schedule cosine --problem hard", "linear"),
+        ("'slowmo(beta=[])'", "a list of numbers"),
+        ("'local_sgd(H=[2, 2.5])'", "whole number"),
+        ("'slowmo(H=[1,2,3,4,5], beta=[1,2,3,4], alpha=[1,2,3,4])'", "at most 64"),
+        ("gd --budget 10 --target 0.1", "give one of them"),
+        ("gd --loss 100 --problem hard", "below that at the start"),
         ("gd gd", "given twice"),
         ("", "1 to 8 methods"),
         ("gd --target 2", "share of the first error"),

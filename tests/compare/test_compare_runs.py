@@ -60,7 +60,7 @@ def with_a_large_column(seed, factor):
 
 
 def test_by_default_both_ranges_get_three_answers():
-    result = vr.compare(["gd", "local_sgd"], problem=HARD)
+    result = vr.compare(["gd", "local_sgd"], problem=HARD, accumulate=1)
     assert (result.axis, result.over_bandwidth.axis) == ("latency", "bandwidth")
     for sweep in result.sweeps:
         for point in (point for study in sweep.studies for point in study.points):

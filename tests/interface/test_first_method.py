@@ -449,7 +449,7 @@ def test_a_figure_takes_its_setting_and_prints_the_step_sizes(write, tmp_path):
     [
         ("gd --label a --label b", "one label for each"),
         ("gd --label '$\\oops$'", "cannot be drawn"),
-        ("ef_sgd", "ef_sgd(compressor="),
+        ("'ef_sgd(compressor=tpk)'", "did you mean 'topk'"),
     ],
 )
 def test_a_figure_refuses_wrong_input(write, given, says):

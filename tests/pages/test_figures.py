@@ -424,3 +424,13 @@ def test_a_given_step_size_is_kept_and_a_second_parameter_is_tuned():
 def test_a_linear_rate_gets_a_linear_axis(mu, scale):
     frame = comparison_of("gd(gamma=1)", problem=f"quadratic(mu={mu})", rounds=5)
     assert {axes.get_xscale() for axes in fig_methods(frame, {}).axes} == {scale}
+
+
+def test_a_figure_takes_a_method_with_its_usual_compressor_and_its_best_batch():
+    from verify_rates.solvers.method import get_method
+
+    setting = {"problem": "quadratic(d=4, mu=0.5, sigma2=1)", "rounds": 20, "target": 0.05, "latency": 1, "seeds": 3}
+    frame = comparison_of(get_method("signsgd_mv"), "gd", **setting)
+    batches = frame.parameters["methods"][1]["tuned"]["B"]
+    assert frame.columns["bits_per_round"].tolist() == [4, 128]
+    assert batches > 1 and frame.columns["seconds_per_round"][1] == pytest.approx(batches / 1000 + 1 + 128 / 100e3)

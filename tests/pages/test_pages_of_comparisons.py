@@ -58,7 +58,7 @@ def test_a_bound_that_we_recall_or_derive_is_never_drawn_as_the_papers(claim):
 
 
 def test_a_changed_question_gets_no_stored_answer():
-    asked = PAPERS["deco"].COMPARED
+    asked = questions_of(PAPERS["deco"])[PAGE]
     assert stored("deco", {PAGE: asked})
     with pytest.raises(vr.UsageError, match="make comparisons"):
         stored("deco", {PAGE: asked | {"workers": 5}})

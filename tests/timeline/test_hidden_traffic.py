@@ -162,8 +162,8 @@ def test_a_schedule_of_a_probability_has_no_steady_state():
 
 
 @pytest.mark.parametrize("dense_steps", [0, 1])
-def test_a_figure_warns_of_a_first_round_that_it_does_not_count(dense_steps, monkeypatch):
+def test_a_figure_counts_a_first_round_that_differs(dense_steps, monkeypatch):
     monkeypatch.setitem(REGISTRY, "mine", sending(lambda w, t, g, y: g if t < dense_steps else difference(w, g, y)))
     given = {"problem": "quadratic", "rounds": 4, "seeds": 1, "grid": (0.5, 1.0), "engine": "numpy"}
-    notes = data_methods(compared=[compared("mine(compressor=topk:1)")], **given).notes
-    assert sum("first round differs" in note for note in notes) == dense_steps
+    columns = data_methods(compared=[compared("mine(compressor=topk:1)")], **given).columns
+    assert (columns["bits"][0, 0] > columns["bits_per_round"][0]) == dense_steps

@@ -5,9 +5,12 @@ from __future__ import annotations
 import math
 import os
 import time
+import timeit
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import cast
+
+import numpy as np
 
 from verify_rates._compare.answer.comparison import as_data, study_from
 from verify_rates._compare.answer.result import Study
@@ -23,6 +26,9 @@ from verify_rates._work.stamps import names_in, stamp_of, stamp_of_step
 from verify_rates.support._progress import doing, is_wanted
 from verify_rates.theory.inputs.bends import BentBandwidth
 
+WORTH_A_WARNING = 60  # seconds
+BUDGETS = 25  # the runs that tune and measure one choice take about so many times the steps of the budget
+CHOICES = 5  # about so many further ones are tried for one setting on one network
 LONG = 10  # seconds of work after which each result is shown as soon as it is ready
 
 
@@ -58,6 +64,27 @@ def studies_of(subjects: Sequence[Subject], jobs: int, scheduler: str | None) ->
         if len(done) < len(subjects):
             _report(studies, share, time.monotonic() - began)
     return [done[number] for number in range(len(subjects))]
+
+
+def announce(subjects: Sequence[Subject], jobs: int) -> None:
+    """Say about how long the tuning of a training will take, from the time of a few gradients."""
+    if not is_wanted():
+        return
+    seconds = [_seconds_of_tuning(subject) for subject in subjects]
+    total = max(*seconds, sum(seconds) / jobs)
+    if total > WORTH_A_WARNING:
+        low, high = (max(1, round(total * factor / 60)) for factor in (1 / 2, 2))
+        tell(
+            f"this may take {low} to {high} minutes, unless its runs are kept; fixed H, delta and accumulate are faster"
+        )
+
+
+def _seconds_of_tuning(subject: Subject) -> float:
+    problem, plan = subject.task.problem, subject.plan
+    generators = np.random.default_rng(0).spawn(problem.n)
+    step = min(timeit.repeat(lambda: problem.grads(subject.task.start, generators), number=1, repeat=3))
+    tuned = sum(setting.is_tuned for setting in subject.lattice(plan.links[0]).settings)
+    return step * (plan.budget or 0) * BUDGETS * (1 + CHOICES * tuned**2 * math.sqrt(len(plan.links)))
 
 
 def _study(subject: Subject) -> list[Study]:

@@ -153,6 +153,7 @@ def _how_it_ran(asked: Asked, result: Comparison) -> str:
     return (
         f"{data}The method runs as `{result.studies[0].method}`. Its step size is tuned for each network, and so are "
         "the local steps, the delay and the share that is sent, unless they are given there. "
+        "All methods keep the given batch, and a baseline with a larger one may be much faster on a slow link. "
         "The problems are small, and predict no training of a large model. "
         "[The manual](../compare.md) explains how the times are found."
     )

@@ -63,7 +63,8 @@ def _introduction(reference: Mapping[str, Comparison]) -> str:
         f"The task is a logistic regression on shuffled handwritten digits, until {study.accuracy}. "
         "**A problem this small predicts no training of a large model.** "
         "Each method has the parameters that its page names, which its paper mostly chose for far longer runs, "
-        "and a tuned step size. So the table ranks no papers."
+        "and a tuned step size. All keep the given batch, although SGD would gain much from a larger one. "
+        "So the table ranks no papers."
     )
 
 

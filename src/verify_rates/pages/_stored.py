@@ -31,7 +31,8 @@ NETWORKS: dict[str, Asked] = {  # of the table of all methods
     "two regions": {"latency": "50ms", "bandwidth": "1Gbit/s"},
     "home links": {"latency": "50ms", "bandwidth": "20Mbit/s"},
 }
-TASK: Asked = {"problem": LOGISTIC, "workers": 8, "worst_case": False}
+GIVEN_BATCH: Asked = {"accumulate": 1}  # as in the papers' own experiments
+TASK: Asked = {"problem": LOGISTIC, "workers": 8, "worst_case": False, **GIVEN_BATCH}
 REFERENCE = "gd"  # the name under which the table's first row is stored
 
 Questions = dict[str, Asked]
@@ -41,7 +42,7 @@ def questions_of(module: ModuleType) -> Questions:
     """The calls for a paper's page and for its row of the table, by their names."""
     if not hasattr(module, PAGE):
         return {}
-    compared = module.COMPARED
+    compared = module.COMPARED | GIVEN_BATCH
     parts = [part for part in ON_THE_PAGE if hasattr(module, part)]
     alone = compared | {"methods": compared["methods"][0]}
     questions = {part: alone | getattr(module, part) for part in parts}

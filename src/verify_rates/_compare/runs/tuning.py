@@ -10,9 +10,9 @@ import math
 from enum import StrEnum
 from typing import NamedTuple
 
-from verify_rates._compare.question.settings import Settings
+from verify_rates._compare.question.settings import Choice, Settings
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import LONG_RUN, MOST_STEPS, Arrival, Runner
+from verify_rates._compare.runs.runner import LONG_RUN, MOST_STEPS, RECORDS, Arrival, Run, Runner
 from verify_rates.support._climb import climbed
 
 FIRST_LAGS = 100  # the first length of the runs if nothing is known, in the steps that a gradient is under way
@@ -27,6 +27,7 @@ SETTLED = 10  # times the steps of exact gradient descent; after them, slowness 
 LEAST_PATIENCE = {True: 80_000, False: 20_000}  # steps before stalled runs are given up, with and without convexity
 UNMOVED = 0.5  # share of the first error; a run above it says nothing about the best step size
 SHORT_RUN = 500  # steps; a longer run is too noisy and too costly for the fine strides
+SLOW_DRIFT = 3000  # steps that show a drift of a quarter of a percent in each
 FINE_STRIDES = (1 / 4, 1 / 8)  # of the binary logarithm of the step size
 LUCKY = 1.25  # if fresh seeds need this many times the steps of the search, shorter step sizes are measured too
 PATIENCE = 3  # times the expected steps that fresh seeds get
@@ -94,10 +95,13 @@ def searched(runner: Runner, task: Task, settings: Settings, eps: float, start: 
 
 def confirmed(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
     """What fresh seeds measure at the step size that a search has found, or just below it."""
-    if found.ending is not Ending.REACHED:
-        return found
-    if found.arrival.steps <= SHORT_RUN or not runner.is_random(task, settings):
+    has_arrived = found.ending is Ending.REACHED
+    if has_arrived and (found.arrival.steps <= SHORT_RUN or not runner.is_random(task, settings)):
         found = _refined(runner, task, settings, eps, found)
+    if "topology" in runner.options and not (found.arrival.diverged or task.is_training):
+        found = found._replace(gamma=_without_drift(runner, task, settings, found.gamma))
+    if not has_arrived:
+        return found
     horizon = PATIENCE * found.arrival.steps
     runs = {}
     for gamma in (found.gamma * 2 ** (-half / 2) for half in range(4)):
@@ -115,6 +119,17 @@ def _refined(runner: Runner, task: Task, settings: Settings, eps: float, found: 
     climb.runs[0] = found.arrival
     place = climbed(climb.is_better, 0, FINE_STRIDES, (-1, 1))
     return found._replace(gamma=found.gamma * 2**place, arrival=climb.runs[place])
+
+
+def _without_drift(runner: Runner, task: Task, settings: Settings, gamma: float) -> float:
+    """Just above the longest stable step size, workers drift apart too slowly for a short run to show it."""
+    every = runner.period(settings) * math.ceil(SLOW_DRIFT / RECORDS[False] / runner.period(settings))
+    for shorter in (gamma * 2**-stride for stride in (0, *reversed(FINE_STRIDES))):
+        if not runner.record(
+            task, Run(Choice(settings), shorter, every * RECORDS[False], every, 1, runner.seed)
+        ).drifts:
+            return shorter
+    return gamma
 
 
 def _has_stalled(levels: list[float]) -> bool:
