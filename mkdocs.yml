@@ -56,6 +56,7 @@ nav:
   - Tutorials:
       - Install and first steps: start.md
       - tutorials/compare_with_bounds.md
+      - tutorials/compare_on_your_model.md
       - tutorials/design_a_method.md
       - tutorials/check_a_theorem.md
       - tutorials/plan_training.md

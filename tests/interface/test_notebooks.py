@@ -22,9 +22,10 @@ MAX_BYTES = 250_000
 ABSOLUTE_PATH = re.compile(r"/(?:tmp|home|root|Users|usr|var|opt)/|site-packages")
 # What the text of each notebook relies on, as patterns of its outputs.
 FINDINGS = {
+    "compare_on_your_model": ("until the held-out loss is", "that Adam reaches in 32 steps", "4 clients"),
     "compare_with_bounds": (
         "consistent: no run lies above its bound",
-        r"my_method +measured.*\n +predicted.*\n +forced.*\n +proved",
+        r"my_method +measured(?s:.*)\n +predicted.*\n +forced.*\n +proved",
         r"disagrees\nmy_method against draft\.1: no C works",
     ),
     "design_a_method": (
@@ -53,6 +54,7 @@ FINDINGS = {
     ),
 }
 HANDED_OVER = {
+    "compare_on_your_model": ("losses.pdf", "held-out loss"),
     "compare_with_bounds": ("test_my_method.py", "assert_agrees"),
     "design_a_method": ("theorem.tex", r"\begin{theorem}"),
     "check_a_theorem": ("report.html", "draft.2.mended"),
@@ -60,6 +62,7 @@ HANDED_OVER = {
     "test_an_optimiser": ("test_optimiser.py", "vr.conforms"),
 }
 PICTURES = {
+    "compare_on_your_model": 2,
     "compare_with_bounds": 1,
     "design_a_method": 1,
     "check_a_theorem": 0,
@@ -110,12 +113,12 @@ def test_it_is_stored_with_its_outputs(name):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=[pytest.mark.exhaustive] * (name == "compare_with_bounds")) for name in FINDINGS]
+    "name", [pytest.param(name, marks=[pytest.mark.exhaustive] * name.startswith("compare")) for name in FINDINGS]
 )
 def test_it_runs_in_an_empty_folder(name, tmp_path):
     assert_tells_its_story(name, executed(FOLDER / f"{name}.ipynb", tmp_path))
     file, content = HANDED_OVER[name]
-    assert content in (tmp_path / file).read_text(encoding="utf-8")
+    assert content.encode() in (tmp_path / file).read_bytes()
 
 
 @pytest.mark.slow

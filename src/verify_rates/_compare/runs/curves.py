@@ -31,8 +31,11 @@ class Curve(NamedTuple):
 
     def needed(self, seeds: np.ndarray | slice = slice(None)) -> float:
         """The steps, in whole rounds, after which the mean of these seeds is accurate; inf if the run shows none."""
-        steps = arrival(self.steps, self.errors[seeds].mean(axis=0), self.eps)
-        return in_whole_rounds(steps, self.period)
+        return in_whole_rounds(self.crossing(seeds), self.period)
+
+    def crossing(self, seeds: np.ndarray | slice = slice(None)) -> float:
+        """The same steps before they are rounded."""
+        return arrival(self.steps, self.errors[seeds].mean(axis=0), self.eps)
 
     def drawn_again(self) -> list[float]:
         """The needed steps if the seeds are drawn again from these.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from verify_rates._compare.question.plan import CONSTANT
@@ -18,6 +18,7 @@ from verify_rates.theory.quadratic._prediction import Prediction
 AGREES = 1.5  # a prediction has failed if the run at its choice differs by more than this factor
 NEAR = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one
 RETRY = 1.5  # a choice that was cut short is searched again if this many times the steps could win
+FEW_ROUNDS = 12
 MOST_BUDGETS = 16  # a run that needs more than this multiple of the budget is cut
 NO_PREDICTION = Prediction(math.nan, math.inf)
 
@@ -73,17 +74,33 @@ class Measured:
             )
             return search(choice, most) if is_worth_it else math.inf
 
-        if expected and not self.has_failed(expected[0]):
+        if expected and not self.has_failed(expected[0]) and not self._is_brief(expected[0], self._measured):
             best = lattice.descend(if_promising, self._steps, expected)
         else:
             for choice in self._measured.keys() & expected[:1]:
                 search(choice, math.inf)
             best = replace(lattice, reach=2).search(search, self._steps)
-        subject, found = self._subject, self._searched.get(best)
+        self._measure(best)
+        if self._is_brief(best, self._searched) and self._measured[best].arrival.run.seeds > 1:
+            for choice in lattice.around(best):
+                most = lattice.costs.most_steps(lattice.link, choice, NEAR * lattice.seconds(best, self._steps[best]))
+                if search(choice, most) <= most:
+                    self._measure(choice)
+
+    def _is_brief(self, choice: Choice, known: Mapping[Choice, Tuned]) -> bool:
+        """A run of a few rounds ends before the model describes it, and one lucky round moves it much.
+
+        So the model rules nothing out there, and fresh seeds measure the close neighbours too.
+        """
+        period = self._subject.runner.period(self._subject.complete(choice))
+        return self._tuner is tuning and choice in known and known[choice].arrival.steps <= FEW_ROUNDS * period
+
+    def _measure(self, choice: Choice) -> None:
+        subject, found = self._subject, self._searched.get(choice)
         if found and not self._is_final:
-            found = self._tuner.confirmed(subject.runner, subject.task, subject.complete(best), self._eps, found)
+            found = self._tuner.confirmed(subject.runner, subject.task, subject.complete(choice), self._eps, found)
         if found:
-            self._keep(best, found)
+            self._keep(choice, found)
 
     def best_on(self, lattice: Lattice) -> tuple[Choice, Tuned]:
         """The fastest of all measured choices on this network; or else the one that came nearest."""
@@ -93,7 +110,7 @@ class Measured:
         tried = {choice: tuned for choice, tuned in (self._searched | self._measured).items() if choice in lattice}
         nearest = min(tried, key=lambda choice: tried[choice].arrival.level)
         if tried[nearest].ending is Ending.REACHED and nearest not in self._measured:
-            self.tune(lattice.fixing(nearest))
+            self._measure(nearest)
             return self.best_on(lattice)
         return nearest, tried[nearest]
 

@@ -99,6 +99,7 @@ class Arrival(NamedTuple):
     steps : to the accuracy; inf if the run ended before.
     level : the error near the end of the run, as a share of the first error.
     draws : the steps if the seeds are drawn again from these; only of fresh seeds.
+    crossing : the steps before they are rounded, which tell two step sizes with equal rounds apart.
     """
 
     steps: float
@@ -106,6 +107,7 @@ class Arrival(NamedTuple):
     diverged: bool
     draws: list[float]
     run: Run
+    crossing: float = math.inf
 
     @property
     def interval(self) -> tuple[float, float]:
@@ -213,7 +215,7 @@ class Runner:
             if finer.needed() < math.inf:
                 run, curve = shorter, finer
         drawn = curve.drawn_again() if fresh and curve.needed() < math.inf else []
-        return Arrival(curve.needed(), curve.level, curve.diverged, drawn, run)
+        return Arrival(curve.needed(), curve.level, curve.diverged, drawn, run, curve.crossing())
 
     def record(self, task: Task, run: Run) -> Record:
         """What the run has measured.  It is kept."""

@@ -186,7 +186,7 @@ class _Climb:
         known = self._run(other)
         run = self._run(place)
         if min(run.steps, known.steps) < math.inf:
-            return run.steps < GAIN * known.steps
+            return run.crossing < GAIN * known.crossing
         return run.level < GAIN * known.level
 
     def _run(self, place: float) -> Arrival:
