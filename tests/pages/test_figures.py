@@ -9,6 +9,7 @@ import json
 import math
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 import matplotlib as mpl
 import numpy as np
@@ -16,6 +17,7 @@ import pytest
 from click.testing import CliRunner
 from PIL import Image
 
+import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.plots import data as figure_data
@@ -25,6 +27,7 @@ from verify_rates.plots.comparison import COMPARED, SHOWN
 from verify_rates.plots.data import Frame
 from verify_rates.plots.figures import fig_methods
 from verify_rates.plots.files import DPI, FIGURES, figures, write
+from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.claims import claims
 
 # Rounding of closed forms: a few hundred operations of 1.1e-16 each.
@@ -427,10 +430,23 @@ def test_a_linear_rate_gets_a_linear_axis(mu, scale):
 
 
 def test_a_figure_takes_a_method_with_its_usual_compressor_and_its_best_batch():
-    from verify_rates.solvers.method import get_method
-
     setting = {"problem": "quadratic(d=4, mu=0.5, sigma2=1)", "rounds": 20, "target": 0.05, "latency": 1, "seeds": 3}
     frame = comparison_of(get_method("signsgd_mv"), "gd", **setting)
     batches = frame.parameters["methods"][1]["tuned"]["B"]
     assert frame.columns["bits_per_round"].tolist() == [4, 128]
     assert batches > 1 and frame.columns["seconds_per_round"][1] == pytest.approx(batches / 1000 + 1 + 128 / 100e3)
+
+
+def test_a_figure_takes_any_names_of_parameters_and_a_sum():
+    class Hyper(NamedTuple):
+        gamma: float
+        delta: float = 0.5
+        tau: float = 0.5
+
+    def step(s, w, h, t):
+        return type(s)(s.x - h.gamma * h.delta * h.tau * vr.mean(w, vr.grad(w, s.x)))
+
+    frame = comparison_of(Method("own", step, get_method("gd").state, Hyper), "gd", problem="quadratic", rounds=40)
+    assert frame.columns["gamma"][0] == pytest.approx(4 * frame.columns["gamma"][1], rel=1e-3)
+    frame = comparison_of("proximal_gradient", problem="f: ridge(lam=1) + h: l1(lam=0.01)", rounds=40)
+    assert frame.columns["rounds_to_target"][0] < 40

@@ -46,6 +46,9 @@ class Studying:
         shared = self._shared(list(chosen.values()))
         if not plan.worst_case or self.subject.task.is_training:
             return [self._on_axis(shared, axis) for axis in plan.axes]
+        if self.subject.method_as_run.shapes:
+            shared = replace(shared, origin="it acts on each tensor, and a bound is about one matrix")
+            return [self._on_axis(shared, axis) for axis in plan.axes]
         self._doing("the worst case")
         band = Band(self.subject, chosen)
         self._doing("the verdict")

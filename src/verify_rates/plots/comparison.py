@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import math
+from collections import namedtuple
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import NamedTuple, NotRequired, TypedDict, cast
+from typing import NamedTuple, NotRequired, TypedDict, cast, get_type_hints
 
 import numpy as np
 
@@ -253,8 +254,32 @@ def _label(name: str, texts: Mapping[str, str]) -> str:
 
 
 def _checked(entry: Entry) -> entries.Entry:
-    checked = entries.entry_of((entry["method"], {**entry.get("hyper", {}), **entry.get("choices", {})}))
-    return replace(checked, compressor=entry.get("compressor"))
+    method = get_method(entry["method"])
+    given = {**entry.get("hyper", {}), **entry.get("choices", {})}
+    if names := _clashing(method):
+        method = _renamed(method, names)
+        given = {names.get(name, name): value for name, value in given.items()}
+    return replace(entries.entry_of((method, given)), compressor=entry.get("compressor"))
+
+
+def _clashing(method: Method) -> dict[str, str]:
+    """New names for parameters that tuning would take for a compressor's share or for a count of steps."""
+    kinds = get_type_hints(method.hyper)
+    return {name: f"{name}_" for name in kinds if name == SHARE or (name in ("H", "tau") and kinds[name] is not int)}
+
+
+def _renamed(method: Method, names: Mapping[str, str]) -> Method:
+    old = method.hyper
+    fields = [names.get(name, name) for name in old._fields]
+    hyper = namedtuple("hyper", fields, defaults=old._field_defaults.values())  # type: ignore[misc]
+    hyper.__annotations__ = dict(zip(fields, get_type_hints(old, include_extras=True).values(), strict=True))
+    return replace(
+        method,
+        step=lambda s, w, h, t: method.step(s, w, old(*h), t),
+        hyper=hyper,
+        rounds=lambda h: method.rounds(old(*h)),
+        usual={names.get(name, name): value for name, value in method.usual.items()},
+    )
 
 
 def _subject(entry: Entry, task: Task, plan: Plan) -> Subject:
@@ -271,7 +296,7 @@ def _first_step(entry: Entry, subject: Subject, grid: Sequence[float], choice: C
     if "gamma" not in entry:
         return sorted(grid)[len(grid) // 2] / _unit(problem)
     letters = {name: value for name, value in problem.constants._asdict().items() if name in PROBLEM}
-    letters |= {"n": problem.n, **hyper_of(subject.complete(choice))}
+    letters |= {"n": problem.n, **entry.get("hyper", {}), **hyper_of(subject.complete(choice))}
     gamma = number(entry["gamma"], letters, f"gamma of {entry['method']}")
     if gamma <= 0:
         raise UsageError(f"gamma of {entry['method']} must be positive, not {gamma:g}.")

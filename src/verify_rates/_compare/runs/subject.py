@@ -21,6 +21,7 @@ from verify_rates._work.kept import Kept
 from verify_rates.problems._accumulated import is_noisy
 from verify_rates.solvers._models import method_on
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers.method import Method
 from verify_rates.solvers.own import is_own
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory.letters import units
@@ -89,8 +90,12 @@ class Subject:
 
     def costs_with(self, complete: Callable[[Choice], Settings]) -> Costs:
         """The costs if the other hyper-parameters follow from a choice in this way."""
-        method = method_on(shapes_of(self.task.problem), self.entry.method, self.entry.variants[0])
-        return Costs(method, self._network, complete, self._pieces)
+        return Costs(self.method_as_run, self._network, complete, self._pieces)
+
+    @cached_property
+    def method_as_run(self) -> Method:
+        """It has the shapes of the model if it acts on each tensor."""
+        return method_on(shapes_of(self.task.problem), self.entry.method, self.entry.variants[0])
 
     @cached_property
     def full_gradient_batches(self) -> float:
