@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 import pytest
@@ -137,6 +138,24 @@ def test_a_logarithm_does_not_fail_at_one_step():
     lets = {"gamma": "1/(L*sqrt(t+1))"}
     result, text = checked(claim("O((L*F0 + sigma2)*log(N)/sqrt(N))", take="best", lets=lets, setting=NOISY))
     assert result.verdict is Verdict.CONSISTENT and "N >= 2" in text
+
+
+class State(NamedTuple):
+    x: vr.Shared
+
+
+class Hyper(NamedTuple):
+    lr: float
+
+
+def test_an_order_in_n_alone_hides_a_step_size_of_any_name():
+    @vr.method(state=State, hyper=Hyper)
+    def slowing(s, w, h, t):
+        return State(s.x - h.lr / (t + 1) ** 0.5 * vr.mean(w, vr.grad(w, s.x)))
+
+    setting = vr.Setting("convex_lipschitz", n=1)
+    result, text = checked(claim("O(log(N)/sqrt(N))", slowing, "function_gap", take="best", setting=setting))
+    assert result.verdict is Verdict.CONSISTENT and "the start and lr" in text
 
 
 def test_a_small_step_size_explains_a_large_constant():

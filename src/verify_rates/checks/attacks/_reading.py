@@ -9,6 +9,7 @@ import ast
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import get_type_hints
 
 from verify_rates.checks.attacks._growth.formulas import letters_behind, multiplied_out, tight
 from verify_rates.checks.attacks._growth.trends import listed
@@ -143,8 +144,19 @@ class OrderReading:
         for name in OWN_CONSTANTS:
             if name in self.used and name not in (*self.hyper, *in_the_bound) and self._has_known_limits(name):
                 self._hold(name, "==")
-        if "gamma" in self.hyper and self._has_known_limits("gamma"):
-            self._hold("gamma", ">=", sorted(unit for unit in UNITS if unit <= 1)[::-1], "/L")
+        for name in filter(self._has_known_limits, self._step_sizes()):
+            if any("L" in names_in(text) and name in names_in(text) for text in self.own):
+                self._hold(name, ">=", sorted((unit for unit in UNITS if unit <= 1), reverse=True), "/L")
+            else:
+                self._hold(name, "==")
+
+    def _step_sizes(self) -> list[str]:
+        """In a method without gamma, any real parameter may be one, unless it has a default or another meaning."""
+        if "gamma" in self.hyper:
+            return ["gamma"]
+        hyper = get_method(self.typed.method).hyper
+        others = {*HARDNESS, *hyper._field_defaults, *self.typed.setting.letters}
+        return [name for name, kind in get_type_hints(hyper).items() if kind is float and name not in others]
 
     def _has_known_limits(self, name: str) -> bool:
         behind = (letters_behind(self.typed, [text]) for text in self.own if name in names_in(text))

@@ -93,10 +93,11 @@ def _near(claim: Claim, domain: Domain, letters: Values) -> list[Check]:
 
 def _calls_of_a_step(method: Method) -> int:
     """Those that add a vector to a worst case."""
-    hyper = method.hypers(**{name: USUAL.get(name, 1) for name in method.hyper._fields} | method.hyper._field_defaults)
+    usual = {name: USUAL.get(name, 1) for name in method.hyper._fields} | method.hyper._field_defaults
     try:
-        return max(sum(node.op in ORACLES for node in graph.nodes) for graph in method.program.every(hyper))
-    except Untraceable:
+        graphs = method.program.every(method.hypers(**usual))
+        return max(sum(node.op in ORACLES for node in graph.nodes) for graph in graphs)
+    except (Untraceable, Unsupported, UsageError):
         return MOST_VECTORS
 
 
