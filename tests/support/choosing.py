@@ -28,11 +28,13 @@ class Tier(NamedTuple):
 
 
 QUICK = Tier(budget=105, cheap=0.01, always="test_readme_jobs")
-CI = Tier(
-    budget=1800,
-    cheap=0.1,
-    always=r"tests/(soundness/|compare/|proofs/(?!test_lean\.)|package/|fuzz/test_net)",
+IN_EVERY_CI = (
+    r"tests/(soundness|compare|package)/",
+    r"tests/proofs/(?!test_lean\.)",
+    r"/test_(net|notebooks|site|pages|planner_guide)\.py",
+    "of_the_readme",
 )
+CI = Tier(budget=1900, cheap=0.1, always="|".join(IN_EVERY_CI))
 
 
 class Case(NamedTuple):
