@@ -33,11 +33,14 @@ TEXT = """## Tuning against a full grid
 `python benchmarks/tuning.py {arguments}` divides the times that `compare` measures by the best ones of a full grid.
 The grid has 29 step sizes with the ratio 1.41, 1 to 512 batches, and H, tau or 1/delta in powers of 2.
 Two seeds pick its four best points, and eight others measure them. A ratio above 1 means that the grid is faster.
-Each cell has the latencies 10 ms and 1 s.
+Each cell has the latencies 10 ms and 1 s. A dash means that no point of the grid came within 1.25 times.
 
 | task | {methods} |
 | --- | --- | --- | --- | --- |
 {rows}
+
+On the sigmoid loss, one round with just the right step size can end where the gradient is small, as on a plateau.
+A local search misses such isolated points. `compare` warns of a task whose runs end that soon.
 """
 
 
@@ -100,10 +103,14 @@ def ratios(task):
         yield measured / np.minimum(grids[study.method], grids["gd"])
 
 
+def cell(pair):
+    return ", ".join(f"{ratio:.2f}" if ratio else "-" for ratio in pair)
+
+
 if __name__ == "__main__":
     names = [name for name in sys.argv[1:] if name != "--write"]
     table = {f"{task.name} on {Path(data).name}": list(ratios(task)) for data in names for task in default_tasks(data)}
-    cells = {name: " | ".join(f"{near:.2f}, {far:.2f}" for near, far in row) for name, row in table.items()}
+    cells = {name: " | ".join(map(cell, row)) for name, row in table.items()}
     text = TEXT.format(
         arguments=" ".join(Path(name).name for name in names),
         methods=" | ".join(f"`{name}`" for name in OWN),

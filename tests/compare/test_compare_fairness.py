@@ -262,3 +262,9 @@ def test_the_axis_of_seconds_has_two_numbers(latency):
     (axes,) = runs(["gd", "local_sgd(H=2)"], "quadratic", latency=latency).plot().axes
     low, high = axes.get_ylim()
     assert sum(low <= tick <= high for tick in axes.get_yticks()) >= 2
+
+
+@slow
+@pytest.mark.parametrize(("target", "warns"), [(0.5, True), (1e-8, False)])
+def test_a_nonconvex_task_that_is_over_at_once_gets_a_warning(target, warns):
+    assert ("onto a plateau" in said(runs("gd", "sigmoid(samples=80, lam=0.001)", target=target))) == warns

@@ -14,7 +14,7 @@ from verify_rates._compare.question.settings import BATCHES, Choice, batches_of,
 from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.measured import Measured
 from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd
-from verify_rates._compare.runs.remarks import remarks_on, shortfall_of
+from verify_rates._compare.runs.remarks import on_brief_runs, remarks_on, shortfall_of
 from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.runs.tuning import Ending
 from verify_rates._compare.theory.band import Band
@@ -108,7 +108,10 @@ class Studying:
             compressor=subject.messages.words if subject.messages else "",
             defaults={name: value for name, value in usual.items() if name not in named},
             why_no_prediction=self.predicted.why_none,
-            remarks=list(remarks_on(subject, chosen)),
+            remarks=[
+                *remarks_on(subject, chosen),
+                *on_brief_runs(subject, map(self.measured.best_on, self._lattices.values())),
+            ],
             tuning=tuning,
         )
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from verify_rates._compare.question.settings import SHARE, Choice
 from verify_rates._compare.runs.subject import Subject
@@ -10,6 +10,7 @@ from verify_rates._compare.runs.tuning import Ending, Tuned
 from verify_rates._compare.words import percent, short
 from verify_rates.solvers.topologies import get_topology
 
+BRIEF = 4  # times the steps that a gradient is under way
 SAME_SHARE = 1.1  # a share that was rounded by less than this factor is not worth a word
 
 
@@ -56,6 +57,16 @@ def _on_messages(subject: Subject) -> Iterator[str]:
         yield (
             f"{name} runs and is timed with {percent(float(short(used)))} of the entries, "
             f"and not with {_rounded(meant)}, since the problem has only {d}; take a wider one, such as 'language'"
+        )
+
+
+def on_brief_runs(subject: Subject, best: Iterable[tuple[Choice, Tuned]]) -> Iterator[str]:
+    """One step of just the right length can make the gradient of a nonconvex loss small."""
+    lags = (tuned.arrival.steps / subject.runner.lag(subject.complete(choice)) for choice, tuned in best)
+    if subject.task.measure == "grad_norm" and min(lags) <= BRIEF:
+        yield (
+            "Warning: some runs end after a few messages, so they may only have jumped onto a plateau, "
+            "and tuning may miss such a jump; lower the target, or give a budget to compare the losses"
         )
 
 
