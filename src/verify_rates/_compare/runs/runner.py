@@ -24,7 +24,7 @@ from verify_rates._compare.runs.curves import Curve, running_mean
 from verify_rates._compare.words import percent
 from verify_rates._work.kept import Kept
 from verify_rates._work.shared import shared_out
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._traits import draws
 from verify_rates.solvers.compressors import get_compressor
@@ -32,6 +32,7 @@ from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
 from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.engine.history import History
 from verify_rates.solvers.engine.plan import Measure
+from verify_rates.solvers.engine.proximal import NOT_SOLVED
 from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle
@@ -237,7 +238,13 @@ class Runner:
         return Record(each[0].steps, np.vstack([one.values for one in each]), any(one.drifts for one in each))
 
     def _of_trials(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
-        history = self._history(task, run, trials)
+        """A step size at which a proximal step cannot be solved counts as one that diverges."""
+        try:
+            history = self._history(task, run, trials)
+        except UsageError as refusal:
+            if str(refusal) != NOT_SOLVED:
+                raise
+            return Record(np.array([0, run.steps]), np.tile([self.first_error(task), np.nan], (len(trials), 1)), False)
         (values,) = history.values.values()
         return Record(history.steps, values, bool(history.drifts))
 

@@ -184,6 +184,8 @@ class _Climb:
 
     def is_better(self, place: float, other: float) -> bool:
         known = self._run(other)
+        if known.steps <= self.runner.period(self.settings):  # no run is shorter
+            return False
         run = self._run(place)
         if min(run.steps, known.steps) < math.inf:
             return run.crossing < GAIN * known.crossing
