@@ -1,17 +1,21 @@
 """``compare`` on problems without constants and on models: the target is a loss, and the work is kept and shared."""
 
+import inspect
+import json
 import math
 import shutil
 from typing import NamedTuple
 
 import numpy as np
 import pytest
+from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates import sweeps
 from verify_rates._compare import work
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._work.shared import shared_out
+from verify_rates.cli import main
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers.method import Method
 
@@ -98,6 +102,22 @@ def test_a_model_is_swept_in_two_processes(tmp_path, caplog):
     run = vr.simulate("gd", options["problem"], {"gamma": 0.1}, steps=5)
     assert rows[1]["value"] == run.values["held_out_loss"][0, -1] and not caplog.records
     assert len(list((tmp_path / "kept" / "sweeps").iterdir())) == 2
+
+
+@pytest.mark.exhaustive
+def test_a_model_from_a_file_is_compared_on_a_cluster(tmp_path):
+    from distributed import LocalCluster
+
+    file = tmp_path / "trained.py"
+    file.write_text(f"import verify_rates as vr\n{inspect.getsource(small_model)}\nsmall_model()\n")
+    line = (
+        f"compare powersgd demo(compressor=dct_topk:2) --problem model --budget 8 --accumulate 1 --json --from {file}"
+    )
+    with LocalCluster(n_workers=1, threads_per_worker=1, host="127.0.0.1", dashboard_address="127.0.0.1:0") as cluster:
+        there = CliRunner().invoke(main, [*line.split(), "--scheduler", cluster.scheduler_address])
+    shutil.rmtree(tmp_path / "kept")
+    assert there.exit_code == 0, there.output
+    assert json.loads(there.stdout) == json.loads(CliRunner().invoke(main, line.split()).stdout)
 
 
 def test_an_edited_method_gets_no_kept_runs():

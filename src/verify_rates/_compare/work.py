@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import statistics
 import time
 import timeit
 from collections.abc import Sequence
@@ -84,7 +85,9 @@ def _seconds_of_tuning(subject: Subject) -> float:
     generators = np.random.default_rng(0).spawn(problem.n)
     step = min(timeit.repeat(lambda: problem.grads(subject.task.start, generators), number=1, repeat=3))
     tuned = sum(setting.is_tuned for setting in subject.lattice(plan.links[0]).settings)
-    return step * (plan.budget or 0) * BUDGETS * (1 + CHOICES * tuned**2 * math.sqrt(len(plan.links)))
+    choices = 1 + CHOICES * tuned**2 * math.sqrt(len(plan.links))
+    batches = statistics.harmonic_mean(plan.batches)
+    return step * batches * (plan.budget or 0) * BUDGETS * choices
 
 
 def _study(subject: Subject) -> list[Study]:

@@ -48,7 +48,8 @@ def errors_figure(result: Comparison, width: float, at: str | float | None, bits
         labels = [_label(study, place) for study in group]
         part.legend(row[0].lines[: len(group)], labels, loc="outside lower center", ncols=2)
         part.suptitle(title_of(group[0]), size=9, weight="bold")
-    link = in_a_row([value_in_words(*one) for one in {sweep.axis: sweep.values[place], **sweep.fixed}.items()])
+    network = {sweep.axis: sweep.values[place], **sweep.fixed}
+    link = in_a_row([f"{name} {value_in_words(name, value)}" for name, value in network.items()])
     caption = f"Mean and range of fresh seeds, tuned at {link}. Seconds are modelled: {result.network}."
     figure.supxlabel(no_formula(textwrap.fill(caption, round(LETTERS_AN_INCH * width))), size=7)
     return figure

@@ -60,6 +60,8 @@ class Task:
     def functions(self) -> str:
         """What the answer calls its class, where that is neither "strongly convex" nor "nonconvex"."""
         constants = self.problem.constants
+        if self.is_training:
+            return f"{self.problem.d:,} weights"
         if self.convex or is_strongly_convex(self.problem):
             return ""
         if constants.convex or constants.mu >= 0:
