@@ -39,7 +39,7 @@ def with_drift(theorem: Finding, clock: Clock) -> Finding:
     is_free = {DRIFT.name, "summed"}.isdisjoint(sketch.question.hyper._fields)
     if sketch.own or not is_free or counts_weights(sketch):
         return theorem
-    own = clock.during(Stage.DRIFT).part(SHARE_OF_DRIFT)
+    own = clock.during(Stage.DRIFT).with_reserve().part(SHARE_OF_DRIFT)
     with suppress(NoProof, OutOfTime, Unsupported):
         finer = finding_for(sketch.with_parameter(DRIFT, {"summed": DRIFT.symbol}), own, theorem)
         if finer.certificate and not finer.law.exponents[DRIFT.name]:
