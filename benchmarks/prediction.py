@@ -45,7 +45,7 @@ The warning comes from runs: one at the model's choice differs by more than 1.5 
 So it catches nearly every miss by its design, and it also marks some close predictions.
 """
 OF_NETWORK = """
-The next table is for the neural network `{network}` on the digits, with {methods}.
+The next table is for the neural network `{network}` on the digits, with {methods} at the given batch.
 It has 610 weights, and its squared gradient must fall to 5 %. It was used once in developing the model.
 
 {table}
@@ -59,10 +59,10 @@ def distinct(frame: pd.DataFrame) -> pd.DataFrame:
     return worst_first.drop_duplicates(run)
 
 
-def cases(problem: object, methods: tuple[str, ...]) -> pd.DataFrame:
+def cases(problem: object, methods: tuple[str, ...], accumulate: int | None = None) -> pd.DataFrame:
     frames = []
     for method in methods:
-        asked = {"problem": problem, "latency": LATENCIES, "worst_case": False}
+        asked = {"problem": problem, "latency": LATENCIES, "worst_case": False, "accumulate": accumulate}
         frame = pd.concat(vr.compare([method], bandwidth=one, **asked).to_frame() for one in BANDWIDTHS)
         frames.append(distinct(frame.assign(method=method, ratio=frame.predicted / frame.tuned)))
         print(frames[-1][["problem", "method", "tuned", "ratio", "prediction_failed"]].to_string(header=False))
@@ -109,7 +109,7 @@ def section(specs: list[str], with_network: bool) -> str:
     )
     if not with_network:
         return text
-    frame = cases(NETWORK, ON_NETWORK)
+    frame = cases(NETWORK, ON_NETWORK, accumulate=1)
     rows = [row("**all**", frame), *(row(f"`{method}`", part) for method, part in frame.groupby("method"))]
     return text + OF_NETWORK.format(network=NETWORK, methods=listed(ON_NETWORK), table=table(rows))
 
