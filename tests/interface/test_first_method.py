@@ -391,7 +391,7 @@ def test_every_public_result_has_plain_data():
                 and not (hasattr(kind, "to_dict") and hasattr(kind, "to_json"))
             ):
                 without.add(name)
-    inputs = {"Method", "Problem", "Switching", "Ball", "Custom", "BaseCompressor", "Term"}
+    inputs = {"Method", "Problem", "Switching", "Ball", "Custom", "TorchProblem", "BaseCompressor", "Term"}
     assert without <= inputs | {"Latex"}  # which is a text
     theorem = vr.prove("gd", {"gamma": 1}, steps=1, n=1)
     assert json.loads(theorem.to_json())["statement"] == theorem.statement

@@ -1,11 +1,12 @@
 """Rounds that only look like local SGD, and calls that the noise does not reach."""
 
+from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers.method import methods
+from verify_rates.solvers.method import get_method, methods
 from verify_rates.theory.lyapunov.long import long_contraction
 from verify_rates.theory.lyapunov.long.long_program import LongProof
 from verify_rates.theory.lyapunov.rounds.round_question import round_question
@@ -97,11 +98,16 @@ def test_calls_without_noise_are_an_assumption(method, sigma2, is_named):
 
 
 @pytest.mark.parametrize(
-    ("method", "sigma2", "is_named"), [("fedprox", 1, True), ("fedprox", 0, False), ("gd", 1, False)]
+    ("method", "sigma2", "is_named"), [("both", 1, True), ("both", 0, False), ("fedprox", 1, False), ("gd", 1, False)]
 )
 def test_a_worst_case_names_them_too(method, sigma2, is_named):
-    answer = vr.worst_case(method, {"gamma": 1}, steps=2, mu=MU, sigma2=sigma2, n=2)
+    def both(s, w, h, t):
+        return type(s)(s.x - h.gamma * vr.mean(w, vr.grad(w, s.x) + vr.full_grad(w, s.x)) / 2)
+
+    asked = replace(get_method("gd"), name="both", step=both) if method == "both" else method
+    answer = vr.worst_case(asked, {"gamma": 1}, steps=2, mu=MU, sigma2=sigma2, n=2)
     assert (EXACT_CALLS in str(answer)) == is_named
+    assert ("the noise is unused" in str(answer)) == (method == "fedprox")
 
 
 def test_the_noise_is_said_to_be_unbiased():

@@ -55,7 +55,7 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--worst-case/--no-worst-case", default=True, help="Leaving out the bounds saves time.")
 @click.option("--rates", is_flag=True, help="Also ask 'rate' for the parameter values of every point.")
 @click.option(
-    "--formula-seconds", type=Value(least=0), help="CPU seconds to search for each theorem that is not stored."
+    "--formula-seconds", type=Value(least=0), help="Seconds of work to search for each theorem that is not stored."
 )
 @click.option("--details", is_flag=True, help="Also print the theorems and the settings, and explain the gap (slow).")
 @click.option(

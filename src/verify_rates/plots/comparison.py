@@ -255,7 +255,7 @@ def _label(name: str, texts: Mapping[str, str]) -> str:
 
 def _checked(entry: Entry) -> entries.Entry:
     method = get_method(entry["method"])
-    given = {**entry.get("hyper", {}), **entry.get("choices", {})}
+    given: dict[str, entries.Given] = {**entry.get("hyper", {}), **entry.get("choices", {})}
     if names := _clashing(method):
         method = _renamed(method, names)
         given = {names.get(name, name): value for name, value in given.items()}
