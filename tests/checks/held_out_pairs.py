@@ -168,7 +168,7 @@ pair(
     each("smooth", noise=True),
     take="mean",
     bound="2*L*F0/N + 2*sqrt(2*L*F0*sigma2/(n*N))",
-    lets={"L": "0.001", "gamma": "min(1/L, sqrt(2*n*F0/(L*sigma2*N)))"},
+    lets={"L": "0.001", "gamma": "Min(1/L, sqrt(2*n*F0/(L*sigma2*N)))"},
     when=("F0 > 0", "sigma2 > 0"),
     damage={"bound": "2*L*F0/N + 2*L*sqrt(2*F0*sigma2/(n*N))"},
 )

@@ -12,6 +12,7 @@ import sympy as sp
 from verify_rates.checks._by_theorem.assumptions import NONCONVEX, Sizes
 from verify_rates.checks._by_theorem.parts import SUMMED, Bound, Part, Terms
 from verify_rates.checks._by_theorem.signs import GAMMA, PICKS, Condition, Signs, is_root, is_small
+from verify_rates.checks.base._stated_ranges import FAR, excludes
 from verify_rates.checks.base.ignored import LIMITS, free_names, letters_of
 from verify_rates.checks.by_worst_case.every_n import JENSEN, STARTS
 from verify_rates.checks.by_worst_case.question import STARTS_AT_ONE, initial_of
@@ -49,6 +50,7 @@ SOME_COUNT = 2
 RADIUS = Parameter("s", Range.COMPLEMENT)  # of the mixing matrix's spectrum: the root of rho
 LOSS = Parameter("loss", Range.COMPLEMENT)  # the root of 1 - delta
 SOME_NUMBER = 0.25
+JUST_OUTSIDE = 1e-12  # of a range
 NEVER_ZERO = (STEP_SIZE, "L", "N", "n", "delta")
 
 Numbers = Mapping[str, sp.Expr]
@@ -60,7 +62,7 @@ class Reading(NamedTuple):
     Attributes
     ----------
     ranges : the ranges that the parts assume and the claim does not state, in words.
-    further : the same for their problems.  Other problems of the claim are not covered.
+    further : what they assume although the claim allows more, so that they do not cover all of it.
     steps_per_round : a number, or the letter H.
     has_every_n : whole rounds are all the runs that the claim is about.
     scaled : the bound with L, for each size; empty if the claim is about L = 1.
@@ -358,6 +360,7 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     whole = Part(claim, name, take, parameters, values, texts.assumed(), texts.sizes(), tuple(conditions), bound)
     whole = whole.where("L", sp.S.One)
     assumed_ranges = list(_assumed_ranges(whole, texts.hyper))
+    further += _narrower_ranges(whole, texts.hyper)
     whole = _summed(whole) if "H" in counts else whole
     divisor_of_n = texts.read(H) if any(map(asks_for_whole_rounds, claim.when)) else sp.S.One
     has_every_n = steps_per_round == 1 or (divisor_of_n / steps_per_round).is_Integer
@@ -407,6 +410,20 @@ def _assumed_ranges(whole: Part, hyper: tuple[str, ...]) -> Iterator[str]:
             is_excluded = any(signs.is_positive(-sp.S.One * v) or (strict and v == 0) for v, strict in conditions)
             if not (is_excluded or terms.has(sp.zoo, sp.nan)):
                 yield others
+
+
+def _narrower_ranges(whole: Part, hyper: tuple[str, ...]) -> Iterator[str]:
+    """The ranges of the method's parameters that end before a limit which the claim states, as ``beta >= -1``."""
+    for one in whole.parameters:
+        if one.name not in hyper or one.name in COUNTS:
+            continue
+        sides = [(-JUST_OUTSIDE, -FAR)]
+        if one.range is not Range.ODDS:
+            sides.append((1 + JUST_OUTSIDE, FAR))
+        if any(
+            excludes(whole.claim, one.name, far) and not excludes(whole.claim, one.name, near) for near, far in sides
+        ):
+            yield IN_WORDS[one.range].format(one.name)
 
 
 def _simplest(whole: Part, hyper: tuple[str, ...]) -> list[Part]:

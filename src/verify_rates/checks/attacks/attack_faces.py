@@ -299,6 +299,8 @@ class Face:
             defined = formula(text)(values)
             if name in SQUARES and defined < values.get(name, 0.0) * (1 - RTOL_RUN):
                 return None
+            if name == "kappa" and not names_in(text) and defined * values["mu"] < values["L"] * (1 - RTOL_RUN):
+                return None
             values[name] = defined
         return values
 

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable
 from functools import lru_cache
 
+from verify_rates.checks.base.meanings import _assumed_by_value
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point, letters_in
 from verify_rates.theory.letters._of_claims import parse, parse_condition
 
@@ -49,8 +50,8 @@ def symbols_in(formula: str) -> set[str]:
 
 
 def letters_of(claim: Claim) -> set[str]:
-    """The letters in the claim's texts and measures."""
-    return {*letters_in_texts(claim), *letters_in(claim.measure), *letters_in(claim.initial)}
+    """The letters in the claim's texts and measures, and those that it assumes by a value."""
+    return {*_assumed_by_value(claim), *letters_in_texts(claim), *letters_in(claim.measure), *letters_in(claim.initial)}
 
 
 def letters_in_texts(claim: Claim) -> set[str]:

@@ -111,8 +111,13 @@ def _is_built_in(claim: Claim) -> bool:
     return claims().get(claim.id) == claim
 
 
+def _assumed_by_value(claim: Claim) -> set[str]:
+    """A number for kappa restricts the problems, even if no formula reads it."""
+    return {"kappa"} if "kappa" in claim.lets and not _names(claim.lets["kappa"]) else set()
+
+
 def _unused_letters(claim: Claim, checks: list[Check]) -> str:
-    read = ALWAYS_READ | _names(claim.bound, *claim.when)
+    read = ALWAYS_READ | _names(claim.bound, *claim.when) | _assumed_by_value(claim)
     read.update(get_method(claim.method).hyper._fields, letters_in(claim.measure), letters_in(claim.initial))
     for check in checks:
         read |= _of_the_problem(claim, check.parameters, check.parameters.get("hyper"))

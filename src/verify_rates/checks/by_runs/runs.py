@@ -43,6 +43,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems.terms import TERMS, Term
 from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers._tensors import TENSOR_WORDS, shapes_of
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -52,6 +53,7 @@ from verify_rates.support.later import later
 from verify_rates.theory.claims import COMPRESSORS, RECIPE_KEYS, Claim, Point, Setting, path_of
 
 with later():
+    from verify_rates.solvers._models import compressor_on
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.engine.history import History
     from verify_rates.solvers.engine.run import simulate
@@ -288,12 +290,23 @@ def _letters(claim: Claim, point: Point, problem: Oracle, constants: Values) -> 
     return values
 
 
+def _require_one_vector(claim: Claim, problem: Oracle, compressor: Compressor | None, values: Values) -> None:
+    """A step that acts on each tensor is another method than the claim's, and such a compressor has other constants."""
+    if not (shapes := shapes_of(problem)):
+        return
+    if not TENSOR_WORDS.isdisjoint(words_of(claim, values)):
+        raise NotApplicable(f"a claim takes the model for one matrix, but here {claim.method} acts on each tensor")
+    if compressor is not None and compressor_on(shapes, compressor, problem.d) is not compressor:
+        raise NotApplicable(f"a claim takes the model for one vector, but here {compressor.name} acts on each tensor")
+
+
 def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[Arguments, Values]:
     """``(what to run, the values of the letters)`` at a parameter point; Broken if it rests on a wrong declaration."""
     problem = problem_of(point["problem"])
     compressor = compressor_of(point, problem)
     topology = topology_of(point, problem)
     values = _letters(claim, point, problem, constants_of(claim, problem, compressor, topology))
+    _require_one_vector(claim, problem, compressor, values)
     has_random_part = any(getattr(part, "random", False) for part in (compressor, topology))
     sample = sample_of(claim, values)
     if sample.get("sampled", 0) > problem.n:

@@ -16,6 +16,7 @@ from verify_rates.checks.attacks._growth.paths import Path, followed, smallest
 from verify_rates.checks.attacks._growth.plane import STEEPNESS, STEPS_A_UNIT, PlaneProbe
 from verify_rates.checks.attacks._growth.probe import Reading
 from verify_rates.checks.attacks._growth.space import Place
+from verify_rates.checks.attacks._growth.transients import is_transient
 from verify_rates.checks.attacks.attack_climb import CLEAR
 from verify_rates.checks.attacks.attack_faces import NO_BOUND
 from verify_rates.checks.attacks.attack_terms import VIOLATED
@@ -71,6 +72,12 @@ class Ladder:
     def keeps_growing(self) -> bool:
         """Whether the ratio grew on all the last rungs, up to runs that are too long to be searched."""
         return len(self.rungs) >= STEADY_RUNGS and min(self._gains) >= GROWTH and self.rungs[-1].place["N"] > TUNED
+
+    @property
+    def _may_level_off(self) -> bool:
+        """Whether the growth with N has slowed down, or the method has only begun to converge."""
+        *earlier, last = self._gains
+        return last < min(earlier, default=last) ** STEADY_SHARE or is_transient(self.probe, self.rungs[-1].place)
 
     @property
     def _is_worth_a_rung(self) -> bool:
@@ -136,6 +143,8 @@ class Ladder:
                 path = self.path
         if path.ratio <= VIOLATED * self.constant or (self.is_order and not path.grows):
             return None
+        if self.is_order and self.height > SEARCHED and path.ratio < NO_BOUND and self._may_level_off:
+            return None
         if refutation := self._confirmed(path, self.constant):
             return refutation
         self.probe.forget_above(VIOLATED * self.constant)
@@ -147,7 +156,7 @@ class Ladder:
         if not self.keeps_growing:
             return None
         gains = self._gains
-        if min(gains) < STEADY_GROWTH or gains[-1] < min(gains[:-1]) ** STEADY_SHARE:
+        if min(gains) < STEADY_GROWTH or self._may_level_off:
             return None
         if self.path.ratio <= VIOLATED * SUSPECT < self.path.ratio * gains[-1] ** HALF_RUNG:
             self._add_rung(self.rungs[-1].place["N"] + HALF_RUNG)

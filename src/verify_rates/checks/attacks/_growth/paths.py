@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import itertools
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from verify_rates.checks.attacks._growth.climb import Effort, climbed
 from verify_rates.checks.attacks._growth.probe import Probe, Reading
 from verify_rates.checks.attacks._growth.space import Place
+from verify_rates.checks.attacks._growth.transients import is_limited
 from verify_rates.checks.attacks.attack_faces import NO_BOUND
 
 STRETCH, SHORT_STRETCH = 1.5, 1.2  # of the decades, from one place of a path to the next; the second near a limit
@@ -55,6 +56,20 @@ def plainer(probe: Probe, place: Place, least: float, factors: tuple[float, ...]
 def followed(probe: Probe, top: Place, goal: float, effort: Effort) -> Path:
     """The path through a place.  It ends where the ratio has settled or reached the goal, or where the search must."""
     top = plainer(probe, top, KEPT * probe.read(top).ratio, (0, 0.5, 0.75) if effort.is_thorough else (0,))
+    if not probe.claim.unknown_constants:
+        return _stretched(probe, top, goal, effort)
+    if _unlimited_names(probe, top) == ["N"]:  # short steps delay the point where the constant levels off
+        goal = NO_BOUND
+    path = _stretched(probe, top, goal, effort)
+    may_grow = path.ratio >= NO_BOUND or _unlimited_names(probe, path.places[-1])
+    return path if may_grow else replace(path, grows=False)
+
+
+def _unlimited_names(probe: Probe, place: Place) -> list[str]:
+    return [name for name in _far_names(probe, place) if not is_limited(probe, place, name)]
+
+
+def _stretched(probe: Probe, top: Place, goal: float, effort: Effort) -> Path:
     inner = _scaled(probe, top, 1 / STRETCH, _far_names(probe, top))
     read = probe.read_closely if effort.is_thorough else probe.read
     places, readings = [inner, top], [read(inner), read(top)]

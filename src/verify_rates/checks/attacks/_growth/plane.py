@@ -161,7 +161,8 @@ class PlaneProbe(Probe):
         for condition in self.space.least_steps if self.has_every_n else ():
             counts &= np.asarray(on_arrays(condition)(values), bool)
         ratios = needed(self.claim, np.where(counts, errors.values, 0.0), values)
-        return Reading(point, case.problem, errors.steps, ratios, self._shares(values, len(ratios)), V0=errors.V0)
+        shares = self._shares(values, len(ratios))
+        return Reading(point, case.problem, errors.steps, ratios, shares, V0=errors.V0, last_error=errors.values[-1])
 
     def _errors(self, run: Run, plane: Plane, period: int) -> Errors:
         """The last error, and the largest one in each of some groups of rounds, so that no peak is missed."""

@@ -62,6 +62,7 @@ class Reading:
     shares: np.ndarray = field(default_factory=lambda: np.zeros((0, 1)))
     is_blurred: bool = False
     V0: float = 0.0
+    last_error: float = 0.0  # of a run in the plane
 
     @property
     def ratio(self) -> float:
