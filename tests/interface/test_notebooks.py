@@ -43,7 +43,10 @@ FINDINGS = {
         r"certified at these 4 points +draft\.1\.mended",
         r"consistent +draft\.2\.mended",
     ),
-    "plan_training": (r"Use diloco with H = 16, 8 bits, overlap", "3 workers in Ohio, Tokyo, Frankfurt"),
+    "plan_training": (
+        r"Use diloco with H = 4, B = 4 batches a gradient, 8 bits, overlap",
+        "3 workers in Ohio, Tokyo, Frankfurt",
+    ),
     "test_an_optimiser": (
         "differs from slowmo",
         "It conforms with alpha=0.7",

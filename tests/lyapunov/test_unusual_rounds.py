@@ -88,24 +88,25 @@ def test_the_lower_end_does_not_take_gossip_for_the_identity(as_method):
     assert (answer.lower, answer.upper) == pytest.approx([on_flattest_parabola(0.02, 21)] * 2, rel=1e-4)
 
 
-@pytest.mark.parametrize(
-    ("method", "sigma2", "is_named"), [("fedprox", 1, True), ("fedprox", 0, False), ("gd", 1, False)]
-)
+def both_gradients(s, w, h, t):
+    return type(s)(s.x - h.gamma * vr.mean(w, vr.grad(w, s.x) + vr.full_grad(w, s.x)) / 2)
+
+
+BOTH = replace(get_method("gd"), name="both", step=both_gradients)
+WITH_EXACT_CALLS = [(BOTH, 1, True), (BOTH, 0, False), ("fedprox", 1, False), ("gd", 1, False)]
+
+
+@pytest.mark.parametrize(("method", "sigma2", "is_named"), WITH_EXACT_CALLS)
 def test_calls_without_noise_are_an_assumption(method, sigma2, is_named):
     answer = vr.rate(method, {"gamma": 1}, mu=MU, sigma2=sigma2, n=2, factor=0.9)
     assert (EXACT_CALLS in str(answer)) == is_named
     assert (EXACT_CALLS in answer.latex()) == is_named
+    assert ("the noise is unused" in str(answer)) == (method == "fedprox")
 
 
-@pytest.mark.parametrize(
-    ("method", "sigma2", "is_named"), [("both", 1, True), ("both", 0, False), ("fedprox", 1, False), ("gd", 1, False)]
-)
+@pytest.mark.parametrize(("method", "sigma2", "is_named"), WITH_EXACT_CALLS)
 def test_a_worst_case_names_them_too(method, sigma2, is_named):
-    def both(s, w, h, t):
-        return type(s)(s.x - h.gamma * vr.mean(w, vr.grad(w, s.x) + vr.full_grad(w, s.x)) / 2)
-
-    asked = replace(get_method("gd"), name="both", step=both) if method == "both" else method
-    answer = vr.worst_case(asked, {"gamma": 1}, steps=2, mu=MU, sigma2=sigma2, n=2)
+    answer = vr.worst_case(method, {"gamma": 1}, steps=2, mu=MU, sigma2=sigma2, n=2)
     assert (EXACT_CALLS in str(answer)) == is_named
     assert ("the noise is unused" in str(answer)) == (method == "fedprox")
 

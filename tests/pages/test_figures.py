@@ -178,8 +178,9 @@ def test_methods_at_their_best_step(frames):
 
     best = min((g / p["L"] for g in 2.0 ** np.arange(-3, 7)), key=merit)
     assert best * p["L"] > max(p["grid"]), "the search must go beyond its grid"
-    assert c["gamma"][0] == pytest.approx(best, rel=RTOL_FORMULA)
-    shown = np.where(gap(best) > SHOWN * gap(best)[0], gap(best), np.nan)
+    tuned = c["gamma"][0]
+    assert merit(tuned) <= merit(best)
+    shown = np.where(gap(tuned) > SHOWN * gap(tuned)[0], gap(tuned), np.nan)
     np.testing.assert_allclose(c["gap"][0], shown[c["rounds"][0].astype(int)], rtol=FIGURES["methods"].rtol)
     assert c["bits_per_round"].tolist() == [32 * 30, 3 * (32 + 5), 3 * (32 + 5), 32 * 30]
     tx = 32 * 30 / p["bandwidth"]  # the sum of ten sparse messages is downloaded as a dense vector

@@ -7,7 +7,7 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 
-COMPARE = ["compare", "gd", "--problem", "logistic(lam=0.02, batch=16)", "--engine", "numpy"]
+COMPARE = ["compare", "gd", "--problem", "logistic(lam=0.02, batch=16)", "--engine", "numpy", "--accumulate", "1"]
 HEADER = "from,to,latency_s,bandwidth_bit_per_s\n"
 # Large messages get ten times the bandwidth of small ones.
 BENT = {
