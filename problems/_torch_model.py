@@ -59,10 +59,10 @@ class Model:
         pieces = torch.from_numpy(vector).split(self.sizes)
         return [piece.view(weight.shape) for piece, weight in zip(pieces, self.weights, strict=True)]
 
-    @torch.no_grad()
     def load(self, x: np.ndarray) -> None:
-        for weight, piece in zip(self.weights, self._pieces(np.require(x, requirements=["C", "W"])), strict=True):
-            weight.copy_(piece)
+        with torch.no_grad():
+            for weight, piece in zip(self.weights, self._pieces(np.require(x, requirements=["C", "W"])), strict=True):
+                weight.copy_(piece)
 
     def _set_mode(self, dropout: bool, batch_statistics: bool) -> None:
         for layer in self.trained_layers:
@@ -127,19 +127,19 @@ class Model:
             for piece, gradient in zip(pieces, self._gradients(share), strict=True):
                 piece.add_(gradient.cpu())
 
-    @torch.no_grad()
     def training_loss(self, samples: Samples) -> float:
         """The mean loss of all samples, without dropout.  Batch norm uses the statistics of each batch."""
-        self._set_mode(dropout=False, batch_statistics=True)
-        return sum(map(float, self._shares_of_loss(samples)))
+        with torch.no_grad():
+            self._set_mode(dropout=False, batch_statistics=True)
+            return sum(map(float, self._shares_of_loss(samples)))
 
-    @torch.no_grad()
     def held_out_loss(self, samples: Samples, clients: Sequence[Samples]) -> float:
         """The mean loss in evaluation mode."""
-        if self.norms:
-            self._calibrate(clients)
-        self._set_mode(dropout=False, batch_statistics=False)
-        return sum(map(float, self._shares_of_loss(samples, WITHOUT_GRADIENTS)))
+        with torch.no_grad():
+            if self.norms:
+                self._calibrate(clients)
+            self._set_mode(dropout=False, batch_statistics=False)
+            return sum(map(float, self._shares_of_loss(samples, WITHOUT_GRADIENTS)))
 
     def _calibrate(self, clients: Sequence[Samples]) -> None:
         """Set the running statistics to the mean of the clients' batch statistics at the present weights."""

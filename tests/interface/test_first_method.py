@@ -465,3 +465,9 @@ def test_the_figure_of_a_short_run_labels_powers_of_ten_only():
     columns = dict.fromkeys(("rounds", "bits", "seconds", "gap", "gap_low", "gap_high"), np.array([[2e3, 6e4]]))
     for axes in fig_methods(SimpleNamespace(columns=columns, parameters={"methods": [{"label": "a"}]}), {}).axes:
         assert axes.get_xlim() == (1e3, 1e5) and not any(label.get_text() for label in axes.get_xticklabels(minor=True))
+
+
+def test_a_built_in_problem_loads_no_optional_library():
+    code = "import sys, verify_rates as vr; vr.get_problem('quadratic'), vr.torch_problem; print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", code], check=True, capture_output=True, text=True, timeout=HUNG)
+    assert {"torch", "jax", "pandas", "pyarrow", "distributed", "cupy"}.isdisjoint(loaded.stdout.split())
