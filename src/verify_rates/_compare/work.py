@@ -50,7 +50,7 @@ def _named_parts(entry: Entry, plan: Plan) -> dict[str, object]:
 
 def studies_of(subjects: Sequence[Subject], jobs: int, scheduler: str | None) -> list[list[Study]]:
     """For each subject, one study for each axis.  The longest work begins first."""
-    done = {number: found for number, subject in enumerate(subjects) if (found := _kept(subject))}
+    done = {number: studies for number, subject in enumerate(subjects) if (studies := _kept(subject))}
     left = sorted(set(range(len(subjects))) - done.keys(), key=lambda number: (-_weight(subjects[number]), number))
     processes = max(1, min(jobs, len(left)))
     cores = 1 if scheduler or processes > 1 else jobs

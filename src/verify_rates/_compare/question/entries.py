@@ -122,8 +122,8 @@ class Entry:
             return long - short >= LONG_ROUND
 
         whole = [name for name, kind in get_type_hints(method.hyper).items() if kind is int]
-        found = list(filter(lengthens, whole))
-        return found[0] if len(found) == 1 else None
+        names = list(filter(lengthens, whole))
+        return names[0] if len(names) == 1 else None
 
     @cached_property
     def settings(self) -> tuple[Setting, ...]:

@@ -1,4 +1,7 @@
-"""The measured steps: runs on the problem, tuned for each network.  A prediction only says where the tuning starts."""
+"""The measured steps: runs on the problem, tuned for each network.
+
+A prediction says where the tuning starts.  Once runs have confirmed it, it also rules out choices that lie far behind.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from verify_rates.theory.quadratic._prediction import Prediction
 AGREES = 1.5  # a prediction has failed if the run at its choice differs by more than this factor
 NEAR = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one
 RETRY = 1.5  # a choice that was cut short is searched again if this many times the steps could win
-FEW_ROUNDS = 12
+FEW_ROUNDS = 12  # a run with at most so many counts as brief
 MOST_BUDGETS = 16  # a run that needs more than this multiple of the budget is cut
 NO_PREDICTION = Prediction(math.nan, math.inf)
 
@@ -96,11 +99,11 @@ class Measured:
         return self._tuner is tuning and choice in known and known[choice].arrival.steps <= FEW_ROUNDS * period
 
     def _measure(self, choice: Choice) -> None:
-        subject, found = self._subject, self._searched.get(choice)
-        if found and not self._is_final:
-            found = self._tuner.confirmed(subject.runner, subject.task, subject.complete(choice), self._eps, found)
-        if found:
-            self._keep(choice, found)
+        subject, tuned = self._subject, self._searched.get(choice)
+        if tuned and not self._is_final:
+            tuned = self._tuner.confirmed(subject.runner, subject.task, subject.complete(choice), self._eps, tuned)
+        if tuned:
+            self._keep(choice, tuned)
 
     def best_on(self, lattice: Lattice) -> tuple[Choice, Tuned]:
         """The fastest of all measured choices on this network; or else the one that came nearest."""
@@ -150,15 +153,15 @@ class Measured:
         if self._is_final and self._first:
             gamma = self._first(choice)
             arrival = self._arrival(choice, gamma, most, fresh=True)
-            found = Tuned(gamma, arrival, most, Ending.REACHED if arrival.steps < math.inf else Ending.CUT)
+            tuned = Tuned(gamma, arrival, most, Ending.REACHED if arrival.steps < math.inf else Ending.CUT)
         else:
             start = self._start(lattice, choice)
-            found = self._tuner.searched(subject.runner, subject.task, settings, self._eps, start, most)
-        self._searched[choice] = found
-        self._steps[choice] = found.arrival.steps
+            tuned = self._tuner.searched(subject.runner, subject.task, settings, self._eps, start, most)
+        self._searched[choice] = tuned
+        self._steps[choice] = tuned.arrival.steps
         if choice not in self._measured:
-            self._count_bits(choice, found)
-        return found.arrival.steps
+            self._count_bits(choice, tuned)
+        return tuned.arrival.steps
 
     def _longest(self, choice: Choice, has_rival: bool) -> float:
         """The steps after which a run is cut.  While nothing has arrived, a larger batch gets no more work."""

@@ -22,6 +22,7 @@ from verify_rates.solvers.oracle import Oracle
 DIMENSION = 8
 GAMMA = 0.125
 STEPS = 12
+FAR_AWAY = 1e3  # in each entry of a start, so that clipping shows
 LAGS = (4, 6)  # after the first so many, only momentum still moves a model
 ROUNDING = 1e-9
 
@@ -61,9 +62,9 @@ def is_plain_sgd(subject: Subject, choice: Choice) -> bool:
         return False
     n = subject.task.problem.n
     task = Task(get_problem("quadratic", n=n, d=DIMENSION, zeta2_star=float(n > 1)), convex=True, target=1.0)
-    of_sgd = Runner(get_method("gd"), "distance", "last").moves(task, {}, GAMMA, STEPS, away=1e3)
+    of_sgd = Runner(get_method("gd"), "distance", "last").moves(task, {}, GAMMA, STEPS, away=FAR_AWAY)
     try:
-        own = _uncompressed(subject).moves(task, settings, GAMMA, STEPS, away=1e3)
+        own = _uncompressed(subject).moves(task, settings, GAMMA, STEPS, away=FAR_AWAY)
     except (Unsupported, UsageError):
         return False
     return np.allclose(own, of_sgd, rtol=ROUNDING, atol=0)

@@ -48,6 +48,7 @@ SEARCH_SEEDS = 2
 FEWEST_SEEDS = 3  # of a run that measures
 FEW_STEPS = 200  # they are not worth a compilation
 SHOWS_DRIFT = 200  # the fewest steps of a run with gossip
+DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
 FRESH = 10**6  # is added to the seed for runs that confirm a finding
 PROBE = 1e-6  # a step size over which the gradient does not change, times L
 SINGLE_PROBE = 1e-4  # the same where float32 would round a shorter step away
@@ -192,7 +193,7 @@ class Runner:
     def period(self, settings: Settings) -> int:
         """The steps of a round, as the method itself counts them.  With coins, it is their mean, rounded up."""
         hyper = self.method.hyper(**hyper_of(settings), gamma=PROBE)
-        return max(1, math.ceil(round(self.method.rounds(hyper), 9)))
+        return max(1, math.ceil(round(self.method.rounds(hyper), DECIMALS)))
 
     def lag(self, settings: Settings) -> int:
         """The steps until a gradient has reached every worker."""

@@ -14,7 +14,7 @@ import numpy as np
 from verify_rates._compare.question.settings import Choice, Settings
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import drawn_seeds, in_whole_rounds
-from verify_rates._compare.runs.runner import FRESH, MOST_STEPS, Arrival, Run, Runner
+from verify_rates._compare.runs.runner import DECIMALS, FRESH, MOST_STEPS, Arrival, Run, Runner
 from verify_rates._compare.runs.tuning import LUCKY, MOST_HALVINGS, PATIENCE, STALLED, Ending, Start, Tuned
 from verify_rates.support._climb import climbed
 from verify_rates.theory.quadratic._prediction.curve import DIVERGED
@@ -22,6 +22,7 @@ from verify_rates.theory.quadratic._prediction.curve import DIVERGED
 RECORDS = 16  # of a run that measures
 CLOSE = 1.5  # ratio of the two lengths that fresh seeds measure
 HOPELESS = 20_000  # steps after which an error that has stopped falling is given up
+BEYOND = 1  # an estimate may lie outside the two lengths by this multiple of their logarithmic distance
 TINY = 1e-300
 
 
@@ -79,7 +80,8 @@ class Schedules:
         before, after, wanted = heights if self.task.is_training else np.log(np.maximum(heights, TINY))
         if not (short and math.inf > before > after):
             return long if errors[1] <= eps else self.whole(CLOSE * long)
-        return self.whole(round(short * (long / short) ** np.clip((before - wanted) / (before - after), -1, 2), 9))
+        place = np.clip((before - wanted) / (before - after), -BEYOND, 1 + BEYOND)
+        return self.whole(round(short * (long / short) ** place, DECIMALS))
 
     def missed(self, gamma: float, steps: int, ending: Ending, fresh: bool = False) -> Tuned:
         level = self.level(self.error(gamma, steps, fresh))

@@ -15,7 +15,7 @@ from verify_rates.checks.attacks.attack_domain import CASE, COUNT, FREE, NATURAL
 from verify_rates.checks.base._ties import require_ties
 from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
 from verify_rates.checks.base.ignored import LIMITS, ignored
-from verify_rates.checks.base.points import UNLIKE, require_letters
+from verify_rates.checks.base.points import UNLIKE, _require_known_letters
 from verify_rates.checks.base.records import Values
 from verify_rates.checks.base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks.by_runs.formula import check_formula, function_of
@@ -87,7 +87,7 @@ def arenas(claim: Claim) -> list[Arena]:
         return []
     if claim.check:
         return [Formula(claim)] if claim.domain or any("seed" in point for point in claim.grid) else []
-    require_letters(claim)
+    _require_known_letters(claim)
     require_ties(claim)
     free = _free(claim)
     has_runs = claim.relation == "<=" and (claim.runs or (claim.setting.noise and not claim.grid) or _runnable(claim))

@@ -42,7 +42,7 @@ def _is_shadowed(function: FunctionType) -> bool:
     return inspect.unwrap(under_its_name) is not inspect.unwrap(function)
 
 
-def require_letters(claim: Claim) -> None:
+def _require_known_letters(claim: Claim) -> None:
     """Raise UsageError if a formula has an unknown name, or a parameter of the method that it would misread."""
     parameters = get_method(claim.method).hyper._fields
     texts = Texts(claim.bound, claim.lets, claim.when)
@@ -58,7 +58,7 @@ def require_letters(claim: Claim) -> None:
 
 def check_points(claim: Claim) -> None:
     """Raise UsageError if a point sets an unknown name, a name that the claim defines, or no finite number."""
-    require_letters(claim)
+    _require_known_letters(claim)
     _check_orders(claim)
     for point in claim.grid:
         _check_letters(claim, point, "grid", UNLIKE)
