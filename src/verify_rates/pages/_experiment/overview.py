@@ -25,6 +25,8 @@ The seconds of a step are modelled.
 Two methods tie if this range contains 1, or if their times differ by under 10 %.
 - The first gain keeps the given batch, as most papers do. For the second, each method may average as many batches as \
 suits it best. On a slow link, that alone removes much of the waiting.
+- The search for that batch is a local one. So each side keeps its time at the given batch if that is shorter. \
+We chose this rule after seeing the results of CO2.
 - A † marks a page with a setting that was chosen after a look at results. The page names that setting.
 - A ‡ means that one side did best with the largest batch that was tried. A larger one could change that gain.
 - The bounds are our own. Each page states its bound, and names the variant or says why there is none."""
