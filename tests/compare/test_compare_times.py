@@ -71,6 +71,10 @@ def test_compare_charges_the_stragglers():
     [
         ("gd", {"worst_case": True}, "no time is proved"),
         ("gd", {"compute": "pareto(least=1s, tail=1.5)"}, "no finite variance"),
+        ("gd", {"compute": "lognormal(mean=1s, sigma=3)"}, "too wide"),
+        ("gd", {"compute": "lognormal(mean=1s, sigma=12)"}, "too wide"),
+        ("gossip_sgd", {"topology": "random_matchings(p=0.5)"}, "graph that changes"),
+        ("gossip_sgd", {"topology": "random_edge"}, "graph that changes"),
         ("gd", {"encode": "buckets(2)"}, "in buckets"),
         ("scaffnew(p=0.5)", {}, "tosses coins"),
         ("unequal_local_sgd", {}, "slow workers"),

@@ -21,6 +21,7 @@ from verify_rates.theory.timeline.tasks.cycles import compiled
 from verify_rates.theory.timeline.tasks.simulate import CostOf
 
 SAMPLE = 2**17  # times that stand for a distribution
+WIDEST = 10  # standard deviation over mean; the sample's mean then has a standard error of 3 %
 TASKS = 2**18  # of one simulation
 DELAYS = 32  # a simulation lasts at least so many times the longest delay
 SETTLING = 8  # the first of so many parts of a simulation is not counted
@@ -40,6 +41,8 @@ class RandomTimes(NamedTuple):
             raise Unsupported(f"random compute times for {name}: it {REFUSED[word]}; give one time")
         if question.workers.parts:
             raise Unsupported("random compute times for a gradient in buckets; give one time")
+        if question.workers.changing:  # a late worker holds up ever new partners, which no single round shows
+            raise Unsupported("random compute times on a graph that changes; give one time, or a fixed graph")
         if len(question.workers.neighbours) > 1 or "gossip" in question.words:
             return question
         workers = question.workers._replace(neighbours=[[i] for i in range(n)])
@@ -89,6 +92,12 @@ def mean_of(distribution: str) -> float:
     kind = durations(distribution)
     if kind.heavy:
         raise UsageError(f"{distribution} has no finite variance, so its pace cannot be estimated; raise tail above 2.")
+    sample = _sums(distribution, 1)
+    if sample.std() > WIDEST * sample.mean():
+        raise UsageError(
+            f"{distribution} is too wide for its pace to be estimated; "
+            f"its standard deviation may be at most {WIDEST} times its mean."
+        )
     return kind.mean
 
 
