@@ -29,8 +29,12 @@ STAR = np.eye(6) - nx.laplacian_matrix(nx.star_graph(5)).toarray() / 7  # Metrop
 def test_a_use_of_the_generator_is_found_whatever_python_calls_the_instruction(function, monkeypatch):
     listed = dis.get_instructions
 
+    def merged(one):
+        is_merged = isinstance(one.argval, tuple)
+        return one if is_merged else one._replace(opname="STORE_FAST_LOAD_FAST", argval=("x", one.argval))
+
     def as_in_python_313(code):
-        return [one._replace(opname="STORE_FAST_LOAD_FAST", argval=("x", one.argval)) for one in listed(code)]
+        return [merged(one) for one in listed(code)]
 
     assert reads(function, 1)
     monkeypatch.setattr(dis, "get_instructions", as_in_python_313)

@@ -2,12 +2,15 @@
 and its time and traffic by hand.
 """
 
+import warnings
+
 import numpy as np
 import pytest
 
 import verify_rates as vr
 from verify_rates.solvers import layouts
 from verify_rates.solvers.compressors import get_compressor
+from verify_rates.support._ignored import IgnoredWarning
 from verify_rates.theory.letters.numbers import number
 
 ROUNDING = 1e-10  # of a few dozen steps
@@ -21,7 +24,8 @@ def problem():
 
 def run(problem, method, hyper, steps=12, **more):
     more = {"compressor": "identity", "topology": "complete", "engine": "numpy"} | more
-    return vr.simulate(method, problem, {"gamma": 0.1} | hyper, steps=steps, **more).final
+    with warnings.catch_warnings(action="ignore", category=IgnoredWarning):  # not every method uses these two
+        return vr.simulate(method, problem, {"gamma": 0.1} | hyper, steps=steps, **more).final
 
 
 @pytest.mark.parametrize(
