@@ -134,6 +134,44 @@ def test_an_order_hides_no_constant_that_it_names():
     assert OrderReading(order).claim.when == ()
 
 
+ALONE = vr.Setting(n=1, functions="smooth")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "bound", "when", "lets"),
+    [
+        ("gd", "O(1/N)", ("gamma <= 1/(2000*L)",), {}),
+        ("gd", "O(1/N)", ("gamma <= 1/(2*L)",), {}),
+        ("gd", "O(1/N)", ("2*gamma*L <= 1", "gamma <= 0.3"), {}),
+        ("gd", "O(1/N)", ("c <= 0.0005",), {"gamma": "c/L"}),
+        ("gd", "O(L*F0/N)", ("1/(4*L) <= gamma <= 1/(2*L)",), {}),
+        ("heavy_ball", "O(1/N)", ("gamma <= (1 - beta)/L",), {"beta": "0.5"}),
+        ("delayed_sgd", "O((1 + tau)/N)", ("1 - 4*gamma*L*(1 + tau) >= 0",), {}),
+    ],
+)
+def test_a_hidden_step_size_stays_near_its_limit(method, bound, when, lets):
+    """The descent lemma gives a multiple of F0/(gamma N) for each."""
+    order = claim(bound, method, take="mean", when=when, lets=lets, setting=ALONE)
+    assert checked(order)[0].verdict is Verdict.CONSISTENT
+    assert checked(replace(order, bound=bound.replace("/N", "/N**2")))[0].verdict is Verdict.REFUTED
+
+
+@pytest.mark.parametrize("limit", ["3/L", "1/(L*sqrt(N))"])
+def test_an_order_does_not_hide_a_wrong_limit(limit):
+    order = claim("O(1/N)", when=(f"gamma <= {limit}",), take="mean", setting=ALONE)
+    assert checked(order)[0].verdict is Verdict.REFUTED
+
+
+@pytest.mark.parametrize(
+    ("when", "lets", "held"),
+    [("L >= 1000", {}, "L == 1000"), ("mu > 0", {"L": "0.01"}, "mu >= 0.0025"), ("H >= 8", {}, "H <= 10")],
+)
+def test_a_hidden_constant_is_held_far_from_one_if_the_claim_asks(when, lets, held):
+    order = claim("O(1/N)", "local_sgd", when=(when,), lets=lets | {"gamma": "1/(L*H)"})
+    assert held in OrderReading(order).conditions
+
+
 def test_a_logarithm_does_not_fail_at_one_step():
     lets = {"gamma": "1/(L*sqrt(t+1))"}
     result, text = checked(claim("O((L*F0 + sigma2)*log(N)/sqrt(N))", take="best", lets=lets, setting=NOISY))

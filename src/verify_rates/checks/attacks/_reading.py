@@ -6,13 +6,14 @@ The reading adds conditions for the search.  So a run that refutes it refutes th
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import get_type_hints
 
 from verify_rates.checks.attacks._growth.formulas import letters_behind, multiplied_out, tight
 from verify_rates.checks.attacks._growth.trends import listed
+from verify_rates.checks.attacks._upper_limits import as_upper_limit, nearly_reached
 from verify_rates.checks.base.arithmetic import NO_VALUE, comparisons, formula, hides_a_constant, names_in, tree
 from verify_rates.checks.base.ignored import letters_of
 from verify_rates.checks.base.records import Numbers
@@ -26,14 +27,16 @@ START = ("R2", "F0", "G0", "V0")
 NOISE = ("sigma2", "sigma", "sigma2_star", "sigma2_sup")
 HETEROGENEITY = ("zeta2_star", "zeta2_sup", "zeta2", "zeta2_affine")
 OWN_CONSTANTS = ("c", "a", "b", "u", "eta", "alpha", "theta")  # as in gamma = c/sqrt(N)
-UNITS = (1, 0.5, 2, 0.25, 4, 0.1, 10, 0.01, 100, 0.001)  # a constant is held at the first that the conditions allow
-SHARES = (0.25, 0.1, 0.01)  # the same for mu
-# How hard a parameter makes the task, from 1 upwards; and a moderate value of it.
+SMALL = tuple(10.0**-power for power in range(1, 13))
+LARGE = tuple(10.0**power for power in range(1, 13))
+UNITS = (1, 0.5, 2, 0.25, 4, *SMALL, *LARGE)  # a constant is held at the first that the conditions allow
+SHARES = (0.25, *SMALL)  # the same for mu
+# How hard a parameter makes the task, from 1 upwards; and its values, from a moderate one on.
 HARDNESS = {
-    **{name: (name, 4.0) for name in ("n", "H")},
-    **{name: (f"(1 + {name})", 2.0) for name in ("tau", "omega")},
-    **{name: (f"(1/{name})", 0.5) for name in ("delta", "p")},
-    **{name: (f"(1/(1 - {name}))", 0.5) for name in ("beta", "rho")},
+    **{name: (name, (4, *LARGE)) for name in ("n", "H")},
+    **{name: (f"(1 + {name})", (2, *LARGE)) for name in ("tau", "omega")},
+    **{name: (f"(1/{name})", (0.5, *SMALL)) for name in ("delta", "p")},
+    **{name: (f"(1/(1 - {name}))", (0.5, 0.9, 0.99, 0.999, 0.9999)) for name in ("beta", "rho")},
 }
 # Published transients last up to n^3 H^4, n^3/(1 - rho)^4 or kappa^2 steps.
 WORKERS_POWER, PARAMETER_POWER, CONSTANT_POWER = 3, 4, 2
@@ -61,7 +64,7 @@ class OrderReading:
         self.used = letters_of(typed) | {*self.hyper, "n", COMPRESSORS.get(typed.setting.compressor, "n")}
         self.own = comparisons(typed.when)
         self.fixed = {*typed.lets, *typed.domain, *(text.partition(" == ")[0] for text in self.own)}
-        self.values: Numbers = {}
+        self.values = _numbers_in(typed.lets)
         diameters = [str(term.options["L"]) for term in typed.setting.terms if get_class(term.kind).bounded]
         self.hides_start = self.named.isdisjoint([*START, *diameters])
         self._hold_classes()
@@ -82,11 +85,11 @@ class OrderReading:
         of_it = [text for text in self.own if name in names_in(text)]
         return next((value for value in values if all(allows(text, value) for text in of_it)), None)
 
-    def _hold(self, name: str, relation: str, values: Sequence[float] = UNITS, unit: str = "") -> None:
+    def _hold(self, name: str, relation: str, values: Sequence[float] = UNITS) -> None:
         if name not in (*self.named, *self.fixed) and (value := self._first_allowed(name, values)):
             self.values[name] = value
             self.hidden.append(name)
-            self.conditions.append(f"{name} {relation} {value:g}{unit}")
+            self.conditions.append(f"{name} {relation} {value:g}")
 
     def _hold_classes(self) -> None:
         names = (self.typed.setting.letters | (self.used & {"M", "D"})) - {"mu"}
@@ -94,7 +97,7 @@ class OrderReading:
             self._hold(name, "==")
         if self.named.isdisjoint({"kappa", "mu", "mu_min"}):
             if "mu" in self.used:
-                self._hold("mu", ">=", SHARES)
+                self._hold("mu", ">=", [share * self.values.get("L", 1) for share in SHARES])
             if "kappa" in self.used:
                 self._hold("kappa", "<=", [1 / share for share in SHARES])
 
@@ -139,16 +142,24 @@ class OrderReading:
         if self.named == {"N"}:
             for name in sorted(self.used & HARDNESS.keys()):
                 if name != "n" or "n" in letters_of(self.typed):
-                    self._hold(name, ">=" if name in ("delta", "p") else "<=", [HARDNESS[name][1]])
+                    self._hold(name, ">=" if name in ("delta", "p") else "<=", HARDNESS[name][1])
         in_the_bound = letters_behind(self.typed, [self.typed.bound])
+        without_n = [text for text in self.own if "N" not in letters_behind(self.typed, [text])]
         for name in OWN_CONSTANTS:
-            if name in self.used and name not in (*self.hyper, *in_the_bound) and self._has_known_limits(name):
-                self._hold(name, "==")
-        for name in filter(self._has_known_limits, self._step_sizes()):
-            if any("L" in names_in(text) and name in names_in(text) for text in self.own):
-                self._hold(name, ">=", sorted((unit for unit in UNITS if unit <= 1), reverse=True), "/L")
-            else:
-                self._hold(name, "==")
+            if name in self.used and name not in (*self.hyper, *in_the_bound):
+                self._hold_step(name, without_n)
+        for name in self._step_sizes():
+            self._hold_step(name, self.own)
+
+    def _hold_step(self, name: str, conditions: Sequence[str]) -> None:
+        """Near the least of its upper limits, which may depend on anything; without one, at a number."""
+        if name in (*self.named, *self.fixed):
+            return
+        if limits := [limit for text in conditions if (limit := as_upper_limit(text, name))]:
+            self.hidden.append(name)
+            self.conditions.append(nearly_reached(limits))
+        elif self._has_known_limits(name, conditions):
+            self._hold(name, "==")
 
     def _step_sizes(self) -> list[str]:
         """In a method without gamma, any real parameter may be one, unless it has a default or another meaning."""
@@ -158,8 +169,8 @@ class OrderReading:
         others = {*HARDNESS, *hyper._field_defaults, *self.typed.setting.letters}
         return [name for name, kind in get_type_hints(hyper).items() if kind is float and name not in others]
 
-    def _has_known_limits(self, name: str) -> bool:
-        behind = (letters_behind(self.typed, [text]) for text in self.own if name in names_in(text))
+    def _has_known_limits(self, name: str, conditions: Sequence[str]) -> bool:
+        behind = (letters_behind(self.typed, [text]) for text in conditions if name in names_in(text))
         return all(letters <= {name, "L", *self.values} for letters in behind)
 
     def _positive_logarithms(self) -> Iterator[str]:
@@ -202,3 +213,12 @@ class OrderReading:
             match node:
                 case ast.BinOp(_, ast.Pow(), exponent) | ast.Call(ast.Name("exp"), [exponent]):
                     yield ast.unparse(exponent)
+
+
+def _numbers_in(definitions: Mapping[str, str]) -> Numbers:
+    """The values of the definitions that need no free letter."""
+    values: Numbers = {}
+    for name, text in definitions.items():
+        with suppress(KeyError, *NO_VALUE):
+            values[name] = formula(text)(values)
+    return values

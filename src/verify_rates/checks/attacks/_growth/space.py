@@ -228,9 +228,22 @@ class Space:
         if is_allowed(10.0 ** powers[-1]):
             power = last(lambda power: is_allowed(10.0**power), powers[-1], highest + 1, True, 2)
         elif (power := next((one for one in powers[:30] if is_allowed(10.0**one)), highest + 1)) > highest:
-            return 0.0
+            size = self._longest_below_the_limits(point, powers)
+            return size if is_allowed(size) else 0.0
         size = float(f"1e{power}")
         return size if power == highest else last(is_allowed, size, 10 * size, False, 3)
+
+    def _longest_below_the_limits(self, point: Numbers, powers: range) -> float:
+        """For a range of step sizes that holds no power of ten.  Its lower limits are those that a tiny step breaks."""
+        lower = self.face._unmet(point | {self.step_size: 10.0 ** powers[-1]}) or ()
+
+        def is_short_enough(size: float) -> bool:
+            unmet = self.face._unmet(point | {self.step_size: size})
+            return unmet is not None and all(text in lower for text in unmet if text in self.of_the_step)
+
+        power = last(lambda power: is_short_enough(10.0**power), powers[-1], powers[0] + 1, True, 2)
+        size = float(f"1e{power}")
+        return last(is_short_enough, size, 10 * size, False, 3)
 
 
 def _limits_itself(face: Face, name: str) -> bool:
