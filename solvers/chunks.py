@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from functools import lru_cache
 from typing import Any
 
@@ -24,12 +25,19 @@ def largest_divisor(d: int, most: int) -> int:
 def dct_basis(s: int) -> np.ndarray:
     """The orthonormal DCT-II as a matrix, (s, s): row k is the k-th cosine.
 
+    Its zeros and symmetries are exact, as in the compiled basis.  Otherwise rounding would decide signs and ties.
+
     >>> B = dct_basis(5)
     >>> bool(np.abs(B @ B.T - np.eye(5)).max() < 1e-15)
     True
+    >>> float(B[1, 2])
+    0.0
     """
+    quarter = np.sqrt(2 / s) * np.array([math.cos(math.pi * m / (2 * s)) for m in range(s)])
+    half = np.concatenate([quarter, [0.0], -quarter[:0:-1]])
+    wave = np.concatenate([half, -half])
     k, j = np.arange(s)[:, None], np.arange(s)[None, :]
-    basis = np.sqrt(2 / s) * np.cos(np.pi * (j + 0.5) * k / s)
+    basis = wave[(2 * j + 1) * k % (4 * s)]
     basis[0] = np.sqrt(1 / s)
     basis.flags.writeable = False
     return basis

@@ -81,3 +81,11 @@ def test_norm_sign_is_no_contraction():
 def test_bad_parameters_are_refused(spec, says):
     with pytest.raises(UsageError, match=says):
         get_compressor(spec).constants(10)
+
+
+def test_both_engines_have_the_same_cosines():
+    from verify_rates.solvers.chunks import dct_basis
+    from verify_rates.solvers.compressors.kernels import _cosine_basis
+
+    for size in (1, 2, 5, 6, 48, 64):
+        assert np.array_equal(dct_basis(size), _cosine_basis(size))
