@@ -36,7 +36,7 @@ FALSE = {
     "long_step": (order("O(R2/N)", "3/L"), "diverges"),
     "long_late_steps": (order("O(1/N)", "3/L + 1/(t + 1)"), "diverges"),
     "inside_the_step": (order("O(1/N)", "3/L", method=long_first_steps), "diverges"),
-    "no_noise_term": (order("C*R2/N", "1/L", "kappa <= 4", noise=True), "whatever the constant"),
+    "no_noise_term": (order("C*R2/N", "1/L", "kappa <= 4", noise=True), "even with C = 5e+149"),
     "floor": (order("O(1/N)", "1/L", noise=True), "as N grows"),
     "small_floor": (order("C*((1 - mu/L)**N*R2 + sigma2/L**2)", "1/L", noise=True), "mu falls"),
     "fast_factor": (order("O((1 - mu/L)**(3*N)*R2)", "1/L"), "as N grows"),

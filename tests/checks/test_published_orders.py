@@ -65,7 +65,7 @@ def test_the_damaged_step_limit_of_gradient_tracking_is_missed_with_a_warning():
     assert report.results[0].verdict is Verdict.CONSISTENT
     assert "No run was sensitive to the step limit gamma <= 1/(50*L), so a mistake" in str(report)
     assert "gamma <= 1/(50*L)" in report.results[0].message.partition("step limits not tested")[2]
-    assert "and negative curvature." in str(report)
+    assert "and negative curvature with noise or unequal workers." in str(report)
 
 
 def test_gradient_tracking_never_settles_under_the_damaged_step_limit():

@@ -52,7 +52,7 @@ def endless_growth(probe: Probe, place: Place, direction: Numbers) -> str:
     if not reading.ratio:
         return ""
     if reading.ratio >= UNCOVERED:
-        return "a run lies above the bound whatever the constant is"
+        return f"some run lies above the bound even with C = {UNCOVERED:g}"
     if _diverges(probe, reading):
         return "the left side outgrows the bound as N grows, because the method diverges"
     probe = copy.copy(probe)  # these runs do not count among those of the search
