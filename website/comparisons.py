@@ -4,6 +4,8 @@ A call that is stored is skipped, so an interrupted experiment goes on.
 """
 
 import argparse
+import platform
+import sys
 import time
 from pathlib import Path
 from types import ModuleType
@@ -14,13 +16,23 @@ from verify_rates.pages._bound_curve import bound_curve
 from verify_rates.pages._experiment.calls import calls_of
 from verify_rates.pages._experiment.figure import draw_experiment
 from verify_rates.pages._experiment.section import section
-from verify_rates.pages._experiment.stored import CURVE, Stored
+from verify_rates.pages._experiment.stored import CURVE, PYTHON_OF_THE_TEXT, Stored
+
+
+def warn_of_another_text(problem: str) -> None:
+    if problem.startswith("language") and platform.python_version() != PYTHON_OF_THE_TEXT:
+        print(
+            f"warning: the pages train on the language reference of Python {PYTHON_OF_THE_TEXT}. "
+            "This Python has another one, so its times will differ; do not commit them.",
+            file=sys.stderr,
+        )
 
 
 def run(slug: str, module: ModuleType, again: bool) -> None:
     stored, calls = Stored(slug), calls_of(module.EXPERIMENT)
     for command, asked in calls.items():
         if again or command not in stored:
+            warn_of_another_text(str(asked.get("problem")))
             print(command, flush=True)
             start = time.process_time()
             stored.add_comparison(asked, vr.compare(**asked, jobs=1))

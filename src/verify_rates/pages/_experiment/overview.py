@@ -7,7 +7,7 @@ from types import ModuleType
 
 from verify_rates.pages._experiment.gains import Gain, Raced
 from verify_rates.pages._experiment.section import condition, seconds_shown
-from verify_rates.pages._experiment.stored import Stored
+from verify_rates.pages._experiment.stored import PYTHON_OF_THE_TEXT, Stored
 from verify_rates.pages.words import prose
 from verify_rates.theory.claims import Bounded
 
@@ -17,7 +17,7 @@ INTRODUCTION = (
     "**A task this small predicts no training of a large model, and a missing gain refutes no paper.**"
 )
 HEAD = ("method", "needs", "measured", "its time", "against", "gain", "gain with the best batches", "our bound")
-LEGEND = """\
+LEGEND = f"""\
 - A gain is the rival's time divided by the method's, so the method is faster if it is above 1. \
 [`compare`](guides/compare.md) tunes both alike, and measures their steps with fresh seeds.
 The seconds of a step are modelled.
@@ -27,6 +27,9 @@ Two methods tie if this range contains 1, or if their times differ by under 10 %
 suits it best. On a slow link, that alone removes much of the waiting.
 - The search for that batch is a local one. So each side keeps its time at the given batch if that is shorter. \
 We chose this rule after seeing the results of CO2.
+- The small language model reads the language reference of Python {PYTHON_OF_THE_TEXT}, and other versions give \
+other times. With the almost equal text of 3.11.2, its gains moved by up to a fifth, and 8 of the 38 turned into a tie \
+or out of one. **So on this task, do not rely on a lead of less than 1.5 times.**
 - A † marks a page with a setting that was chosen after a look at results. The page names that setting.
 - A ‡ means that one side did best with the largest batch that was tried. A larger one could change that gain.
 - The bounds are our own. Each page states its bound, and names the variant or says why there is none."""
