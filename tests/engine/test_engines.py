@@ -140,7 +140,7 @@ GENTLE = {
     "co2": {"gamma": 0.02},
     "cold": {"eta": 0.02, "s": 0.7},
 }
-# These gradients can have equal entries.  Their cosine coefficients are then 0 or 1e-19, and only the latter are "sent".
+# These gradients can have equal entries.  A cosine coefficient is then 0 or 1e-19, and only the latter is "sent".
 DECIDED_BY_ROUNDING = {("demo_v1", "huber")}
 FEWER = {
     **dict.fromkeys(
