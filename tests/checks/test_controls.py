@@ -157,6 +157,13 @@ def test_a_hidden_step_size_stays_near_its_limit(method, bound, when, lets):
     assert checked(replace(order, bound=bound.replace("/N", "/N**2")))[0].verdict is Verdict.REFUTED
 
 
+@pytest.mark.parametrize(("relation", "verdict"), [("<", Verdict.CONSISTENT), ("<=", Verdict.REFUTED)])
+def test_a_constant_may_grow_towards_a_strict_limit(relation, verdict):
+    """The constant is a multiple of 1/(2 - gamma L).  At gamma = 2/L, the iterate jumps between two points."""
+    order = claim("O(1/N)", when=(f"gamma {relation} 2/L",), take="mean", setting=ALONE)
+    assert checked(order)[0].verdict is verdict
+
+
 @pytest.mark.parametrize("limit", ["3/L", "1/(L*sqrt(N))"])
 def test_an_order_does_not_hide_a_wrong_limit(limit):
     order = claim("O(1/N)", when=(f"gamma <= {limit}",), take="mean", setting=ALONE)

@@ -28,7 +28,7 @@ suits it best. On a slow link, that alone removes much of the waiting.
 - The search for that batch is a local one. So each side keeps its time at the given batch if that is shorter. \
 We chose this rule after seeing the results of CO2.
 - The small language model reads the language reference of Python {PYTHON_OF_THE_TEXT}, and other versions give \
-other times. With the almost equal text of 3.11.2, its gains moved by up to a fifth, and 8 of the 38 turned into a tie \
+other times. With the almost equal text of 3.11.2, its gains moved by up to a fifth, and several turned into a tie \
 or out of one. **So on this task, do not rely on a lead of less than 1.5 times.**
 - A † marks a page with a setting that was chosen after a look at results. The page names that setting.
 - A ‡ means that one side did best with the largest batch that was tried. A larger one could change that gain.
