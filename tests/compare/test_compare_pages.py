@@ -16,9 +16,12 @@ from verify_rates._compare.answer.result import Trace
 DATA = Path(__file__).resolve().parents[1] / "data"
 
 
+def written_by(release):
+    return json.loads(gzip.decompress((DATA / "released" / release / "comparisons.json.gz").read_bytes()))
+
+
 def on_the_page(slug):
-    stored = json.loads(gzip.decompress((DATA / "released" / "1.0.0" / "comparisons.json.gz").read_bytes()))
-    return Comparison.from_dict(stored[slug])
+    return Comparison.from_dict(written_by("1.0.0")[slug])
 
 
 @pytest.fixture(scope="module")
@@ -29,6 +32,12 @@ def lupa():
 def test_a_result_is_the_same_after_json(lupa):
     again = Comparison.from_dict(json.loads(lupa.to_json()))
     assert again.to_json() == lupa.to_json() and str(again) == str(lupa)
+
+
+@pytest.mark.parametrize("slug", ["lasgd", "mergecomp", "demo"])
+def test_a_released_result_opens_whole(slug):
+    stored = written_by("1.1.0")[slug]
+    assert json.loads(Comparison.from_dict(stored).to_json()) == stored
 
 
 def test_the_frame_has_a_row_for_each_point(lupa):

@@ -18,7 +18,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.support.plain import Plain
 from verify_rates.theory.claims import claims
 
-pytestmark = pytest.mark.parametrize("release", ["d4890b8", "99c607a", "5d3a062", "a3d6f22", "1.0.0"])
+pytestmark = pytest.mark.parametrize("release", ["d4890b8", "99c607a", "5d3a062", "a3d6f22", "1.0.0", "1.1.0"])
 
 FOLDER = Path(__file__).parents[1] / "data" / "released"
 # Users hold objects of these classes, and of every subclass of Plain.
