@@ -23,6 +23,7 @@ from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.problems.rounding import down, up
 from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers.oracle import Constants, Data
+from verify_rates.support._threads import one_thread
 from verify_rates.support.later import later
 from verify_rates.support.limits import require_memory
 
@@ -112,6 +113,7 @@ class Problem(abc.ABC):
     scale: float = 0.0
     _accumulates = False  # its batch stands for several smaller ones, and may be drawn in a faster way
 
+    @one_thread()
     def __post_init__(self) -> None:
         self._read()
         self.n = number("n", self.n, 1, whole=True)
@@ -214,6 +216,7 @@ class Problem(abc.ABC):
     # --- shared -------------------------------------------------------------------------------------------------------
 
     @cached_property
+    @one_thread()
     def constants(self) -> Constants:
         """The constants of :class:`verify_rates.solvers.oracle.Constants`, exact or rounded to the safe side."""
         found = self._constants()
@@ -229,6 +232,7 @@ class Problem(abc.ABC):
         )  # eight roundings
 
     @cached_property
+    @one_thread()
     def start(self) -> np.ndarray:
         """(d,) where runs begin unless they are told otherwise: 0, or a point beside it where 0 is a saddle."""
         return self._start()

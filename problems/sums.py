@@ -19,6 +19,7 @@ from verify_rates.problems.zeros import zero_of
 from verify_rates.solvers.oracle import Constants
 from verify_rates.solvers.sums import Written, objective_of, terms_of
 from verify_rates.solvers.words import of_each_worker
+from verify_rates.support._threads import one_thread
 from verify_rates.support.later import later
 
 with later():
@@ -45,6 +46,7 @@ class Sum:
     ``terms`` has a list for every name, with one item for each worker or one for all.
     """
 
+    @one_thread()
     def __init__(self, given: Any, families: Iterable[str], get_problem: Callable[..., Any], **options: Any) -> None:
         for key in sorted(options.keys() - set(OPTIONS)):
             raise nearest(key, OPTIONS, "option of a sum")
@@ -146,6 +148,7 @@ class Sum:
         return x
 
     @cached_property
+    @one_thread()
     def solution(self) -> tuple[np.ndarray, dict[str, np.ndarray]] | None:
         """x*, and the gradients of each name's terms that cancel there.  None where it is not found."""
         terms, weights = self._weighted(dict.fromkeys(self.objective, 1.0))
@@ -161,6 +164,7 @@ class Sum:
         return zero.x, {name: np.array([next(rows) for _ in self.terms[name]]) for name in self.objective}
 
     @cached_property
+    @one_thread()
     def constants(self) -> Constants:
         if self.base and self.objective == [self.first]:
             return self.base.constants

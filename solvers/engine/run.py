@@ -21,8 +21,10 @@ from verify_rates.solvers.engine.summary import history_of
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.own import blamed
 from verify_rates.support._progress import doing, has_bar
+from verify_rates.support._threads import one_thread
 
 
+@one_thread()
 def simulate(
     method: str | Method,
     problem: object,

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from verify_rates.errors import UsageError, nearest
+from verify_rates.support._threads import one_thread
 from verify_rates.theory.choose import planner
 from verify_rates.theory.choose.decision import decide
 from verify_rates.theory.choose.options import Decision
@@ -17,6 +18,7 @@ OF_ALL_METHODS = inspect.signature(decide).parameters
 OF_ONE_METHOD = inspect.signature(planner.plan).parameters
 
 
+@one_thread()
 def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
     """Choose the method, local steps, compression and delay for a network.
 

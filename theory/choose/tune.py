@@ -16,6 +16,7 @@ from verify_rates.errors import UsageError, nearest, real
 from verify_rates.solvers._unused import unused_in_words
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.support._progress import doing
+from verify_rates.support._threads import one_thread
 from verify_rates.support.later import later
 from verify_rates.theory.choose._largest import Limits, limits
 from verify_rates.theory.choose.local import Space, Trial, best_schedule, descend, of_contraction, of_worst_case
@@ -143,6 +144,7 @@ class Tuned(Told):
         return super()._repr_html_() + (self.best._repr_html_() if self.best else "")
 
 
+@one_thread()
 def tune(
     method: str | Method,
     hyper: Mapping[str, Any] | None = None,

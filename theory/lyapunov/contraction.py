@@ -8,12 +8,14 @@ from collections.abc import Sequence
 from typing import Any
 
 from verify_rates.solvers.method import Method
+from verify_rates.support._threads import one_thread
 from verify_rates.theory.lyapunov._noiseless.contraction import Contraction, best_contraction
 from verify_rates.theory.lyapunov.numerical.descent import best_candidate
 from verify_rates.theory.lyapunov.numerical.lower_end import on_quadratics
 from verify_rates.theory.lyapunov.numerical.programs import pose, question_without_noise, round_of
 
 
+@one_thread()
 def contraction(
     method: str | Method,
     hyper: dict[str, Any],

@@ -9,10 +9,12 @@ from typing import Any
 
 from verify_rates.errors import UsageError, real
 from verify_rates.solvers.method import Method
+from verify_rates.support._threads import one_thread
 from verify_rates.theory.lyapunov._noiseless.neighbourhood import Neighbourhood, in_fractions, neighbourhood_of
 from verify_rates.theory.lyapunov.numerical.programs import question_without_noise
 
 
+@one_thread()
 def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: Any, **problem: Any) -> Neighbourhood:
     """How near to x* a method comes, and how fast, if ``mean_i ||grad f_i(x*)||^2 <= zeta2_star``.
 

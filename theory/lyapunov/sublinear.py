@@ -8,10 +8,12 @@ from typing import Any
 
 from verify_rates.errors import nearest
 from verify_rates.solvers.method import Method
+from verify_rates.support._threads import one_thread
 from verify_rates.theory.lyapunov._noiseless.sublinear import SUMMED, Sublinear, sublinear_of
 from verify_rates.theory.lyapunov.numerical.programs import round_of
 
 
+@one_thread()
 def sublinear(
     method: str | Method, hyper: dict[str, Any], *, measure: str = "function_gap", ahead: int = 1, **problem: Any
 ) -> Sublinear:

@@ -16,6 +16,7 @@ import numpy as np
 import scipy.sparse as sp
 
 from verify_rates.errors import Unsupported
+from verify_rates.support._threads import one_thread
 from verify_rates.theory.sdp.central_path import Path
 from verify_rates.theory.sdp.conic import compressed
 from verify_rates.theory.sdp.strategy import AIMED_WIDTH, DEFAULT_WIDTH, MAX_QUICK_UNKNOWNS, MEETING_WIDTH
@@ -27,7 +28,7 @@ from verify_rates.theory.symbolic.vectors.algebra import ZERO, apart
 from verify_rates.theory.worst_case.instances.outcomes import FAIR, POSITION, SETTLED, Pairs, has_outcomes, pairs_of
 from verify_rates.theory.worst_case.program import Program, program_of, with_rows
 from verify_rates.theory.worst_case.question import Question
-from verify_rates.theory.worst_case.solution import ACCURACY, Solution, one_thread, solution_of
+from verify_rates.theory.worst_case.solution import ACCURACY, Solution, solution_of
 from verify_rates.theory.worst_case.status import Status
 from verify_rates.theory.worst_case.symbols import symbols_of
 

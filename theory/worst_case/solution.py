@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import math
-from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import cache, partial
 
 import numpy as np
-from threadpoolctl import ThreadpoolController
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.support._threads import one_thread
 from verify_rates.support.later import later
 from verify_rates.theory.sdp import verify
 from verify_rates.theory.sdp.backends import DEFAULT_SOLVER, Raw
@@ -71,14 +70,6 @@ class Solution:
     def world(self) -> PepWorld:
         """What collected the conditions of its program."""
         return self.program.world
-
-
-_libraries = cache(ThreadpoolController)
-
-
-def one_thread() -> AbstractContextManager[object]:
-    """More threads would change the last bits, and they slow small matrices down."""
-    return _libraries().limit(limits=1, user_api="blas")
 
 
 def solved(question: Question) -> Solution:

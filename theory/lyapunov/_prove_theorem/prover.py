@@ -23,6 +23,7 @@ import sympy as sp
 from flint import fmpq
 
 from verify_rates.errors import Unsupported
+from verify_rates.support._threads import one_thread
 from verify_rates.theory.formulas.field import OutOfTime, time_limit
 from verify_rates.theory.lyapunov._prove_theorem.ansatz import (
     Ansatz,
@@ -42,7 +43,6 @@ from verify_rates.theory.lyapunov._prove_theorem.system import System
 from verify_rates.theory.lyapunov._prove_theorem.tidying import tidied
 from verify_rates.theory.lyapunov.proof.rate_program import Take
 from verify_rates.theory.symbolic._scripts.random_round import Letter
-from verify_rates.theory.worst_case.solution import one_thread
 
 MAX_SECONDS = 60.0  # of counted work
 MAX_NEEDED_CUTS = 6  # in a row, for the limits of the step size

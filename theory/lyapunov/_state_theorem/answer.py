@@ -9,6 +9,7 @@ from functools import cached_property
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, real
+from verify_rates.support._threads import one_thread
 from verify_rates.support.later import later
 from verify_rates.theory.formulas.formula import Standing
 from verify_rates.theory.lyapunov._find_theorem.clock import Clock, Stage
@@ -34,7 +35,6 @@ from verify_rates.theory.symbolic.assumptions._sentences import listed
 from verify_rates.theory.symbolic.assumptions.statement import Statement
 from verify_rates.theory.typeset.text import Latex
 from verify_rates.theory.worst_case.question import Question
-from verify_rates.theory.worst_case.solution import one_thread
 
 with later():  # they rest on this folder
     from verify_rates.theory._seconds import answer as seconds_answer

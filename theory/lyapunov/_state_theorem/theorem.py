@@ -9,6 +9,7 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import Method
+from verify_rates.support._threads import one_thread
 from verify_rates.theory.formulas.formula import Standing
 from verify_rates.theory.lyapunov._prove_theorem.statement import RateStatement
 from verify_rates.theory.lyapunov._state_theorem.accepted import Data, Measure, Refused, checked, conjectured
@@ -19,7 +20,6 @@ from verify_rates.theory.lyapunov._state_theorem.read_back import printed_in
 from verify_rates.theory.lyapunov._state_theorem.wording import Wording
 from verify_rates.theory.symbolic.assumptions._record import Key
 from verify_rates.theory.typeset.text import Latex
-from verify_rates.theory.worst_case.solution import one_thread
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,50 @@
+"""Two threads add up a product in another order than one does.  No answer may show that."""
+
+import pickle
+
+import numpy as np
+import pytest
+import scipy.linalg  # noqa: F401  a limit reaches only the libraries that are loaded
+from threadpoolctl import threadpool_info, threadpool_limits
+
+import verify_rates as vr
+from verify_rates._work import kept
+
+LOGISTIC = "logistic(data=digits_squares, lam=0.0002, batch=8, shards=label)"
+
+
+def constants():
+    return pickle.dumps(vr.get_problem(LOGISTIC).constants)
+
+
+def run():
+    history = vr.simulate("gd", "quadratic(d=300, n=2)", {"gamma": 0.01}, steps=5, engine="numpy", x0=np.ones(300))
+    return history.values["function_gap"].tolist()
+
+
+def floor():
+    return vr.rate("dd_ef_sgd", {"gamma": 0.01, "tau": 4}, mu=0.01, delta=0.05, sigma2=1, workers=16).floor
+
+
+def prediction():
+    return vr.compare("gd", problem=LOGISTIC, latency="200ms", accumulate=1, predict_only=True, jobs=1).to_json()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("answer", [constants, run, floor, prediction])
+def test_an_answer_has_the_same_bits_for_any_number_of_threads(answer, tmp_path, monkeypatch):
+    answers = []
+    for threads in (1, 2):
+        folder = tmp_path / str(threads)
+        monkeypatch.setattr(kept, "folder", lambda folder=folder: folder)
+        with threadpool_limits(threads, user_api="blas"):
+            answers.append(answer())
+    assert answers[0] == answers[1]
+
+
+def test_a_call_gives_the_threads_back():
+    with threadpool_limits(2, user_api="blas"):
+        before = threadpool_info()
+        with pytest.raises(vr.UsageError):
+            vr.get_problem("quadratic", n=0)
+        assert threadpool_info() == before
