@@ -8,6 +8,7 @@ import scipy.linalg  # noqa: F401  a limit reaches only the libraries that are l
 from threadpoolctl import threadpool_info, threadpool_limits
 
 import verify_rates as vr
+from verify_rates._compare.theory import predicted
 from verify_rates._work import kept
 
 LOGISTIC = "logistic(data=digits_squares, lam=0.0002, batch=8, shards=label)"
@@ -37,6 +38,7 @@ def test_an_answer_has_the_same_bits_for_any_number_of_threads(answer, tmp_path,
     for threads in (1, 2):
         folder = tmp_path / str(threads)
         monkeypatch.setattr(kept, "folder", lambda folder=folder: folder)
+        monkeypatch.setattr(predicted, "_models", {})
         with threadpool_limits(threads, user_api="blas"):
             answers.append(answer())
     assert answers[0] == answers[1]
