@@ -11,7 +11,7 @@ import json
 import sys
 
 from verify_rates.checks._by_theorem.scope import KEPT, Source, kept_of, scope_of
-from verify_rates.checks.pipeline import select
+from verify_rates.checks._pipeline import select
 
 SECONDS = 300.0  # of CPU time, for one claim
 

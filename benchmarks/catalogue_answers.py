@@ -14,9 +14,9 @@ from pathlib import Path
 import numpy as np
 
 import verify_rates as vr
-from verify_rates.browse.readings import _small, _words
+from verify_rates._browse.readings import _small, _words
+from verify_rates.solvers._sums import usual_sum
 from verify_rates.solvers.method import methods
-from verify_rates.solvers.sums import usual_sum
 
 TERMS = {"f": "quadratic(n=4, d=8)", "h": "l1(lam=0.01)", "g": "l1(lam=0.02)", "r_i": "l1(lam=0.01)"}
 

@@ -29,10 +29,10 @@ from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.theory.hard import HARD_TARGETS, hard_task
 from verify_rates._compare.theory.judge import Judge
 from verify_rates._compare.theory.promises import as_promised
-from verify_rates.guaranteed._laws import OF_VARIANTS
+from verify_rates._guaranteed.laws import OF_VARIANTS
+from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
 from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.claims import papers
-from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
 
 ROOT = Path(__file__).resolve().parents[1]
 RELEASE = "68c47563"  # 1.0

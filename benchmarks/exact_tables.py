@@ -52,7 +52,7 @@ def _row(method: str, found: Any, setting: str, **parameters: Any) -> dict[str, 
 
 def rows(wanted: str = "") -> Iterator[dict[str, Any]]:
     """All rows, or those of one method."""
-    from verify_rates.theory.choose.tune import tune
+    from verify_rates.theory._choose.tune import tune
 
     contracting, convex = f"mu={MU}", "mu=0; ||x0-x*||<=1; f(xN)-f*"
     if wanted in ("", "dd_ef_sgd"):
@@ -147,7 +147,7 @@ def figure(drawn: Curves) -> Any:
     """Draw the panels in the style of the other figures."""
     from matplotlib.figure import Figure
 
-    from verify_rates.plots.figures import BLUE, CYAN, MAGENTA, ORANGE, TEAL, context, label_ends, style
+    from verify_rates._plots.figures import BLUE, CYAN, MAGENTA, ORANGE, TEAL, context, label_ends, style
 
     with context(style(height=0.75)):
         made = Figure(layout="constrained")

@@ -41,7 +41,7 @@ def main() -> None:
         parser.error(f"{unknown[0]} is none of {', '.join(ASKED)}")
     if given.debug:
         logging.basicConfig(format="%(relativeCreated)7d ms  %(message)s")
-        logging.getLogger("verify_rates.theory.lyapunov").setLevel(logging.DEBUG)
+        logging.getLogger("verify_rates.theory._lyapunov").setLevel(logging.DEBUG)
     names = given.names or list(TWENTY)
     proved = []
     for name in names:

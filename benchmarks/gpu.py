@@ -21,7 +21,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 
 ENGINES = ("numpy", "numba", "cupy")
 

@@ -11,8 +11,8 @@ from page import write_section
 from threadpoolctl import threadpool_limits
 
 import verify_rates as vr
-from verify_rates.theory.lyapunov.contraction import Contraction
-from verify_rates.theory.lyapunov.rate_result import Rate
+from verify_rates.theory._lyapunov.contraction import Contraction
+from verify_rates.theory._lyapunov.rate_result import Rate
 
 COMMON = {"gamma": 0.002, "H": 500}
 MU = 0.1

@@ -106,10 +106,10 @@ def worker(rank: int, port: int, rounds: int, device: float, folder: Path) -> No
 
 
 def report(folder: Path) -> None:
-    from verify_rates.theory.inputs.measured import fit
-    from verify_rates.theory.inputs.profiles import read_profile
-    from verify_rates.theory.timeline import timeline
-    from verify_rates.theory.timeline.stragglers import stragglers
+    from verify_rates.theory._inputs.measured import fit
+    from verify_rates.theory._inputs.profiles import read_profile
+    from verify_rates.theory._timeline import timeline
+    from verify_rates.theory._timeline.stragglers import stragglers
 
     took = json.loads((folder / "seconds.txt").read_text())
     table = folder / "exchanges.csv"

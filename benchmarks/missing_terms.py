@@ -24,13 +24,13 @@ from functools import cache
 from typing import NamedTuple
 from unittest import mock
 
-from verify_rates.checks.attacks.attack import attack
-from verify_rates.checks.attacks.attack_climb import Climb
-from verify_rates.checks.attacks.attack_domain import START
-from verify_rates.checks.attacks.attack_faces import FAILURES
-from verify_rates.checks.attacks.attack_terms import testable_faces
-from verify_rates.checks.attacks.summands import terms_of
-from verify_rates.checks.base.arithmetic import formula, names_in
+from verify_rates.checks._attacks.attack import attack
+from verify_rates.checks._attacks.faces.climb import Climb
+from verify_rates.checks._attacks.faces.face import FAILURES
+from verify_rates.checks._attacks.faces.terms import testable_faces
+from verify_rates.checks._attacks.points.domain import START
+from verify_rates.checks._attacks.points.summands import terms_of
+from verify_rates.checks._base.arithmetic import formula, names_in
 from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.theory.claims import Claim, claims
 

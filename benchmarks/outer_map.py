@@ -19,7 +19,7 @@ from scipy.optimize import minimize
 
 import verify_rates as vr
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.lyapunov.contraction import quick_rate
+from verify_rates.theory._lyapunov.contraction import quick_rate
 
 PAGE = Path(__file__).parents[1] / "docs" / "findings" / "outer.md"
 Pair = tuple[float, float]  # outer rate and momentum

@@ -180,7 +180,7 @@ def main() -> None:
         parser.error("PEPit is not installed; run pip install '.[peers]', or use --ours.")
     for name in WARM_UP:  # imports do not count on either side
         measure(name, solver)
-    importlib.import_module("verify_rates.theory.sdp.precise.high_precision")
+    importlib.import_module("verify_rates.theory._sdp.precise.high_precision")
     gc.freeze()
     rows = []
     for name in names:

@@ -12,7 +12,7 @@ import pandas as pd
 from page import write_section
 
 import verify_rates as vr
-from verify_rates.arguments import userfile
+from verify_rates._arguments import userfile
 from verify_rates.problems._tasks import WORKERS, default_tasks
 
 METHODS = ("delayed_sgd", "local_momentum", "gradient_tracking", "choco_sgd", "sparse_local_sgd")

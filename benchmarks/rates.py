@@ -10,10 +10,10 @@ from page import processor, write_section
 from threadpoolctl import threadpool_limits
 
 import verify_rates as vr
-from verify_rates.proofs_check.certificates import confirm
-from verify_rates.proofs_check.rates import certificate_of
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov.rate_result import Rate
+from verify_rates.theory._lyapunov.rate_result import Rate
 
 GAMMA = 0.01
 PROBLEM = {"mu": 0.01, "sigma2": 1, "n": 16}

@@ -24,7 +24,7 @@ from numba import njit
 from page import processor, write_section
 
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 
 N, BATCH, K, GAMMA, LAM = 10, 32, 12, 0.05, 1e-3
 H = 8  # local steps

@@ -13,7 +13,7 @@ import sys
 from fnmatch import fnmatch
 from pathlib import Path
 
-from verify_rates.checks.theorems import (
+from verify_rates.checks._theorems import (
     STORED,
     Entry,
     bound_cells,
@@ -24,8 +24,8 @@ from verify_rates.checks.theorems import (
     step_cells,
     stored,
 )
+from verify_rates.theory._theorems.rows import FAMILIES, RATE, ROWS
 from verify_rates.theory.claims import claims
-from verify_rates.theory.theorems.rows import FAMILIES, RATE, ROWS
 
 PAGE = Path(__file__).resolve().parents[1] / "docs" / "findings" / "theorems.md"
 COLOURS = ("#0072B2", "#CC79A7", "#009E73", "#E69F00")

@@ -17,10 +17,10 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates.theory.timeline import timeline
-from verify_rates.theory.timeline.tasks import replay
-from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
-from verify_rates.theory.timeline.tasks.simulate import run
+from verify_rates.theory._timeline import timeline
+from verify_rates.theory._timeline.tasks import replay
+from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
+from verify_rates.theory._timeline.tasks.simulate import run
 
 TASKS_PER_SECOND, SECONDS = 2e6, 0.1  # the aims
 NODES, EDGES = 10_000, 30_000

@@ -21,7 +21,7 @@ TARGET_AT_20 = TARGETS[20]
 
 def ours(N: int) -> tuple[float, float]:
     """Lower and upper end, verified."""
-    from verify_rates.theory.worst_case.solve import worst_case
+    from verify_rates.theory._worst_case.solve import worst_case
 
     found = worst_case("gd", {"gamma": 1.0}, steps=N, n=1)
     if not found.rigorous:
@@ -78,7 +78,7 @@ GAMMA_EF = 2 / (1 + MU) * (1 - ROOT_EPS) / (1 + ROOT_EPS)
 
 def our_feedback(n: int) -> tuple[float, float]:
     """One step of error feedback on its Lyapunov function, for n workers."""
-    from verify_rates.theory.worst_case.solve import worst_case
+    from verify_rates.theory._worst_case.solve import worst_case
 
     given = {"initial": "ef_lyapunov", "measure": "ef_lyapunov", "start": "free", "compressor": {"delta": 1 - EPS}}
     found = worst_case("ef_sgd", {"gamma": GAMMA_EF}, steps=1, mu=MU, n=n, **given)

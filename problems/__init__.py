@@ -8,24 +8,15 @@ import inspect
 import pkgutil
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError, found, nearest
-from verify_rates.support.later import later
+from verify_rates.problems import families
 
 with later():
+    from verify_rates.problems._sums.problem import Sum
     from verify_rates.problems.base import FAMILIES
-    from verify_rates.problems.sums import Sum
-    from verify_rates.solvers.specs import option, split_spec
-    from verify_rates.solvers.sums import is_sum
-
-# Imported by ``compiled()`` alone, because Numba takes a second.
-_COMPILED = {
-    "kernels",
-    "dense_rows",
-    "custom_kernels",
-    "nonconvex_kernels",
-    "_accumulated_kernels",
-    "_language_kernels",
-}
+    from verify_rates.solvers._specs import option, split_spec
+    from verify_rates.solvers._sums import is_sum
 
 
 def problems() -> dict[str, Any]:
@@ -34,9 +25,8 @@ def problems() -> dict[str, Any]:
     >>> "quadratic" in problems()
     True
     """
-    for module in pkgutil.iter_modules(__path__):
-        if module.name not in _COMPILED:
-            importlib.import_module(f"{__name__}.{module.name}")
+    for module in pkgutil.iter_modules(families.__path__):
+        importlib.import_module(f"{families.__name__}.{module.name}")
     return dict(sorted(FAMILIES.items()))
 
 

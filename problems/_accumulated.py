@@ -10,15 +10,15 @@ from typing import TypeVar, cast
 
 import numpy as np
 
+from verify_rates._support.later import later
 from verify_rates.errors import Unsupported
+from verify_rates.problems._rounding import up
+from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems.base import Family, Problem, number
-from verify_rates.problems.rounding import up
-from verify_rates.problems.sums import Sum
 from verify_rates.solvers.oracle import Constants, Data, Oracle
-from verify_rates.support.later import later
 
 with later():
-    from verify_rates.problems._accumulated_kernels import averaged
+    from verify_rates.problems._kernels.accumulated import averaged
 
 _DEPEND_ON_THE_NOISE = ("slots", "_levels", "_as_bits", "_count_tables")  # cached properties
 _Copied = TypeVar("_Copied")

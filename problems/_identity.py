@@ -9,10 +9,10 @@ from collections.abc import Iterator
 import numpy as np
 
 from verify_rates.problems._accumulated import Averaged
+from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems.base import Family, Problem
-from verify_rates.problems.sums import Sum
+from verify_rates.solvers._traced.outside import fingerprint
 from verify_rates.solvers.oracle import Oracle
-from verify_rates.solvers.traced.outside import fingerprint
 
 
 class _Opaque(Exception):

@@ -6,8 +6,8 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.problems.data import Dataset, get_data
-from verify_rates.problems.rounding import gram_norm
+from verify_rates.problems._data.datasets import Dataset, get_data
+from verify_rates.problems._rounding import gram_norm
 from verify_rates.solvers.oracle import Oracle
 
 # The accuracies, as shares of the first error: of the squared distance with strong convexity (True), and of the

@@ -19,18 +19,18 @@ from typing import Any, ClassVar
 
 import numpy as np
 
+from verify_rates._support.later import later
+from verify_rates._support.limits import require_memory
+from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, real
-from verify_rates.problems.rounding import down, up
+from verify_rates.problems._rounding import down, up
 from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers.oracle import Constants, Data
-from verify_rates.support._threads import one_thread
-from verify_rates.support.later import later
-from verify_rates.support.limits import require_memory
 
 with later():
-    from verify_rates.problems.kernels import with_noise
-    from verify_rates.solvers.kernels import signatures
-    from verify_rates.solvers.kernels.signatures import ready
+    from verify_rates.problems._kernels.gradients import with_noise
+    from verify_rates.solvers._kernels import signatures
+    from verify_rates.solvers._kernels.signatures import ready
 
 Kernels = tuple[Callable[..., None], Callable[..., float]]  # of the gradient, and of the value
 

@@ -15,15 +15,15 @@ from typing import Any
 
 import numpy as np
 
+from verify_rates._support.later import later
+from verify_rates._support.plain import Plain
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._known import unknown
 from verify_rates.problems.local import on_ball
+from verify_rates.solvers._own import repeats, shown
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.oracle import Constants, Oracle
-from verify_rates.solvers.own import repeats, shown
-from verify_rates.support.later import later
-from verify_rates.support.plain import Plain
 
 with later():
     from scipy.optimize import minimize

@@ -13,22 +13,22 @@ from typing import Any, ClassVar, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
+from verify_rates._support.later import later
 from verify_rates.errors import Unsupported, UsageError, nearest, real
 from verify_rates.problems import problems
 from verify_rates.problems._known import NOTHING_KNOWN
 from verify_rates.problems.base import _LATER_NAMES, ADDITIVE, FAMILIES, Problem, filled, host, number
 from verify_rates.problems.checks import _is_single, check_constants
+from verify_rates.solvers._engine.arrays import to_host
+from verify_rates.solvers._own import called, vectors
 from verify_rates.solvers._tensors import Shapes, read_shapes
+from verify_rates.solvers._traced.outside import fingerprint
 from verify_rates.solvers.compressors.base import FLOAT_BITS
-from verify_rates.solvers.engine.arrays import to_host
 from verify_rates.solvers.method import home
 from verify_rates.solvers.oracle import Constants, Data
-from verify_rates.solvers.own import called, vectors
-from verify_rates.solvers.traced.outside import fingerprint
-from verify_rates.support.later import later
 
 with later():
-    from verify_rates.problems.custom_kernels import gradient_kernel, value_kernel
+    from verify_rates.problems._kernels.custom import gradient_kernel, value_kernel
 
 KERNEL_RTOL = 1e-12  # a kernel may sum in another order than the array code; the engines agree to this
 _SAFE_IN_FLOAT32 = 1e9  # fourth powers of larger entries overflow, and other libraries than NumPy do not report it
@@ -287,7 +287,7 @@ def make_problem(
         where there cannot be any); convex is ``mu >= 0``.
     kernel, data, value_kernel : the compiled engine compiles value and grad where Numba can (grads as well, but then
         every worker's gradient costs those of all); where it cannot, or to be faster, give kernels of the signatures
-        GRAD and VALUE in ``solvers/kernels/signatures.py``; data: the slots of
+        GRAD and VALUE in ``solvers/_kernels/signatures.py``; data: the slots of
         :class:`~verify_rates.solvers.oracle.Data` that they read.
         Before the first run they are compared with value and grad.
     check : spot-check gradients, constants and kernel now (:func:`~verify_rates.problems.checks.check_constants`).

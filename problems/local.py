@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError
+from verify_rates.problems._rounding import gamma, gram, largest_eigenvalue, up
 from verify_rates.problems.base import Family, host, number
-from verify_rates.problems.rounding import gamma, gram, largest_eigenvalue, up
 
 
 class Curvature(NamedTuple):

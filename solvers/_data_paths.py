@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import TypeGuard
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers.specs import option, split_spec
+from verify_rates.solvers._specs import option, split_spec
 
 _NO_DATA = re.compile(r"[._~]|(readme|licen[cs]e|thumbs\.db|desktop\.ini)\b", re.IGNORECASE)  # how such names begin
 _WITH_OPTIONS = re.compile(r"(.+?)\s*(\(\s*\w+\s*=.*\))\s*")

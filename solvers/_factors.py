@@ -11,7 +11,7 @@ from types import ModuleType
 
 from numpy import ndarray
 
-from verify_rates.solvers.chunks import largest_divisor
+from verify_rates.solvers._chunks import largest_divisor
 
 ROUNDED_ZERO = 1e-10  # a singular value below this share of the largest one is what rounding left of a 0
 ROUNDED_IN_FLOAT32 = 1e-5

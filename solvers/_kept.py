@@ -11,9 +11,8 @@ from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers.method import Method, at
-from verify_rates.solvers.traced.clock import clock_of
-from verify_rates.solvers.traced.graph import (
+from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.solvers._traced.graph import (
     DECISIONS,
     FUNCTIONS,
     NUMBER,
@@ -23,8 +22,9 @@ from verify_rates.solvers.traced.graph import (
     State,
     on_numbers,
 )
-from verify_rates.solvers.traced.outside import fingerprint
-from verify_rates.solvers.traced.program import Program, Step, as_in_a_run
+from verify_rates.solvers._traced.outside import fingerprint
+from verify_rates.solvers._traced.program import Program, Step, as_in_a_run
+from verify_rates.solvers.method import Method, at
 
 CHANGED = "{} has changed since this result was made, and its earlier step cannot be recalled; ask again."
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers.chunks import dct_basis, largest_divisor
+from verify_rates.solvers._chunks import dct_basis, largest_divisor
 
 Shapes = tuple[tuple[int, ...], ...]
 

@@ -16,8 +16,8 @@ from verify_rates.solvers._operators.declared import (
     of_two_calls,
 )
 from verify_rates.solvers._operators.inequalities import Number
-from verify_rates.solvers.traced.graph import NUMBER, Path
-from verify_rates.solvers.traced.tracer import WORDS
+from verify_rates.solvers._traced.graph import NUMBER, Path
+from verify_rates.solvers._traced.tracer import WORDS
 
 
 class Sign(enum.Enum):

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
-from verify_rates.solvers.inferred import possible_words
-from verify_rates.solvers.kinds import every_word
+from verify_rates.solvers._inferred import possible_words
+from verify_rates.solvers._kinds import every_word
+from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.traced.clock import clock_of
-from verify_rates.solvers.traced.graph import Hyper
 
 
 class Use(NamedTuple):

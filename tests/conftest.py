@@ -71,7 +71,7 @@ def pytest_collection():
 def _forget_temporary_files(tmp_path_factory):
     """A file that one module's tests have loaded must not reach the sweeps of another module."""
     yield
-    from verify_rates.arguments import userfile
+    from verify_rates._arguments import userfile
 
     for file in [file for file in userfile._LOADED if file.is_relative_to(tmp_path_factory.getbasetemp())]:
         userfile.forget(file)

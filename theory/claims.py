@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from verify_rates._support.later import later
+from verify_rates._support.views import Typeset
 from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
-from verify_rates.solvers.specs import option, split_spec
-from verify_rates.solvers.sums import SMOOTH_CONVEX, Written, is_sum, objective_of
-from verify_rates.support.later import later
-from verify_rates.support.views import Typeset
-from verify_rates.theory.letters._own import (
+from verify_rates.solvers._specs import option, split_spec
+from verify_rates.solvers._sums import SMOOTH_CONVEX, Written, is_sum, objective_of
+from verify_rates.theory._letters.own import (
     OwnLetters,
     Texts,
     own_constants,
@@ -27,9 +27,9 @@ from verify_rates.theory.letters._own import (
     translated,
     with_our_keys,
 )
+from verify_rates.theory._sums import _warn_of_dropped_constants, classes_of, letters_in_sum
+from verify_rates.theory._symbolic.assumptions.classes import class_names
 from verify_rates.theory.sources import Erratum, Reading, Source
-from verify_rates.theory.sums import _warn_of_dropped_constants, classes_of, letters_in_sum
-from verify_rates.theory.symbolic.assumptions.classes import class_names
 
 if TYPE_CHECKING:
     from verify_rates.solvers.method import Method
@@ -189,7 +189,7 @@ class Claim(Typeset):
     relation : how the largest value over the class compares with the bound: "<=", ">=" or "==".
         With "<=" no run exceeds the bound.
         With ">=" and "==" some instance reaches the bound, so a run below it shows nothing.
-    bound : text of an expression in the standard symbols (``theory.letters.symbols``); ``N`` is the number of steps.
+    bound : text of an expression in the standard symbols (``theory._letters.symbols``); ``N`` is the number of steps.
         ``O(...)`` and C, C1 to C4 are unknown constants; the check then says how large they must be.
     lets : definitions, in order, of further symbols or of hyper-parameters (for example the step size).
     when : conditions; a parameter point that violates one is not part of the claim.  With ``check`` they are about its

@@ -11,12 +11,12 @@ from pathlib import Path
 from types import ModuleType
 
 import verify_rates as vr
-from verify_rates.browse.listing import paper_modules
-from verify_rates.pages._bound_curve import bound_curve
-from verify_rates.pages._experiment.calls import calls_of
-from verify_rates.pages._experiment.figure import draw_experiment
-from verify_rates.pages._experiment.section import section
-from verify_rates.pages._experiment.stored import CURVE, PYTHON_OF_THE_TEXT, Stored
+from verify_rates._browse.listing import paper_modules
+from verify_rates._pages.bound_curve import bound_curve
+from verify_rates._pages.experiment.calls import calls_of
+from verify_rates._pages.experiment.figure import draw_experiment
+from verify_rates._pages.experiment.section import section
+from verify_rates._pages.experiment.stored import CURVE, PYTHON_OF_THE_TEXT, Stored
 
 
 def warn_of_another_text(problem: str) -> None:

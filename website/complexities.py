@@ -15,15 +15,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 import verify_rates as vr
-from verify_rates.theory.formulas._work import TOO_SLOW
-from verify_rates.theory.lyapunov._state_theorem.answer import RateFormula
-from verify_rates.theory.lyapunov._state_theorem.monomials import ONE, Monomial, factor, in_latex
-from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
-from verify_rates.theory.lyapunov._stored import CLASSES, FOLDER, stored_names, stored_theorem
+from verify_rates.theory._formulas.work import TOO_SLOW
+from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
+from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, Monomial, factor, in_latex
+from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
+from verify_rates.theory._lyapunov.stored import CLASSES, FOLDER, stored_names, stored_theorem
 
 PAGE = Path(__file__).parent.parent / "docs" / "findings" / "complexities.md"
 PUBLISHED = tomllib.loads(Path(__file__).with_name("published_orders.toml").read_text(encoding="utf-8"))
-CERTIFICATES = "../../theory/lyapunov/_stored"
+CERTIFICATES = "../../theory/_lyapunov/stored"
 OF_ADAM = ("beta_1", "beta_2", "eps", "wd")  # they have no effect with adam = 0
 
 

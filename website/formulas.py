@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 import re
 
-from verify_rates.pages import mathml
+from verify_rates._pages import mathml
 
 INLINE = re.compile(r'<span class="arithmatex">\\\((.*?)\\\)</span>', re.DOTALL)
 DISPLAY = re.compile(r'<div class="arithmatex">\\\[(.*?)\\\]</div>', re.DOTALL)

@@ -21,16 +21,16 @@ import numpy as np
 from PIL import Image
 
 import verify_rates as vr
-from verify_rates.guaranteed.curves import Guarantee
-from verify_rates.pages.compare import text_difference
+from verify_rates._guaranteed.curves import Guarantee
+from verify_rates._pages.compare import text_difference
+from verify_rates.solvers._traced.latex import parameter_symbol
 from verify_rates.solvers.method import get_method
-from verify_rates.solvers.traced.latex import parameter_symbol
-from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
-from verify_rates.theory.symbolic.assumptions._sentences import listed
-from verify_rates.theory.typeset.text import Display, Latex
+from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
+from verify_rates.theory._symbolic.assumptions.sentences import listed
+from verify_rates.theory._typeset.text import Display, Latex
 
 FOLDER = Path(__file__).resolve().parents[1] / "docs" / "gallery"
-CERTIFICATES = "../../theory/lyapunov/_stored"
+CERTIFICATES = "../../theory/_lyapunov/stored"
 PROBLEM = "quadratic(n=4, d=20, mu=0.1, sigma2=0.01, zeta2_star=0.01, radius=10)"
 SEEDS = 10
 SHOWN_DIGITS = 4

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from verify_rates.theory.lyapunov.rounds._combinations import limits_in_markdown
+from verify_rates.theory._lyapunov.rounds.combinations import limits_in_markdown
 
 PAGE = Path(__file__).parent.parent / "docs" / "reference" / "limits.md"
 TABLE = re.compile(r"^\| feature \|.*(\n\|.*)*", re.MULTILINE)

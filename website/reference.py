@@ -19,7 +19,7 @@ from docstrings import fenced, markdown, prose
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.cli.front import SECTIONS
+from verify_rates.cli._front import SECTIONS
 from verify_rates.solvers.words import Kind
 
 OUTLINES = Path(__file__).resolve().parent / "outlines"

@@ -18,7 +18,7 @@ import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from verify_rates.pages.compare import difference, text_difference
+from verify_rates._pages.compare import difference, text_difference
 
 ROOT = Path(__file__).resolve().parents[1]
 JOURNAL = Path("build", "renewed.txt")  # the finished commands of a run that has not ended
@@ -46,7 +46,7 @@ def steps() -> Steps:
         return sorted(path.name.removesuffix(".json") for path in ROOT.glob(pattern))
 
     return {
-        "theorems": [f"website/complexities.py {name}" for name in names("theory/lyapunov/_stored/*.json")],
+        "theorems": [f"website/complexities.py {name}" for name in names("theory/_lyapunov/stored/*.json")],
         "proofs": [f"benchmarks/all_parameters.py {claim}" for claim in names("src/*/checks/_by_theorem/kept/*")],
         "comparisons": [f"website/comparisons.py --again {paper}" for paper in names("src/*/pages/_comparisons/*")]
         + ["website/comparisons.py"],  # those that are newly declared

@@ -8,10 +8,10 @@ from verify_rates.errors import UsageError
 from verify_rates.proofs_check._checker.formats import FORMATS as RATES
 from verify_rates.proofs_check._listing.of_rates import rate_lines
 from verify_rates.proofs_check._listing.of_runs import chain_lines, run_lines
-from verify_rates.proofs_check.certificates import check
+from verify_rates.proofs_check._writers.certificates import check
+from verify_rates.proofs_check._writers.trace import FALL, MINUS
 from verify_rates.proofs_check.chain_checker import FORMAT as CHAIN
 from verify_rates.proofs_check.chain_checker import check_chain
-from verify_rates.proofs_check.trace import FALL, MINUS
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 

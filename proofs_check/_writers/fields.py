@@ -13,19 +13,19 @@ from verify_rates.proofs_check._writers.operators import problem_of, spec_of
 from verify_rates.proofs_check._writers.squares import squares_of
 from verify_rates.proofs_check.checker import RELATIONS, Refused, fraction
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov.long.long_phases import PhasedRound
-from verify_rates.theory.lyapunov.proof.rate_program import Proof
-from verify_rates.theory.lyapunov.rounds._fixed_point import RESIDUAL
-from verify_rates.theory.lyapunov.rounds._summed import summed_question
-from verify_rates.theory.lyapunov.rounds.round_question import rate_question
-from verify_rates.theory.lyapunov.rounds.rounding import DIGITS
-from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory.symbolic._scripts._classes import has_outside_functions, objective_of, relations_of, terms_of
-from verify_rates.theory.symbolic._scripts.random_round import Name
-from verify_rates.theory.symbolic._scripts.script import OWN, SAMPLES, Call, Script, Word
-from verify_rates.theory.symbolic.assumptions.setting import Setting, Term
-from verify_rates.theory.symbolic.vectors.algebra import Coefficients, Vec, combination, exact
-from verify_rates.theory.worst_case.question import Question
+from verify_rates.theory._lyapunov.long.long_phases import PhasedRound
+from verify_rates.theory._lyapunov.proof.rate_program import Proof
+from verify_rates.theory._lyapunov.rounds.fixed_point import RESIDUAL
+from verify_rates.theory._lyapunov.rounds.round_question import rate_question
+from verify_rates.theory._lyapunov.rounds.rounding import DIGITS
+from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory._lyapunov.rounds.summed import summed_question
+from verify_rates.theory._symbolic.assumptions.setting import Setting, Term
+from verify_rates.theory._symbolic.scripts.classes import has_outside_functions, objective_of, relations_of, terms_of
+from verify_rates.theory._symbolic.scripts.random_round import Name
+from verify_rates.theory._symbolic.scripts.script import OWN, SAMPLES, Call, Script, Word
+from verify_rates.theory._symbolic.vectors.algebra import Coefficients, Vec, combination, exact
+from verify_rates.theory._worst_case.question import Question
 
 CONVEX = ("convex", "strongly_convex", "smooth_strongly_convex")  # further functions that mu and L describe
 Data = dict[str, Any]  # a part of a certificate, as JSON has it

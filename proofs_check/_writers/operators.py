@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 
 from verify_rates.solvers._operators.declared import BuiltIn, Operator, near_of, of_one_call, of_two_calls
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
-from verify_rates.theory.symbolic.assumptions._of_operators import rows_of_norm
-from verify_rates.theory.symbolic.assumptions.setting import Setting
+from verify_rates.theory._symbolic.assumptions.of_operators import rows_of_norm
+from verify_rates.theory._symbolic.assumptions.setting import Setting
 
 
 def spec_of(operator: Operator) -> list[str]:

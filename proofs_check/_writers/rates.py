@@ -18,9 +18,9 @@ from verify_rates.proofs_check._writers.fields import (
     _stated,
 )
 from verify_rates.proofs_check.checker import seal
-from verify_rates.theory.lyapunov.long.long_program import LongProof
-from verify_rates.theory.lyapunov.proof.rate_program import Proof
-from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory._lyapunov.long.long_program import LongProof
+from verify_rates.theory._lyapunov.proof.rate_program import Proof
+from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 
 
 def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:

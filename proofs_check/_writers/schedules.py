@@ -15,18 +15,18 @@ from verify_rates.proofs_check._checker.schedules import RateOfSchedule
 from verify_rates.proofs_check._checker.steps.units import Units
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data
+from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
 from verify_rates.proofs_check._writers.stating import expression, formula
 from verify_rates.proofs_check._writers.theorems import bases_of
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.retracing import UNREADABLE, _named_as_in
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
-from verify_rates.theory.lyapunov._schedules.answer import ScheduledRate
-from verify_rates.theory.lyapunov._schedules.round import ScheduledRound, U, scheduled_round
-from verify_rates.theory.lyapunov._schedules.search import Function
-from verify_rates.theory.lyapunov._schedules.steps import at_step
-from verify_rates.theory.lyapunov.proof.rate_program import RateProgram
-from verify_rates.theory.symbolic._scripts.random_round import Letter, Name
+from verify_rates.theory._lyapunov.proof.rate_program import RateProgram
+from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
+from verify_rates.theory._lyapunov.schedules.answer import ScheduledRate
+from verify_rates.theory._lyapunov.schedules.round import ScheduledRound, U, scheduled_round
+from verify_rates.theory._lyapunov.schedules.search import Function
+from verify_rates.theory._lyapunov.schedules.steps import at_step
+from verify_rates.theory._symbolic.scripts.random_round import Letter, Name
 
 MAX_DEGREE = 16  # of a schedule in t
 

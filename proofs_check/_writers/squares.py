@@ -8,7 +8,7 @@ from typing import cast
 from verify_rates.proofs_check._checker.steps.known import QUOTIENTS
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind
-from verify_rates.theory.lyapunov._adam.moments import KeptSquares, kept_squares
+from verify_rates.theory._lyapunov.adam.moments import KeptSquares, kept_squares
 
 EARLIER_SPEC = 3  # the name of a quotient, its eps and its bound
 

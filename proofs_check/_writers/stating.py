@@ -31,8 +31,9 @@ from verify_rates.proofs_check._writers.fields import Data, Measure
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers._operators.built_in import Polar
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
-from verify_rates.theory.lyapunov._prove_theorem.statement import (
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
+from verify_rates.theory._lyapunov.prove_theorem.statement import (
     OF_THE_DOWNLINK,
     STEP_SIZE,
     Parameter,
@@ -41,11 +42,10 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
     substituted,
     symbol,
 )
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.round_question import rate_question
-from verify_rates.theory.symbolic._scripts.random_round import Letter
-from verify_rates.theory.symbolic.vectors.algebra import exact
-from verify_rates.theory.worst_case.question import Question
+from verify_rates.theory._lyapunov.rounds.round_question import rate_question
+from verify_rates.theory._symbolic.scripts.random_round import Letter
+from verify_rates.theory._symbolic.vectors.algebra import exact
+from verify_rates.theory._worst_case.question import Question
 
 L = symbol("L")
 ENDS = {  # the low end and whether it is included; the same of the high end

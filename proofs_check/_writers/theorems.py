@@ -16,6 +16,7 @@ from verify_rates.proofs_check._checker.steps.units import Units
 from verify_rates.proofs_check._checker.theorems import RateOnPiece, check_pieces, scaled
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
+from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
 from verify_rates.proofs_check._writers.stating import (
     OF_LINKS,
     OF_THE_PROBLEM,
@@ -27,13 +28,12 @@ from verify_rates.proofs_check._writers.stating import (
     without_roots,
 )
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.retracing import UNREADABLE, _named_as_in
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
-from verify_rates.theory.lyapunov._prove_theorem.pieces import Division, Exchange
-from verify_rates.theory.lyapunov._prove_theorem.proof import ChartProof, Evidence, LetterProof
-from verify_rates.theory.lyapunov._prove_theorem.scalars import Laurent, from_laurent
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Range, RateStatement, symbol
+from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
+from verify_rates.theory._lyapunov.prove_theorem.pieces import Division, Exchange
+from verify_rates.theory._lyapunov.prove_theorem.proof import ChartProof, Evidence, LetterProof
+from verify_rates.theory._lyapunov.prove_theorem.scalars import Laurent, from_laurent
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, Range, RateStatement, symbol
 
 FORMULAS = (*OF_THE_PROBLEM, *OF_LINKS)
 GROWTHS = (0, 1, 2, 4)  # powers of the ratio of two step sizes, by which V may grow

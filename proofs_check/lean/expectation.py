@@ -11,10 +11,10 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates.proofs_check.expecting import Expecting
+from verify_rates.proofs_check._writers.expecting import Expecting
 from verify_rates.proofs_check.lean.reading import Reading
 from verify_rates.proofs_check.lean.terms import Quantity, Term, number, product
-from verify_rates.theory.symbolic.vectors.algebra import Vec
+from verify_rates.theory._symbolic.vectors.algebra import Vec
 
 
 class Draw(NamedTuple):

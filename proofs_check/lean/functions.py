@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check.checker import CURVATURES, LINEAR, OF_MINIMISER, Workers
 from verify_rates.proofs_check.lean.terms import NAME, ZERO, Quantity, Term, number, product
-from verify_rates.theory.symbolic.vectors.algebra import Vec
+from verify_rates.theory._symbolic.vectors.algebra import Vec
 
 
 class Point(NamedTuple):

@@ -10,10 +10,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from verify_rates._support.plain import Plain
 from verify_rates.errors import UsageError
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.lean.library import Proved
-from verify_rates.support.plain import Plain
 
 FOLDER = Path(__file__).parent
 VERSION = (FOLDER / "lean-toolchain").read_text(encoding="utf-8").strip().rpartition(":v")[2]

@@ -9,7 +9,7 @@ from decimal import ROUND_CEILING, Context
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.theory.symbolic.vectors.algebra import Vec, exact
+from verify_rates.theory._symbolic.vectors.algebra import Vec, exact
 
 SUM, MULTIPLE, APPLIED, NAME = range(4)  # how tightly a text binds
 DIGITS = 8  # of a bound in a statement; a certificate is itself 1e-6 above the worst case

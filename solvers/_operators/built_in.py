@@ -11,6 +11,7 @@ from fractions import Fraction
 from types import ModuleType
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers._operators.declared import OPERATORS as OPERATORS
 from verify_rates.solvers._operators.declared import BuiltIn, Inequalities, Scaled
@@ -18,12 +19,11 @@ from verify_rates.solvers._operators.declared import ThroughOperate as ThroughOp
 from verify_rates.solvers._operators.declared import on_arrays as on_arrays
 from verify_rates.solvers._operators.inequalities import Inequality, Number, Symbol, Use
 from verify_rates.solvers.words import World
-from verify_rates.support.later import later
 
 with later():
     import numpy as np
 
-    from verify_rates.solvers import layouts
+    from verify_rates.solvers import _layouts as layouts
 
 if TYPE_CHECKING:
     from numpy import ndarray

@@ -10,10 +10,10 @@ from functools import cached_property, lru_cache
 from types import ModuleType
 from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, SupportsFloat, TypeVar, cast
 
+from verify_rates._support.later import later
 from verify_rates.errors import Nonlinear, UsageError, whole
 from verify_rates.solvers._operators.inequalities import FORM, Inequality, Number, Symbol, Use
 from verify_rates.solvers.words import C, N, V, World
-from verify_rates.support.later import later
 
 with later():
     import numpy as np

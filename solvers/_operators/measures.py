@@ -8,13 +8,13 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple, Protocol
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.solvers.specs import read_value, split_spec
+from verify_rates.solvers._specs import read_value, split_spec
 from verify_rates.solvers.words import World
-from verify_rates.support.later import later
 
 with later():
-    from verify_rates.solvers.chunks import largest_divisor
+    from verify_rates.solvers._chunks import largest_divisor
 
 PARAMETERS = {
     "grad_l1": (),

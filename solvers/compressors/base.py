@@ -11,13 +11,13 @@ from typing import ClassVar
 
 import numpy as np
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 
 with later():
-    from verify_rates.solvers.compressors import kernels as compressor_kernels
-    from verify_rates.solvers.kernels import signatures
-    from verify_rates.solvers.kernels.signatures import ready
+    from verify_rates.solvers._kernels import signatures
+    from verify_rates.solvers._kernels.signatures import ready
+    from verify_rates.solvers.compressors import _kernels as compressor_kernels
 
 FLOAT_BITS = 32
 

@@ -13,7 +13,7 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.solvers.chunks import dct_basis, in_chunks, largest_divisor, sampled_selection
+from verify_rates.solvers._chunks import dct_basis, in_chunks, largest_divisor, sampled_selection
 from verify_rates.solvers.compressors.base import FLOAT_BITS, BaseCompressor, index_bits
 from verify_rates.solvers.compressors.common import TopK
 

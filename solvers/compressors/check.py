@@ -11,10 +11,10 @@ from typing import Any
 
 import numpy as np
 
+from verify_rates._support.plain import Plain
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._own import repeats, shown
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.own import repeats, shown
-from verify_rates.support.plain import Plain
 
 LEVEL = 1e-6  # probability of accusing a compressor that keeps its word, all tests of one call together
 ROUNDING = 1e-12  # relative: squared norms of up to 1e4 terms lose less than 1e4 * 2^-53

@@ -11,11 +11,11 @@ from typing import Any
 import networkx as nx
 
 from verify_rates.errors import UsageError, found, whole
+from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.method import home
-from verify_rates.solvers.specs import split_spec
-from verify_rates.solvers.topologies._directed import DIRECTED, directed
+from verify_rates.solvers.topologies._edge_files import read_edges
 from verify_rates.solvers.topologies._weights import matrix_on_edges
-from verify_rates.solvers.topologies.edge_files import read_edges
+from verify_rates.solvers.topologies.directed_graphs import DIRECTED, directed
 from verify_rates.solvers.topologies.fixed_graphs import GRAPHS, MOST_WORKERS, OWN_GRAPHS, fixed
 from verify_rates.solvers.topologies.switching import SWITCHING, named
 

@@ -13,8 +13,9 @@ from typing import Any, NoReturn
 import networkx as nx
 import numpy as np
 
+from verify_rates._support.later import later
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.solvers.specs import split_spec
+from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.topologies._weights import adds_up_to_one
 from verify_rates.solvers.topologies.fixed_graphs import (
     GRAPHS,
@@ -29,7 +30,6 @@ from verify_rates.solvers.topologies.fixed_graphs import (
     arguments,
     fixed,
 )
-from verify_rates.support.later import later
 
 with later():
     import cvxpy as cp

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 
 with later():
-    from verify_rates.arguments.userfile import load
-    from verify_rates.checks import pipeline
-    from verify_rates.checks.base.verdicts import Verdict
+    from verify_rates._arguments.userfile import load
+    from verify_rates.checks import _pipeline as pipeline
+    from verify_rates.checks._base.verdicts import Verdict
     from verify_rates.checks.reports.report import tightness
     from verify_rates.theory.claims import collect
 

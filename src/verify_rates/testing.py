@@ -10,15 +10,15 @@ from functools import cached_property
 
 import numpy as np
 
-from verify_rates.checks.attacks._worst_cases import with_small_steps
-from verify_rates.checks.attacks.attack_arenas import Arena, arenas
-from verify_rates.checks.attacks.attack_domain import Range
-from verify_rates.checks.attacks.attack_terms import testable_faces
-from verify_rates.checks.attacks.chosen import on_faces
-from verify_rates.checks.base.records import Values
-from verify_rates.checks.base.verdicts import Check, State, Verdict, no_evidence, outcome, shown
-from verify_rates.checks.evidence import SUITES, evidence
-from verify_rates.checks.processes import optional
+from verify_rates.checks._attacks.chosen import on_faces
+from verify_rates.checks._attacks.faces.terms import testable_faces
+from verify_rates.checks._attacks.points.arenas import Arena, arenas
+from verify_rates.checks._attacks.points.domain import Range
+from verify_rates.checks._attacks.worst_cases import with_small_steps
+from verify_rates.checks._base.records import Values
+from verify_rates.checks._base.verdicts import Check, State, Verdict, no_evidence, outcome, shown
+from verify_rates.checks._evidence import SUITES, evidence
+from verify_rates.checks._processes import optional
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import Problem

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import verify_rates as vr
-from verify_rates.theory.lyapunov import _stored
+from verify_rates.theory._lyapunov import stored
 
 FOLDER = Path(__file__).parent.parent / "data" / "every_h_and_tau"
 
@@ -351,12 +351,12 @@ def found(row):
     question, _, kind = row.rpartition(".")
     hyper, more = QUESTIONS[question]
     method = question.partition(".")[0]
-    return vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **_stored.CLASSES[kind], **more).formula()
+    return vr.rate(method, {"gamma": 0.005} | hyper, sigma2=1, n=4, **stored.CLASSES[kind], **more).formula()
 
 
 def file_of(row):
     """The package's own certificate, where it has one."""
-    return (_stored.FOLDER if row in _stored.stored_names() else FOLDER) / f"{row}.json"
+    return (stored.FOLDER if row in stored.stored_names() else FOLDER) / f"{row}.json"
 
 
 if __name__ == "__main__":

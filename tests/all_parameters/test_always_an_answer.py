@@ -6,11 +6,11 @@ import pytest
 from published import ASKED, Momentum, published
 
 import verify_rates as vr
-from verify_rates.theory.formulas.field import OutOfTime
-from verify_rates.theory.formulas.formula import Formula, Standing
-from verify_rates.theory.lyapunov import rate_result
-from verify_rates.theory.lyapunov._find_theorem import parameters, search
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
+from verify_rates.theory._formulas.field import OutOfTime
+from verify_rates.theory._formulas.formula import Formula, Standing
+from verify_rates.theory._lyapunov import rate_result
+from verify_rates.theory._lyapunov.find_theorem import parameters, search
+from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 
 pytestmark = pytest.mark.slow
 NOISY = {"functions": "smooth", "sigma2": 1, "n": 16}

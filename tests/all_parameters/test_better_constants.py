@@ -9,17 +9,17 @@ from published import ASKED
 
 import verify_rates as vr
 from verify_rates.proofs_check._writers.theorems import Refused, certificate_of
-from verify_rates.theory.lyapunov._find_theorem import constants, search
-from verify_rates.theory.lyapunov._find_theorem.clock import Clock
-from verify_rates.theory.lyapunov._find_theorem.order import first_sketch
-from verify_rates.theory.lyapunov._find_theorem.search import Finding, decided
-from verify_rates.theory.lyapunov._prove_theorem.ansatz import at_the_faces, settled
-from verify_rates.theory.lyapunov._prove_theorem.complexity import LIMIT, PROGRESS, terms_of_rounds, worth
-from verify_rates.theory.lyapunov._prove_theorem.family import Scales
-from verify_rates.theory.lyapunov._prove_theorem.prover import _telling_cut, prove
-from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, symbol
-from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory._lyapunov.find_theorem import constants, search
+from verify_rates.theory._lyapunov.find_theorem.clock import Clock
+from verify_rates.theory._lyapunov.find_theorem.order import first_sketch
+from verify_rates.theory._lyapunov.find_theorem.search import Finding, decided
+from verify_rates.theory._lyapunov.prove_theorem.ansatz import at_the_faces, settled
+from verify_rates.theory._lyapunov.prove_theorem.complexity import LIMIT, PROGRESS, terms_of_rounds, worth
+from verify_rates.theory._lyapunov.prove_theorem.family import Scales
+from verify_rates.theory._lyapunov.prove_theorem.prover import _telling_cut, prove
+from verify_rates.theory._lyapunov.prove_theorem.statement import Parameter, symbol
+from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
+from verify_rates.theory._symbolic.scripts.random_round import Letter
 
 gamma, mu, n, a, A, B, C, E = map(symbol, "gamma mu n a A B C E".split())  # noqa: SIM905
 AMPLE = 1e4  # seconds

@@ -4,7 +4,7 @@ import pytest
 from test_found_theorems import NONCONVEX, STRONG, assert_prints_its_certificate
 
 import verify_rates as vr
-from verify_rates.theory.lyapunov._state_theorem.monomials import factor
+from verify_rates.theory._lyapunov.state_theorem.monomials import factor
 
 CONTRACTIVE = {"delta": 0.5}
 MEAN = "gamma sigma2/n"

@@ -17,15 +17,15 @@ from verify_rates.checks._by_theorem.budget import VARIABLE
 from verify_rates.checks._by_theorem.reading import read
 from verify_rates.checks._by_theorem.scope import KEPT, Source, kept_of, scope_of
 from verify_rates.checks._by_theorem.signs import GAMMA, Condition, keep_below, polynomial_conditions
-from verify_rates.checks.pipeline import mutated
-from verify_rates.checks.reports.store import Store
+from verify_rates.checks._pipeline import mutated
+from verify_rates.checks.reports._store import Store
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, gossip, grad, mean
+from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof, Parameter, symbol
+from verify_rates.theory._symbolic.assumptions.table import TABLE
 from verify_rates.theory.claims import Claim, Setting, claims
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter, symbol
-from verify_rates.theory.symbolic.assumptions._table import TABLE
 
 AT_H = "at H = 2, 4 and 8"
 ROUNDS = ", after whole rounds"

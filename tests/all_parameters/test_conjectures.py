@@ -12,12 +12,12 @@ from test_printed_theorems import stored
 import verify_rates as vr
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.lyapunov._find_theorem import search
-from verify_rates.theory.lyapunov._state_theorem import parabolas
-from verify_rates.theory.lyapunov._state_theorem.attack import TERM, Attack
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial
-from verify_rates.theory.lyapunov._state_theorem.read_back import read_theorem
-from verify_rates.theory.lyapunov._state_theorem.shortcomings import BY_G2, why_empty
+from verify_rates.theory._lyapunov.find_theorem import search
+from verify_rates.theory._lyapunov.state_theorem import parabolas
+from verify_rates.theory._lyapunov.state_theorem.attack import TERM, Attack
+from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial
+from verify_rates.theory._lyapunov.state_theorem.read_back import read_theorem
+from verify_rates.theory._lyapunov.state_theorem.shortcomings import BY_G2, why_empty
 
 AMPLE = 600
 SGD = "C F0/(gamma k) + C gamma L sigma2/n"

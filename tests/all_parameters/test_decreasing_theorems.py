@@ -13,10 +13,10 @@ from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._checker.formats import migrated
 from verify_rates.proofs_check._writers.theorems import with_decreasing_steps
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement, require_agreement
-from verify_rates.theory.lyapunov._state_theorem.read_back import DECREASING, value_of
-from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.lyapunov._stored import stored_theorem
+from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
+from verify_rates.theory._lyapunov.state_theorem.read_back import DECREASING, value_of
+from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
+from verify_rates.theory._lyapunov.stored import stored_theorem
 
 pytestmark = pytest.mark.slow
 NOISY = {"mu": 0.1, "sigma2": 1, "n": 4}

@@ -15,8 +15,8 @@ import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.proofs_check._writers.stating import expression
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.lyapunov._find_theorem import search
-from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
+from verify_rates.theory._lyapunov.find_theorem import search
+from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
 
 NONCONVEX = {"functions": "smooth", "sigma2": 1, "zeta2_sup": 1, "n": 4}
 STRONG = {"mu": 0.1, "sigma2": 1, "zeta2_star": 1, "n": 4}

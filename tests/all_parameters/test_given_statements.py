@@ -9,15 +9,15 @@ import sympy as sp
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import Shared, grad, mean
-from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
-from verify_rates.theory.lyapunov._prove_theorem.prover import prove
-from verify_rates.theory.lyapunov._prove_theorem.reading import Form
-from verify_rates.theory.lyapunov._prove_theorem.scalars import sign, variables
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, Parameter, Range, RateStatement, symbol
-from verify_rates.theory.lyapunov._prove_theorem.system import System
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.round_question import rate_question
-from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
+from verify_rates.theory._lyapunov.prove_theorem.prover import prove
+from verify_rates.theory._lyapunov.prove_theorem.reading import Form
+from verify_rates.theory._lyapunov.prove_theorem.scalars import sign, variables
+from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof, Parameter, Range, RateStatement, symbol
+from verify_rates.theory._lyapunov.prove_theorem.system import System
+from verify_rates.theory._lyapunov.rounds.round_question import rate_question
+from verify_rates.theory._symbolic.scripts.random_round import Letter
 
 gamma, delta, omega, beta, p, mu, n, A, B, C, E = map(symbol, "gamma delta omega beta p mu n A B C E".split())  # noqa: SIM905
 ONE = sp.S.One

@@ -11,9 +11,9 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
-from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.lyapunov._find_theorem import widest
+from verify_rates.theory._lyapunov.find_theorem import widest
 
 pytestmark = pytest.mark.slow
 

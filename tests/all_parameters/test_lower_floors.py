@@ -9,18 +9,18 @@ import sympy as sp
 from published import ASKED
 
 import verify_rates as vr
-from verify_rates.theory.lyapunov._find_theorem.clock import Clock
-from verify_rates.theory.lyapunov._find_theorem.lower_floor import lowered
-from verify_rates.theory.lyapunov._find_theorem.order import first_sketch
-from verify_rates.theory.lyapunov._find_theorem.search import Finding, finding_for
-from verify_rates.theory.lyapunov._prove_theorem.charts import Chart
-from verify_rates.theory.lyapunov._prove_theorem.reading import ALL_FEATURES, Form
-from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, Range, symbol
-from verify_rates.theory.lyapunov._prove_theorem.system import System
-from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.lyapunov._state_theorem.tightness import better_orders
-from verify_rates.theory.lyapunov._stored import stored_theorem
-from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory._lyapunov.find_theorem.clock import Clock
+from verify_rates.theory._lyapunov.find_theorem.lower_floor import lowered
+from verify_rates.theory._lyapunov.find_theorem.order import first_sketch
+from verify_rates.theory._lyapunov.find_theorem.search import Finding, finding_for
+from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
+from verify_rates.theory._lyapunov.prove_theorem.reading import ALL_FEATURES, Form
+from verify_rates.theory._lyapunov.prove_theorem.statement import Parameter, Range, symbol
+from verify_rates.theory._lyapunov.prove_theorem.system import System
+from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
+from verify_rates.theory._lyapunov.state_theorem.tightness import better_orders
+from verify_rates.theory._lyapunov.stored import stored_theorem
+from verify_rates.theory._symbolic.scripts.random_round import Letter
 
 gamma, n, delta, s = map(symbol, ("gamma", "n", "delta", "s"))
 NONCONVEX = {"functions": "smooth", "workers": 4, "sigma2": 1, "zeta2_sup": 1}

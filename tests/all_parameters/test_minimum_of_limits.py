@@ -8,14 +8,14 @@ from published import ASKED
 from test_found_theorems import NONCONVEX
 
 import verify_rates as vr
-from verify_rates.guaranteed._laws import law_for
+from verify_rates._guaranteed.laws import law_for
 from verify_rates.proofs_check._checker.algebra.region import parameters_of, piece_of
 from verify_rates.proofs_check._checker.check import check_rate
-from verify_rates.proofs_check.certificates import certify, confirm
-from verify_rates.proofs_check.chains import certify_chain, confirm_chain
+from verify_rates.proofs_check._writers.certificates import certify, confirm
+from verify_rates.proofs_check._writers.chains import certify_chain, confirm_chain
+from verify_rates.proofs_check._writers.rate_certificates import confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import confirm_rate
-from verify_rates.theory.lyapunov._stored import FOLDER, stored_theorem
+from verify_rates.theory._lyapunov.stored import FOLDER, stored_theorem
 
 OF_MARINA = ["1/L", "p^0.5 n^0.5/(L (1 + omega)^0.5)"]
 

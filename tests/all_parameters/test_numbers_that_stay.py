@@ -7,9 +7,9 @@ import pytest
 from late_and_local import Late, Local, Models, Momentum, found
 
 import verify_rates as vr
-from verify_rates.theory.lyapunov._find_theorem import search
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof
-from verify_rates.theory.lyapunov._state_theorem.answer import formula_from
+from verify_rates.theory._lyapunov.find_theorem import search
+from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
+from verify_rates.theory._lyapunov.state_theorem.answer import formula_from
 
 ONE_WORKER = {"functions": "smooth", "sigma2": 1, "n": 1}
 

@@ -9,13 +9,13 @@ import verify_rates as vr
 from verify_rates.proofs_check._writers.theorems import confirm_theorem
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov._find_theorem.at_numbers import Place
-from verify_rates.theory.lyapunov._find_theorem.order import first_sketch
-from verify_rates.theory.lyapunov._find_theorem.search import Finding
-from verify_rates.theory.lyapunov._prove_theorem.statement import Parameter, symbol
-from verify_rates.theory.lyapunov._state_theorem.tightness import _at
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rounds.round_question import rate_question
+from verify_rates.theory._lyapunov.find_theorem.at_numbers import Place
+from verify_rates.theory._lyapunov.find_theorem.order import first_sketch
+from verify_rates.theory._lyapunov.find_theorem.search import Finding
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.prove_theorem.statement import Parameter, symbol
+from verify_rates.theory._lyapunov.rounds.round_question import rate_question
+from verify_rates.theory._lyapunov.state_theorem.tightness import _at
 
 NOISY = {"functions": "smooth", "sigma2": 1, "n": 4}
 

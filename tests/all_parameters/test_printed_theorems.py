@@ -12,18 +12,18 @@ import sympy as sp
 import verify_rates as vr
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory.lyapunov._find_theorem import search
-from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
-from verify_rates.theory.lyapunov._state_theorem import region
-from verify_rates.theory.lyapunov._state_theorem.agreement import Agreement
-from verify_rates.theory.lyapunov._state_theorem.answer import FalseTheorem
-from verify_rates.theory.lyapunov._state_theorem.attack import KNOWN, Attack
-from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
-from verify_rates.theory.lyapunov._state_theorem.parabolas import Compressor, Instance, Moments, Source
-from verify_rates.theory.lyapunov._state_theorem.read_back import printed_in, value_of
-from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.symbolic.assumptions._open_setting import by_arguments
-from verify_rates.theory.symbolic.assumptions._table import CONSTANTS
+from verify_rates.theory._lyapunov.find_theorem import search
+from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
+from verify_rates.theory._lyapunov.state_theorem import region
+from verify_rates.theory._lyapunov.state_theorem.agreement import Agreement
+from verify_rates.theory._lyapunov.state_theorem.answer import FalseTheorem
+from verify_rates.theory._lyapunov.state_theorem.attack import KNOWN, Attack
+from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
+from verify_rates.theory._lyapunov.state_theorem.parabolas import Compressor, Instance, Moments, Source
+from verify_rates.theory._lyapunov.state_theorem.read_back import printed_in, value_of
+from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
+from verify_rates.theory._symbolic.assumptions.open_setting import by_arguments
+from verify_rates.theory._symbolic.assumptions.table import CONSTANTS
 
 FOLDER = Path(__file__).parents[1] / "data" / "theorems"
 NONCONVEX = {"functions": "smooth", "sigma2": 1, "zeta2_sup": 1, "n": 4}

@@ -16,10 +16,10 @@ from with_tex import compiled
 import verify_rates as vr
 from verify_rates.checks._by_theorem.reading import read
 from verify_rates.proofs_check._checker.check import check_rate
-from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import REGISTRY, Method
-from verify_rates.theory.lyapunov._prove_theorem.statement import NoProof, substituted
+from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof, substituted
 
 pytestmark = pytest.mark.slow
 

@@ -7,13 +7,13 @@ import pytest
 import sympy as sp
 
 import verify_rates as vr
-from verify_rates.guaranteed._laws import law_for
+from verify_rates._guaranteed.laws import law_for
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory.lyapunov._prove_theorem.statement import substituted
-from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
-from verify_rates.theory.lyapunov._state_theorem.monomials import factor
-from verify_rates.theory.lyapunov._stored import CLASSES, stored_theorem
+from verify_rates.theory._lyapunov.prove_theorem.statement import substituted
+from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
+from verify_rates.theory._lyapunov.state_theorem.monomials import factor
+from verify_rates.theory._lyapunov.stored import CLASSES, stored_theorem
 
 pytestmark = pytest.mark.slow
 

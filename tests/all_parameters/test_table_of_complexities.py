@@ -8,9 +8,9 @@ from types import SimpleNamespace
 import pytest
 
 import verify_rates as vr
-from verify_rates.guaranteed._laws import law_for
+from verify_rates._guaranteed.laws import law_for
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem, stored_theorems
+from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem, stored_theorems
 
 TABLE = runpy.run_path(str(Path(__file__).parents[2] / "website" / "complexities.py"))
 

@@ -11,10 +11,10 @@ from test_given_statements import A, B, C, E, gamma, mu, n, omega, statement
 
 from verify_rates.cli import main
 from verify_rates.proofs_check._checker.check import check_rate
+from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check._writers.theorems import certificate_of
-from verify_rates.proofs_check.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory.lyapunov._prove_theorem.prover import prove
+from verify_rates.theory._lyapunov.prove_theorem.prover import prove
 
 STATEMENTS = {
     "compression": given.error_feedback(),

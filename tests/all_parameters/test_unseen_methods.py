@@ -8,7 +8,7 @@ import pytest
 from test_found_theorems import NONCONVEX, STRONG, assert_prints_its_certificate, error_feedback
 
 import verify_rates as vr
-from verify_rates.theory.lyapunov._prove_theorem.statement import substituted
+from verify_rates.theory._lyapunov.prove_theorem.statement import substituted
 
 NOT_YET_PROVED = ("stale_table",)
 

@@ -9,9 +9,9 @@ import sympy as sp
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import accepted
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory.lyapunov._prove_theorem.statement import substituted
-from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement, require_agreement
-from verify_rates.theory.lyapunov._stored import FOLDER, stored_theorem
+from verify_rates.theory._lyapunov.prove_theorem.statement import substituted
+from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
+from verify_rates.theory._lyapunov.stored import FOLDER, stored_theorem
 
 pytestmark = pytest.mark.slow
 

@@ -10,15 +10,15 @@ from pathlib import Path
 import pytest
 from with_browser import rendered
 
-from verify_rates.checks.attacks.attack import Attack, attack
-from verify_rates.checks.attacks.attack_domain import tree, value
-from verify_rates.checks.base.verdicts import Verdict
-from verify_rates.checks.pipeline import check
+from verify_rates._pages.report import write_html
+from verify_rates.checks._attacks.attack import Attack, attack
+from verify_rates.checks._attacks.points.domain import tree, value
+from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.checks._pipeline import check
 from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
-from verify_rates.pages.report import write_html
+from verify_rates.theory._letters.numbers import number
 from verify_rates.theory.claims import Claim, Setting, claims, product
-from verify_rates.theory.letters.numbers import number
 from verify_rates.theory.protocols.evidence import Found
 
 GD = Claim(

@@ -12,13 +12,13 @@ import pytest
 from textbook_pairs import PAIRS
 
 import verify_rates as vr
-from verify_rates.checks.attacks._reading import OrderReading
-from verify_rates.checks.base._bowls import Bowl, Plane
-from verify_rates.checks.base.letters import NotApplicable
-from verify_rates.checks.base.verdicts import Verdict
-from verify_rates.checks.by_runs._plane.check import check_plane
-from verify_rates.checks.by_runs.parabolas import check_parabolas
-from verify_rates.theory.quadratic.parabolas import Parabolas
+from verify_rates.checks._attacks.reading import OrderReading
+from verify_rates.checks._base.bowls import Bowl, Plane
+from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.checks._by_runs.parabolas import check_parabolas
+from verify_rates.checks._by_runs.plane.check import check_plane
+from verify_rates.theory._quadratic.parabolas import Parabolas
 
 pytestmark = pytest.mark.slow
 

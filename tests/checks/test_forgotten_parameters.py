@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.attacks.attack import attack
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks._attacks.attack import attack
+from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.theory.claims import claims
 
 TERMS = "F0/(gamma*N) + L*gamma*sigma2/n + L**2*gamma**2*(tau*sigma2/n + sigma2/delta + zeta2_sup/delta**2)"

@@ -10,7 +10,7 @@ from held_out_pairs import GAP, GRADIENT, each
 from test_held_out_pairs import claim, without_proofs  # noqa: F401  (a fixture)
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks._base.verdicts import Verdict
 
 ROUNDS = {"take": "mean_of_rounds", "letters": {"R": "N/H"}}
 DRIFT = "gamma**2*L**2*H*(sigma2 + H*zeta2_sup)"

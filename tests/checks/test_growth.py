@@ -9,12 +9,12 @@ import pytest
 import sympy as sp
 
 import verify_rates as vr
-from verify_rates.checks.attacks._growth import examine
-from verify_rates.checks.attacks._growth.search import finding_on
+from verify_rates.checks._attacks.growth import examine
+from verify_rates.checks._attacks.growth.search import finding_on
 from verify_rates.checks.reports.witness import replay, stored
+from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
 from verify_rates.theory._seconds.claimed import law_of_claim
 from verify_rates.theory._seconds.proved import law_of_theorem
-from verify_rates.theory.lyapunov._stored import stored_names, stored_theorem
 
 sys.path.append(str(Path(__file__).parents[1] / "compare"))
 from planted import FAULTS, UNSEEN

@@ -6,10 +6,10 @@ import pytest
 from held_out_pairs import DISTANCE, GAP, GRADIENT, HELD_OUT, each
 
 import verify_rates as vr
+from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.checks._by_runs.runs import problem_of, recipe
 from verify_rates.checks._by_theorem.reading import read
-from verify_rates.checks.base.letters import NotApplicable
-from verify_rates.checks.base.verdicts import Verdict
-from verify_rates.checks.by_runs.runs import problem_of, recipe
 
 HUGE_CONSTANTS = ("late_decay", "short_step")
 NONCONVEX = {"measure": GRADIENT, "take": "mean", "setting": each("smooth", n=1)}

@@ -7,8 +7,8 @@ from held_out_pairs import GAP, Model, Step, each
 from test_held_out_pairs import ENDING_GROWTH, checked, claim, without_proofs  # noqa: F401  (a fixture)
 
 import verify_rates as vr
-from verify_rates.checks.attacks.attack import attack
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks._attacks.attack import attack
+from verify_rates.checks._base.verdicts import Verdict
 
 pytestmark = pytest.mark.slow
 

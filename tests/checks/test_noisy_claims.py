@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.theory.claims import claims
 
 

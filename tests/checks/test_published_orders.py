@@ -7,7 +7,7 @@ import pytest
 from published_orders import CASES
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks._base.verdicts import Verdict
 
 pytestmark = pytest.mark.slow
 

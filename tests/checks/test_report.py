@@ -14,15 +14,15 @@ import jsonschema
 import pytest
 from waiting import wait_until
 
-from verify_rates.arguments import userfile
-from verify_rates.checks.base.verdicts import Check, Verdict, judge
-from verify_rates.checks.reports import keys
-from verify_rates.checks.reports.junit import to_junit
+from verify_rates._arguments import userfile
+from verify_rates.checks._base.verdicts import Check, Verdict, judge
+from verify_rates.checks.reports import _keys as keys
+from verify_rates.checks.reports._junit import to_junit
+from verify_rates.checks.reports._store import Store, from_json, key
 from verify_rates.checks.reports.report import EXIT_MEANING, Report, schema
 from verify_rates.checks.reports.result import Result
-from verify_rates.checks.reports.store import Store, from_json, key
 from verify_rates.errors import UsageError
-from verify_rates.solvers.kernels.cache import root as cache_folder
+from verify_rates.solvers._kernels.cache import root as cache_folder
 from verify_rates.theory.claims import Claim
 
 
@@ -122,9 +122,9 @@ def test_the_json_of_real_checks_is_what_the_schema_says(tmp_path, monkeypatch):
     """One claim of every kind: worst case, runs, a formula, an expected refutation with its witness,
     and nothing to check.
     """
-    from verify_rates.checks.pipeline import check as run_checks
+    from verify_rates.checks._pipeline import check as run_checks
 
-    monkeypatch.setattr("verify_rates.checks.reports.store.cache_folder", lambda: tmp_path)
+    monkeypatch.setattr("verify_rates.checks.reports._store.cache_folder", lambda: tmp_path)
     data = json.loads(run_checks(["ef.any", "matcha.1", "acco.5", "deco.2.growth", "deco.4"], jobs=1).dumps())
     jsonschema.validate(data, schema())
     kinds = {c["kind"] for claim in data["claims"] for c in claim["checks"]}
@@ -371,11 +371,11 @@ def test_the_package_digest_sees_every_source(monkeypatch):
     keys.package_digest.__wrapped__()
     names = {f"{p.parent.name}/{p.name}" for p in seen}
     assert {
-        "reports/store.py",
+        "reports/_store.py",
         "methods/gd.py",
-        "engine/history.py",
+        "_engine/history.py",
         "theory/claims.py",
-        "worst_case/__init__.py",
+        "_worst_case/__init__.py",
     } <= names
 
 

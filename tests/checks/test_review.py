@@ -10,15 +10,15 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.checks import pipeline
-from verify_rates.checks.base.arithmetic import formula
-from verify_rates.checks.base.verdicts import Check, Verdict
+from verify_rates.checks import _pipeline as pipeline
+from verify_rates.checks._base.arithmetic import formula
+from verify_rates.checks._base.verdicts import Check, Verdict
 from verify_rates.checks.reports._paper_letters import in_paper_letters
 from verify_rates.checks.reports.report import Report
 from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main
 from verify_rates.solvers.method import REGISTRY
-from verify_rates.theory.quadratic.parabolas import Parabolas
+from verify_rates.theory._quadratic.parabolas import Parabolas
 
 LETTERS = {"T": "N/H", "tau": "H", "N": "n", "M": "sampled", "eta_c": "gamma", "eta_s": "alpha"}
 ROOTS = {"sigma": "sqrt(sigma2)", "sigma_g": "sqrt(zeta2_sup)"}

@@ -5,8 +5,8 @@ import math
 import numpy as np
 import pytest
 
-from verify_rates.checks.base.statistics import e_value
-from verify_rates.checks.base.verdicts import LEVEL, Check, State, Verdict, disputed, judge, outcome
+from verify_rates.checks._base.statistics import e_value
+from verify_rates.checks._base.verdicts import LEVEL, Check, State, Verdict, disputed, judge, outcome
 from verify_rates.checks.reports.result import Result
 from verify_rates.theory.claims import Claim
 

@@ -11,19 +11,19 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.arguments.userfile import local_sources
-from verify_rates.checks.by_runs.formula import function_of
-from verify_rates.checks.pipeline import check
-from verify_rates.checks.reports.store import key
+from verify_rates._arguments.userfile import local_sources
+from verify_rates.checks._by_runs.formula import function_of
+from verify_rates.checks._pipeline import check
+from verify_rates.checks.reports._store import key
 from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
+from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory.claims import Claim, Setting, claims, product
-from verify_rates.theory.worst_case.instances.instance import Instance
 
 BASE = {"value": 1.0, "bound": 0.5, "relation": "<="}
 
 
-@pytest.mark.parametrize("path", ["os:mkdir", "verify_rates.checks.reports.store:write_atomically"])
+@pytest.mark.parametrize("path", ["os:mkdir", "verify_rates.checks.reports._store:write_atomically"])
 def test_a_formula_that_is_not_the_claims_check_is_not_called(path, tmp_path):
     made = {**BASE, "kind": "formula", "check": path, "parameters": {"path": str(tmp_path / "made"), "text": ""}}
     with pytest.raises(UsageError, match="not that of the claim"):

@@ -10,9 +10,9 @@ import pytest
 from verify_rates import simulate
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.theory.choose.closed_loop import compare, deco, fixed, run_loop
-from verify_rates.theory.inputs.traces import Trace, markov, read_trace
-from verify_rates.theory.timeline.networks import along
+from verify_rates.theory._choose.closed_loop import compare, deco, fixed, run_loop
+from verify_rates.theory._inputs.traces import Trace, markov, read_trace
+from verify_rates.theory._timeline.networks import along
 
 TRACE = Path(__file__).parents[1] / "data" / "networks" / "hsdpa_bus.csv"
 VARYING = markov(["10bit/s", "200bit/s"], "5s", 50, latency="2s")

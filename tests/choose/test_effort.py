@@ -7,14 +7,14 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers.kinds import _kind_of_step
+from verify_rates.solvers._kinds import _kind_of_step
 from verify_rates.solvers.method import REGISTRY, get_method
-from verify_rates.theory.choose import guarantee as search
-from verify_rates.theory.choose.decision import Task
-from verify_rates.theory.choose.forecast import Constants, forecast
-from verify_rates.theory.choose.rows import joining
-from verify_rates.theory.lyapunov.proof.rate_inequality import RateInequality
-from verify_rates.theory.quadratic.transfer import quadratic
+from verify_rates.theory._choose import guarantee as search
+from verify_rates.theory._choose.decision import Task
+from verify_rates.theory._choose.forecast import Constants, forecast
+from verify_rates.theory._choose.rows import joining
+from verify_rates.theory._lyapunov.proof.rate_inequality import RateInequality
+from verify_rates.theory._quadratic.transfer import quadratic
 
 
 @pytest.fixture

@@ -13,13 +13,13 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory.choose import planner
-from verify_rates.theory.choose.choice import UNREACHED, Choice
-from verify_rates.theory.choose.planner import OBJECTIVES, plan, steps_needed
+from verify_rates.theory._choose import planner
+from verify_rates.theory._choose.choice import UNREACHED, Choice
+from verify_rates.theory._choose.planner import OBJECTIVES, plan, steps_needed
+from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._letters.symbols import parse
+from verify_rates.theory._timeline import timeline
 from verify_rates.theory.claims import claims
-from verify_rates.theory.letters.numbers import number
-from verify_rates.theory.letters.symbols import parse
-from verify_rates.theory.timeline import timeline
 
 LETTERS = {"n": 10, "L": 1, "F0": 1, "sigma2": 0.1, "zeta2_sup": 0.1}
 NETWORK = {"compute": "200ms", "latency": "1s", "bandwidth": "100Mbit/s", "d": 12_500_000}
@@ -305,7 +305,7 @@ def test_a_period_is_chosen_by_the_network():
 
 
 def test_a_survey_solves_few_graphs_and_forgets_none(planned, monkeypatch):
-    from verify_rates.theory.choose import sensitivity
+    from verify_rates.theory._choose import sensitivity
 
     solved, solve = [], sensitivity._Paces.solve
     monkeypatch.setattr(sensitivity._Paces, "solve", lambda self, i, k: solved.append((i, k)) or solve(self, i, k))

@@ -8,8 +8,8 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates._guaranteed.laws import law_for
 from verify_rates.cli import main
-from verify_rates.guaranteed._laws import law_for
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import Law
 from verify_rates.theory._seconds.network import Network

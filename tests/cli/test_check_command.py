@@ -10,10 +10,10 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
-from verify_rates.checks.pipeline import check, select
+from verify_rates._pages.index import index_page
+from verify_rates.checks._pipeline import check, select
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.pages.index import index_page
 from verify_rates.theory.claims import BESIDE, OWN, PUBLISHED, Claim, papers, product
 from verify_rates.theory.protocols.evidence import Found
 

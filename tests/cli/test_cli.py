@@ -17,12 +17,12 @@ from click.testing import CliRunner
 from shipped import shipped
 from waiting import HUNG, wait_until
 
-from verify_rates.arguments.values import hyper, number, split
-from verify_rates.checks import pipeline
-from verify_rates.checks.base.verdicts import Check, Verdict, judge
+from verify_rates._arguments.values import hyper, number, split
+from verify_rates.checks import _pipeline as pipeline
+from verify_rates.checks._base.verdicts import Check, Verdict, judge
+from verify_rates.checks.reports._store import StoreWarning
 from verify_rates.checks.reports.report import Report, schema
 from verify_rates.checks.reports.result import Result
-from verify_rates.checks.reports.store import StoreWarning
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
@@ -560,7 +560,7 @@ def test_simulate_warns_of_divergence():
 def test_a_long_fraction_is_told_rounded_up():
     from fractions import Fraction
 
-    from verify_rates.cli.worst_cases import _readable
+    from verify_rates.cli._commands.worst_cases import _readable
 
     exact = "1310139386273655135579/14411518807585587200000"
     assert _readable("1/11") == "1/11" and len(_readable(exact)) < 15
@@ -575,7 +575,7 @@ def test_doctor():
 
 
 def test_doctor_names_what_is_missing(monkeypatch):
-    from verify_rates.browse import doctor
+    from verify_rates._browse import doctor
 
     monkeypatch.setattr(doctor, "_required", lambda: ["numpy", "no-such-package"])
     result = run("doctor")
@@ -639,7 +639,14 @@ def test_help_imports_no_library_but_click_and_no_analysis():
     helping = "from verify_rates.cli import main\ntry: main(['--help'])\nexcept SystemExit: pass"
     loaded = modules_after(helping) - modules_after("import sysconfig; sysconfig.get_config_vars()")
     assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names == {"click", "verify_rates"}
-    analyses = ("theory.lyapunov", "theory.worst_case", "theory.papers", "checks", "solvers.engine", "solvers.methods")
+    analyses = (
+        "theory._lyapunov",
+        "theory._worst_case",
+        "theory.papers",
+        "checks",
+        "solvers._engine",
+        "solvers.methods",
+    )
     assert not loaded & {f"verify_rates.{name}" for name in analyses}
 
 
@@ -841,7 +848,7 @@ except SystemExit:
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["papers", "claims", "methods"])
 def test_nothing_is_cut_on_a_terminal_of_80_columns(kind, tmp_path, monkeypatch):
-    from verify_rates.browse.listing import catalogue
+    from verify_rates._browse.listing import catalogue
 
     monkeypatch.setenv(
         "VERIFY_RATES_CACHE", str(tmp_path)

@@ -11,12 +11,12 @@ from click.testing import CliRunner
 from test_engines import families
 
 import verify_rates as vr
-from verify_rates.browse import listing
-from verify_rates.checks.attacks.attack import attack
+from verify_rates._browse import listing
+from verify_rates._plots.comparison import compared, data_methods
+from verify_rates._runs import problem_facts
+from verify_rates.checks._attacks.attack import attack
 from verify_rates.cli import main
-from verify_rates.plots.comparison import compared, data_methods
 from verify_rates.problems import problems
-from verify_rates.runs import problem_facts
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies.fixed_graphs import GRAPHS

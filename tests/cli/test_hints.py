@@ -7,8 +7,8 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
+from verify_rates.solvers._sums import unused_terms
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.sums import unused_terms
 
 
 @pytest.mark.parametrize(
@@ -164,7 +164,7 @@ def test_a_low_rank_message_has_the_same_shape_in_every_number_type():
 def test_a_wide_interval_names_the_next_step():
     from dataclasses import replace
 
-    from verify_rates.cli.common.meanings import explained
+    from verify_rates.cli._common.meanings import explained
 
     found = vr.contraction("gd", {"gamma": 1}, mu=0.1)
     assert (
@@ -173,8 +173,8 @@ def test_a_wide_interval_names_the_next_step():
 
 
 def test_no_v_is_divergence_only_where_a_quadratic_shows_it(monkeypatch):
-    from verify_rates.theory.lyapunov._noiseless import proved_factor
-    from verify_rates.theory.lyapunov.numerical import descent
+    from verify_rates.theory._lyapunov.noiseless import proved_factor
+    from verify_rates.theory._lyapunov.numerical import descent
 
     monkeypatch.setattr(proved_factor, "named_bounds", lambda *_: None)
     monkeypatch.setattr(descent, "rate_of", lambda *given: float("inf"))

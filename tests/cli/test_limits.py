@@ -10,9 +10,9 @@ import pytest
 from click.testing import CliRunner
 from waiting import HUNG
 
-from verify_rates.checks.reports.store import write_atomically
+from verify_rates.checks.reports._store import write_atomically
 from verify_rates.cli import main
-from verify_rates.cli.sweep import _write
+from verify_rates.cli._commands.sweep import _write
 from verify_rates.proofs_check.lean import source
 
 LINK = "--compute 50ms --latency 1ms --bandwidth 1Gbit/s --size 4MB"

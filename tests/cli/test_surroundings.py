@@ -17,8 +17,8 @@ from packaging.requirements import Requirement
 from waiting import HUNG
 
 import verify_rates as vr
-from verify_rates.problems.data import get_data
-from verify_rates.solvers.kernels import cache
+from verify_rates.problems._data.datasets import get_data
+from verify_rates.solvers._kernels import cache
 
 ROOT = Path(__file__).parents[2]
 LIBSVM = b"1 1:2 2:1\n-1 2:-1\n"
@@ -48,7 +48,7 @@ def test_a_system_without_processor_affinity(monkeypatch):
 
 def test_an_unusable_cache_is_replaced_by_a_private_folder_until_the_end(tmp_path):
     (tmp_path / "file").touch()
-    code = "from verify_rates.solvers.kernels.cache import root; print(root(), oct(root().stat().st_mode))"
+    code = "from verify_rates.solvers._kernels.cache import root; print(root(), oct(root().stat().st_mode))"
     done = output(sys.executable, "-c", code, env={"VERIFY_RATES_CACHE": str(tmp_path / "file" / "cache")})
     folder, mode = done.stdout.split()
     assert done.stderr.count("without a cache") == 1 and mode.endswith("700") and not Path(folder).exists()

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates import sweeps
+from verify_rates import _sweeps as sweeps
 from verify_rates._compare import work
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._work.shared import shared_out

@@ -13,7 +13,7 @@ from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.runs import runner
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.theory.quadratic._prediction import Forecast, Prediction
+from verify_rates.theory._quadratic.prediction import Forecast, Prediction
 
 pytestmark = pytest.mark.slow
 

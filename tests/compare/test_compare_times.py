@@ -5,12 +5,12 @@ import pytest
 from scipy import integrate, stats
 
 import verify_rates as vr
+from verify_rates._pages.experiment.calls import at_given_batch
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.pages._experiment.calls import at_given_batch
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._timeline import round_seconds_by_simulation
 from verify_rates.theory.papers.mergecomp import EXPERIMENT, step_seconds
-from verify_rates.theory.timeline import round_seconds_by_simulation
 
 SIMULATED = 0.01  # relative; about three standard errors of a simulated pace
 RANDOM = "exponential(mean=1s)"

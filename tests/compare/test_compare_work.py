@@ -11,11 +11,11 @@ import verify_rates as vr
 from verify_rates._compare import work
 from verify_rates._compare.runs import runner
 from verify_rates._compare.theory import bounds, verdict
+from verify_rates._support.garbage import collected_rarely
 from verify_rates._work.time_left import Estimate, Log, followed
 from verify_rates.errors import Unsupported
-from verify_rates.problems.data import _digits
+from verify_rates.problems._data.datasets import _digits
 from verify_rates.solvers.method import Method
-from verify_rates.support._garbage import collected_rarely
 
 SMALL = {"problem": "quadratic(d=2, mu=0.5)", "latency": "10ms", "accumulate": 1}
 

@@ -13,9 +13,9 @@ from numba.core import event
 from test_engines import PROBLEMS, WITH_FEW_METHODS, hyper_of, own_compressors
 
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
-from verify_rates.solvers.kernels import cache
-from verify_rates.solvers.kernels.kept import Kept
+from verify_rates.solvers._engine.run import simulate
+from verify_rates.solvers._kernels import cache
+from verify_rates.solvers._kernels.kept import Kept
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.topologies import get_topology
 
@@ -31,7 +31,7 @@ class Listener(event.Listener):
     def on_start(self, started) -> None:
         dispatcher = started.data["dispatcher"]
         fn = dispatcher.py_func
-        if not fn.__module__.startswith(("numba.", "verify_rates.solvers.kernels.")):  # their bytes are in every key
+        if not fn.__module__.startswith(("numba.", "verify_rates.solvers._kernels.")):  # their bytes are in every key
             for outer in self.inside:
                 if isinstance(outer._cache, Kept) and fn.__code__ not in self.reached(outer):
                     self.missed.add(f"{outer.py_func.__qualname__} is compiled with {fn.__module__}.{fn.__qualname__}")

@@ -10,10 +10,10 @@ from shipped import shipped
 from test_engines import hyper_of
 
 import verify_rates as vr
-from verify_rates.solvers.engine._device import world_on
-from verify_rates.solvers.engine.arrays import state_of, to_host
-from verify_rates.solvers.engine.run import make_plan
-from verify_rates.solvers.kinds import check_kinds, words_that
+from verify_rates.solvers._engine.arrays import state_of, to_host
+from verify_rates.solvers._engine.device import world_on
+from verify_rates.solvers._engine.run import make_plan
+from verify_rates.solvers._kinds import check_kinds, words_that
 from verify_rates.solvers.method import Method
 
 PROBLEM = "quadratic(n=4, d=12, zeta2_star=1)"

@@ -22,18 +22,19 @@ from waiting import HUNG
 
 import verify_rates
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems import get_problem, glm, problems
+from verify_rates.problems import get_problem, problems
+from verify_rates.problems.families import glm
+from verify_rates.solvers._engine import arrays, compiled, plan
+from verify_rates.solvers._engine.choice import Float32
+from verify_rates.solvers._engine.compiler.instructions import Translator
+from verify_rates.solvers._engine.run import simulate
+from verify_rates.solvers._kernels import cache, lanes, world
+from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._traced.tracer import Untraceable
 from verify_rates.solvers.compressors import compressors, get_compressor
 from verify_rates.solvers.compressors.common import TopK
-from verify_rates.solvers.engine import arrays, compiled, plan
-from verify_rates.solvers.engine.choice import Float32
-from verify_rates.solvers.engine.compiler.instructions import Translator
-from verify_rates.solvers.engine.run import simulate
-from verify_rates.solvers.kernels import cache, lanes, world
-from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.solvers.traced.tracer import Untraceable
 from verify_rates.solvers.words import (
     PerWorker,
     PerWorkerQueue,
@@ -697,7 +698,7 @@ USER = """
 import sys
 from typing import NamedTuple
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import Shared, grad, mean
 from helping import RATE, shrink
@@ -768,7 +769,7 @@ def test_an_edit_of_the_users_files_changes_the_answer(tmp_path):
 
 PACKAGE = """
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 
 for compressor in ("identity", "topk(k=1)"):
     h = simulate("ef_sgd", get_problem("quadratic", n=2, d=3), {"gamma": 0.1}, steps=10, compressor=compressor)
@@ -808,15 +809,15 @@ def test_an_edit_of_the_package_changes_what_rests_on_it_alone(package):
     edits = [  # file, old, new, whether both answers change, whether the machine is compiled again
         ("solvers/methods/gd.py", "s.x - h.gamma", "s.x + h.gamma", (False, False), False),
         (
-            "solvers/compressors/kernels.py",
+            "solvers/compressors/_kernels.py",
             "keep_largest(v, 0, d, k, out)",
             "keep_largest(v, 0, d, d, out)",
             (False, True),
             False,
         ),
         ("solvers/methods/ef_sgd.py", "s.e + h.gamma", "s.e - h.gamma", (True, True), False),
-        ("problems/kernels.py", "total += H", "total -= H", (True, True), False),
-        ("solvers/engine/compiler/machine.py", "out[j] /= rows.shape", "out[j] *= rows.shape", (True, True), True),
+        ("problems/_kernels/gradients.py", "total += H", "total -= H", (True, True), False),
+        ("solvers/_engine/compiler/machine.py", "out[j] /= rows.shape", "out[j] *= rows.shape", (True, True), True),
     ]
     for file, old, new, changes, again in edits:
         edit(copy / file, old, new)
@@ -867,7 +868,7 @@ import numpy as np
 import sys
 from typing import NamedTuple
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Shared, grad, mean
 

@@ -16,9 +16,9 @@ from waiting import HUNG
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.arrays import world_of
-from verify_rates.solvers.engine.plan import generators
-from verify_rates.solvers.engine.run import make_plan, simulate
+from verify_rates.solvers._engine.arrays import world_of
+from verify_rates.solvers._engine.plan import generators
+from verify_rates.solvers._engine.run import make_plan, simulate
 
 ROOT = Path(__file__).resolve().parents[2]
 # Engines differ by rounding alone; as in the tests of the engines.

@@ -8,7 +8,7 @@ from scipy import stats
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 
 AGREE = 1e-12  # a hundred contracting steps in double precision
 KINDS = ("student", "pareto")

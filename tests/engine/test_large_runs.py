@@ -12,8 +12,8 @@ from test_engines import AGREE, EVERYTHING, Numbers, difference, hyper_of, own_c
 import verify_rates as vr
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine import arrays, streamed
-from verify_rates.solvers.engine.run import make_plan, simulate
+from verify_rates.solvers._engine import arrays, streamed
+from verify_rates.solvers._engine.run import make_plan, simulate
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method
 

@@ -12,14 +12,14 @@ import pytest
 from scipy import sparse
 from test_engines import AGREE, difference, hyper_of
 
-from verify_rates.arguments.values import value
+from verify_rates._arguments.values import value
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
-from verify_rates.problems.rounding import gram_norm
-from verify_rates.solvers.engine import choice, compiled
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.problems._rounding import gram_norm
+from verify_rates.solvers._engine import choice, compiled
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.letters import schedules
+from verify_rates.theory._letters import schedules
 
 NOISY = "quadratic(n=3, d=5, sigma2=0.1)"
 LONG = partial(

@@ -14,11 +14,11 @@ from test_engines import AGREE, Numbers, difference, hyper_of, parts
 import verify_rates as vr
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine import compiled
-from verify_rates.solvers.engine.compiler import untraced
-from verify_rates.solvers.engine.run import make_plan, simulate
+from verify_rates.solvers._engine import compiled
+from verify_rates.solvers._engine.compiler import untraced
+from verify_rates.solvers._engine.run import make_plan, simulate
+from verify_rates.solvers._traced.program import Program
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.solvers.traced.program import Program
 
 PROBLEM = get_problem("quadratic", n=3, d=5, sigma2=0.1, zeta2_star=0.5)
 

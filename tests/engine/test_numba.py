@@ -14,9 +14,9 @@ from numba.core.bytecode import FunctionIdentity
 from numba.core.registry import cpu_target
 from packaging.requirements import Requirement
 
-from verify_rates.solvers.kernels import bits, draws, sorting
-from verify_rates.solvers.kernels.arithmetic import Lean
-from verify_rates.solvers.kernels.kept import kept
+from verify_rates.solvers._kernels import bits, draws, sorting
+from verify_rates.solvers._kernels.arithmetic import Lean
+from verify_rates.solvers._kernels.kept import kept
 
 ROWS = 3**33  # so many that every bit of a draw counts
 

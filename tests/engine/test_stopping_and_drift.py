@@ -9,8 +9,8 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.solvers.engine import choice, plan, streamed
-from verify_rates.solvers.engine.run import make_plan, simulate
+from verify_rates.solvers._engine import choice, plan, streamed
+from verify_rates.solvers._engine.run import make_plan, simulate
 from verify_rates.solvers.method import Method
 
 NOISY = "quadratic(n=3, d=4, sigma2=0.01, zeta2_star=1)"

@@ -7,9 +7,9 @@ from filelock import FileLock, Timeout
 from numba import types
 from numba.core import event
 
-from verify_rates.solvers.kernels import cache
-from verify_rates.solvers.kernels._turns import in_turn
-from verify_rates.solvers.kernels.kept import _part, kept
+from verify_rates.solvers._kernels import cache
+from verify_rates.solvers._kernels.kept import _part, kept
+from verify_rates.solvers._kernels.turns import in_turn
 
 
 def first(memory):

@@ -3,7 +3,7 @@
 import random
 from pathlib import Path
 
-from verify_rates.arguments.userfile import load
+from verify_rates._arguments.userfile import load
 
 WIDER_CLASSES = (
     "smooth_quasi_strongly_convex",

@@ -6,7 +6,7 @@ import pytest
 from changing_questions import largest_share, question_of
 
 import verify_rates as vr
-from verify_rates.proofs_check.rates import certificate_of, confirm_rate
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 
 
 def answer_of(seed):

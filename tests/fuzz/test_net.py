@@ -15,10 +15,10 @@ from net_referee import Operations, attack
 
 import verify_rates as vr
 from verify_rates.solvers._operators.built_in import OPERATORS, BuiltIn
+from verify_rates.solvers._traced.tracer import WORDS
 from verify_rates.solvers._traits import OF_WORDS
-from verify_rates.solvers.traced.tracer import WORDS
 from verify_rates.solvers.words import World
-from verify_rates.theory.symbolic._scripts._nonlinear_writer import NonlinearWriter
+from verify_rates.theory._symbolic.scripts.nonlinear_writer import NonlinearWriter
 
 TESTS = Path(__file__).parents[1]
 STORED = [Question.read(line) for line in (TESTS / "data" / "net.txt").read_text().splitlines()]

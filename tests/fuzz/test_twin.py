@@ -7,7 +7,7 @@ import pytest
 from twin import trial
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.symbolic.interpreters import _sample, past
+from verify_rates.theory._symbolic.interpreters import past, sample
 
 KINDS = {"noise", "compressor", "norm", "window", "sector", "symmetry", "smooth sample"}
 KINDS |= {"sample square", "sample symmetry", "sample mean"}
@@ -31,9 +31,9 @@ def test_many_rounds():
 
 
 def test_it_sees_a_wrong_covariance(monkeypatch):
-    original = _sample.SampleMap.__init__
+    original = sample.SampleMap.__init__
     monkeypatch.setattr(
-        _sample.SampleMap, "__init__", lambda z, seen, p, of, new: original(z, seen, p, of and of + Fraction(1), new)
+        sample.SampleMap, "__init__", lambda z, seen, p, of, new: original(z, seen, p, of and of + Fraction(1), new)
     )
     with pytest.raises(AssertionError, match="sample mean"):
         kinds_in(range(60))

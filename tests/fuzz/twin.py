@@ -14,11 +14,11 @@ import numpy as np
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._operators.built_in import robust_mean
-from verify_rates.theory.symbolic._scripts._nonlinear_writer import NonlinearWriter
-from verify_rates.theory.symbolic._scripts._points import _as_condition
-from verify_rates.theory.symbolic._scripts.random_round import RandomRound
-from verify_rates.theory.symbolic._scripts.script import Word
-from verify_rates.theory.symbolic.assumptions.inputs import setting_of
+from verify_rates.theory._symbolic.assumptions.inputs import setting_of
+from verify_rates.theory._symbolic.scripts.nonlinear_writer import NonlinearWriter
+from verify_rates.theory._symbolic.scripts.points import _as_condition
+from verify_rates.theory._symbolic.scripts.random_round import RandomRound
+from verify_rates.theory._symbolic.scripts.script import Word
 
 DRAWS, DIMENSION = 4, 4
 ONES = (1,) * (1 + DRAWS)

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.problems.data import get_data
+from verify_rates.problems._data.datasets import get_data
 
 PRINTED = 5e-3  # the tools print two decimals
 

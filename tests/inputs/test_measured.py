@@ -16,10 +16,10 @@ from scipy.stats import binom
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory.choose.planner import plan
-from verify_rates.theory.inputs.measured import Links, Model, fit, read_links, read_model
-from verify_rates.theory.inputs.profiles import Profile, read_profile
-from verify_rates.theory.timeline import timeline
+from verify_rates.theory._choose.planner import plan
+from verify_rates.theory._inputs.measured import Links, Model, fit, read_links, read_model
+from verify_rates.theory._inputs.profiles import Profile, read_profile
+from verify_rates.theory._timeline import timeline
 
 DATA = Path(__file__).parents[1] / "data" / "networks"
 COSTS = {"latency": 0.1, "bandwidth": 1e9, "size": 4e6}

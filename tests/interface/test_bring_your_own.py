@@ -17,9 +17,9 @@ from click.testing import CliRunner
 from waiting import HUNG
 
 import verify_rates as vr
-from verify_rates.arguments.userfile import forget, load
-from verify_rates.checks.base.verdicts import Verdict
-from verify_rates.checks.by_runs import runs
+from verify_rates._arguments.userfile import forget, load
+from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.checks._by_runs import runs
 from verify_rates.checks.reports.report import schema
 from verify_rates.cli import main
 from verify_rates.problems.base import FAMILIES
@@ -329,7 +329,7 @@ def test_a_wrong_constant_is_told_when_the_file_is_read(theory):
 
 @pytest.mark.slow
 def test_each_object_is_tested_once(theory, monkeypatch):
-    from verify_rates.checks.base import trust
+    from verify_rates.checks._base import trust
     from verify_rates.problems import checks
 
     seen = []

@@ -16,17 +16,17 @@ from shipped import shipped
 from waiting import HUNG
 
 import verify_rates as vr
-from verify_rates.arguments import userfile
+from verify_rates._arguments import userfile
+from verify_rates._plots.comparison import best_of
+from verify_rates._plots.figures import fig_methods
 from verify_rates.cli import main
-from verify_rates.cli.common import waiting
-from verify_rates.cli.new import TEMPLATE
-from verify_rates.plots.comparison import best_of
-from verify_rates.plots.figures import fig_methods
-from verify_rates.solvers import inferred
-from verify_rates.solvers.engine import choice as engine
-from verify_rates.solvers.engine.run import simulate as on_an_engine
+from verify_rates.cli._commands.new import TEMPLATE
+from verify_rates.cli._common import waiting
+from verify_rates.solvers import _inferred as inferred
+from verify_rates.solvers._engine import choice as engine
+from verify_rates.solvers._engine.run import simulate as on_an_engine
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.choose import local
+from verify_rates.theory._choose import local
 
 ROUNDING = 1e-12  # of a few steps in doubles
 SMALL = "quadratic(n=4, d=6)"

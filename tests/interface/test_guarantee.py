@@ -10,8 +10,8 @@ from matplotlib.figure import Figure
 from PIL import Image
 
 import verify_rates as vr
+from verify_rates._guaranteed.assumptions import class_of
 from verify_rates.cli import main
-from verify_rates.guaranteed.assumptions import class_of
 
 NOISY = "quadratic(n=4, d=6, mu=0.2, sigma2=0.1, zeta2_star=0.5, radius=3)"
 LOGISTIC = "logistic(data=breast_cancer, n=4, lam=0.1, batch=4, shards=label)"
@@ -119,7 +119,7 @@ def test_the_mask_of_rand_k_has_a_guarantee():
 
 
 def test_a_rate_from_the_fixed_point_is_not_drawn_from_the_start(monkeypatch):
-    monkeypatch.setattr("verify_rates.guaranteed.assumptions._heterogeneity", lambda *_, **__: {"zeta2_star": None})
+    monkeypatch.setattr("verify_rates._guaranteed.assumptions._heterogeneity", lambda *_, **__: {"zeta2_star": None})
     assert "fixed point" in vr.guarantee(run("scaffold", hyper={"gamma": 0.1, "H": 2}, steps=4, seeds=1)).why
 
 

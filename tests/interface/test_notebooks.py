@@ -13,7 +13,7 @@ import nbformat
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.errors import UsageError
 
 FOLDER = Path(__file__).resolve().parents[2] / "notebooks"

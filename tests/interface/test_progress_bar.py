@@ -8,8 +8,8 @@ import pytest
 from waiting import HUNG, wait_until
 
 import verify_rates as vr
-from verify_rates.support import _progress
-from verify_rates.support._progress import best, doing, shown
+from verify_rates._support import progress
+from verify_rates._support.progress import best, doing, shown
 
 ERASE_LINE = "\x1b[2K"
 
@@ -24,8 +24,8 @@ def quick(monkeypatch):
     monkeypatch.delenv("VERIFY_RATES_PROGRESS")
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.setenv("COLUMNS", "120")
-    monkeypatch.setattr(_progress, "PATIENCE", 0.01)
-    monkeypatch.setattr(_progress, "REFRESH", 0.01)
+    monkeypatch.setattr(progress, "PATIENCE", 0.01)
+    monkeypatch.setattr(progress, "REFRESH", 0.01)
 
 
 def wait_for(text, screen):
@@ -62,8 +62,8 @@ def test_parts_of_counted_work_stay_silent():
         doing("row 1 of 2", 0.5)
         with shown("rate"):
             doing("trying 0.9")
-            assert _progress.status == ("row 1 of 2", 0.5, "")
-    assert _progress.status == _progress.Status()
+            assert progress.status == ("row 1 of 2", 0.5, "")
+    assert progress.status == progress.Status()
 
 
 @pytest.mark.parametrize(
@@ -78,13 +78,13 @@ def test_parts_of_counted_work_stay_silent():
 def test_the_analyses_report(quick, monkeypatch, work, words):
     reports = []
 
-    class Heard(_progress.Status):
+    class Heard(progress.Status):
         def _replace(self, **fields):
             reports.append(str(new := Heard(*super()._replace(**fields))))
             return new
 
     monkeypatch.setattr(sys, "stderr", Terminal())
-    monkeypatch.setattr(_progress, "status", Heard())
+    monkeypatch.setattr(progress, "status", Heard())
     work()
     assert any(words in report for report in reports)
 
@@ -97,10 +97,10 @@ def test_a_notebook_gets_a_bar_that_is_emptied(monkeypatch, tmp_path):
     code = f"""
 import os
 import time
-from verify_rates.support import _progress
-_progress.PATIENCE = 0.01
-with _progress.shown("sweep"):
-    _progress.doing("<b> 1 of 4", 0.25)
+from verify_rates._support import progress
+progress.PATIENCE = 0.01
+with progress.shown("sweep"):
+    progress.doing("<b> 1 of 4", 0.25)
     while not os.path.exists({str(seen)!r}):
         time.sleep(0.01)
 """

@@ -12,12 +12,12 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates import sweeps
-from verify_rates.arguments import userfile
-from verify_rates.checks import pipeline
-from verify_rates.checks.reports import store
+from verify_rates import _sweeps as sweeps
+from verify_rates._arguments import userfile
+from verify_rates.checks import _pipeline as pipeline
+from verify_rates.checks.reports import _store as store
 from verify_rates.cli import main
-from verify_rates.cli.new import TEMPLATE
+from verify_rates.cli._commands.new import TEMPLATE
 from verify_rates.solvers.method import get_method
 
 DIES_ONCE = """

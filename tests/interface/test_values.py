@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.arguments.values import hyper, value
+from verify_rates._arguments.values import hyper, value
 from verify_rates.cli import main
 
 WORST = {"steps": 2, "L": 2}

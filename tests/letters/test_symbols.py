@@ -12,10 +12,10 @@ import pytest
 import sympy as sp
 
 from verify_rates.errors import UsageError
-from verify_rates.theory.letters.functions import FUNCTIONS
-from verify_rates.theory.letters.numbers import exact, holds, number
-from verify_rates.theory.letters.symbols import letters, parse, parse_condition
-from verify_rates.theory.letters.table import LETTERS, SYMBOLS
+from verify_rates.theory._letters.functions import FUNCTIONS
+from verify_rates.theory._letters.numbers import exact, holds, number
+from verify_rates.theory._letters.symbols import letters, parse, parse_condition
+from verify_rates.theory._letters.table import LETTERS, SYMBOLS
 
 PLAIN = r"""
 os.system('ls')

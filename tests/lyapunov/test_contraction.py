@@ -13,17 +13,17 @@ import pytest
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Shared, grad, mean, sqnorm
-from verify_rates.theory.lyapunov._noiseless import proved_factor
-from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.lyapunov.numerical import descent, programs
-from verify_rates.theory.lyapunov.numerical._verified import AGREE
-from verify_rates.theory.lyapunov.numerical.lower_end import on_quadratics
-from verify_rates.theory.sdp import cone_program
-from verify_rates.theory.sdp import search as inequalities
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._lyapunov.contraction import contraction
+from verify_rates.theory._lyapunov.noiseless import proved_factor
+from verify_rates.theory._lyapunov.numerical import descent, programs
+from verify_rates.theory._lyapunov.numerical.lower_end import on_quadratics
+from verify_rates.theory._lyapunov.numerical.verified import AGREE
+from verify_rates.theory._sdp import cone_program
+from verify_rates.theory._sdp import search as inequalities
+from verify_rates.theory._worst_case.solve import worst_case
 
 # What callers are promised: ends closer to the truth than this, relatively.
 RTOL = 1e-5
@@ -244,7 +244,7 @@ def test_a_wrong_function_is_noticed():
 
 def test_a_lower_end_is_not_shown_above_the_rate():
     """The instance behind the lower end shows nothing at rates that are reached."""
-    from verify_rates.theory.lyapunov.numerical import lower_end as module
+    from verify_rates.theory._lyapunov.numerical import lower_end as module
 
     seen = []
     honest = module._shows

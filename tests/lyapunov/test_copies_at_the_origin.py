@@ -7,8 +7,8 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import certificate_of, confirm_rate
 
 L = 50
 FAR = np.array([30.0, -10.0])

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check.certificates import confirm
-from verify_rates.proofs_check.rates import certificate_of
-from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
+from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed
 
 MUCH = 1.25  # the search trades the floor against the factor and the start, so a floor may rise a little
 FEEDBACK = {"mu": 0.01, "compressor": {"delta": 0.03}, "sigma2": 1, "n": 1000}

@@ -11,9 +11,9 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import UsageError
-from verify_rates.theory.lyapunov import ef21_groups as groups
-from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.lyapunov.ef21_groups import ef21_cubic, ef21_groups
+from verify_rates.theory._lyapunov import ef21_groups as groups
+from verify_rates.theory._lyapunov.contraction import contraction
+from verify_rates.theory._lyapunov.ef21_groups import ef21_cubic, ef21_groups
 
 RTOL = 1e-6  # of the lower end
 APART = 1.1e-5  # the third of the steps in which the upper end is looked for

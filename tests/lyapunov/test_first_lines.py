@@ -5,8 +5,8 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory.lyapunov.answers import FAILURES
-from verify_rates.theory.symbolic.vectors.hints import Hint
+from verify_rates.theory._lyapunov.answers import FAILURES
+from verify_rates.theory._symbolic.vectors.hints import Hint
 
 LOCAL = {"gamma": 0.2, "H": 2}
 ANSWERS = {

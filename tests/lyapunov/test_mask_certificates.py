@@ -10,8 +10,8 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import accepted, check_rate
+from verify_rates.proofs_check._writers.rate_certificates import confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import confirm_rate
 
 L = 40
 PROBLEM = {"functions": "smooth", "L": L, "sigma2": 1, "n": 4, "zeta2_sup": 1, "mask": 0.25}

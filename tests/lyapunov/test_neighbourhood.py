@@ -11,8 +11,8 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory.lyapunov._noiseless import neighbourhood as module
-from verify_rates.theory.sdp.search import Search
+from verify_rates.theory._lyapunov.noiseless import neighbourhood as module
+from verify_rates.theory._sdp.search import Search
 
 MU = 0.1
 

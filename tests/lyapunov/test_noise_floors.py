@@ -11,12 +11,12 @@ from scipy.optimize import brentq
 from shipped import shipped, splitting
 
 import verify_rates as vr
-from verify_rates.browse.readings import _small
-from verify_rates.checks.by_worst_case.every_n import floor_ratio
+from verify_rates._browse.readings import _small
+from verify_rates.checks._by_worst_case.every_n import floor_ratio
+from verify_rates.theory._lyapunov.proof.rate_program import RateProgram
+from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed
+from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory.claims import claims
-from verify_rates.theory.lyapunov.proof.rate_program import RateProgram
-from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
-from verify_rates.theory.lyapunov.rounds.scripted_round import ScriptedRound
 
 FOREVER = 10**9  # rounds after which only the floor counts
 NONCONVEX = {"functions": "smooth", "sigma2": 1}

@@ -7,11 +7,11 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check.certificates import confirm
-from verify_rates.proofs_check.rates import certificate_of
-from verify_rates.theory.lyapunov._noiseless import contraction as module
-from verify_rates.theory.lyapunov._noiseless import proved_factor
-from verify_rates.theory.lyapunov.numerical.programs import Round, pose, round_of
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
+from verify_rates.theory._lyapunov.noiseless import contraction as module
+from verify_rates.theory._lyapunov.noiseless import proved_factor
+from verify_rates.theory._lyapunov.numerical.programs import Round, pose, round_of
 
 HALF = {"compressor": {"delta": 0.5}}
 SPLIT = {"functions": "f: lipschitz_monotone + h: monotone(mu=1)"}

@@ -11,9 +11,9 @@ from click.testing import CliRunner
 from hard_runs import hard_run
 
 import verify_rates as vr
+from verify_rates._sweeps import rows_of
 from verify_rates.cli import main
-from verify_rates.sweeps import rows_of
-from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
+from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed
 
 FOREVER = 10**9  # rounds after which only the floor counts
 NONCONVEX = {"functions": "smooth"}

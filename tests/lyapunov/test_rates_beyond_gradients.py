@@ -11,13 +11,13 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
-from verify_rates.proofs_check.rates import certificate_of
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import World
-from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
+from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed
 
 NOISE = {"n": 2, "sigma2": 1, "zeta2_star": 1}
 STRONG = NOISE | {"mu": 0.1}

@@ -11,15 +11,15 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.steps import classes as of_checker
+from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check._writers.fields import _checkers_relation
-from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 from verify_rates.proofs_check.checker import NO_MU, Refused, seal
 from verify_rates.proofs_check.rate_checker import Problem, check_rate, told
-from verify_rates.proofs_check.rates import certificate_of
-from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
-from verify_rates.theory.symbolic._scripts import _classes as of_prover
-from verify_rates.theory.symbolic.assumptions.classes import get_class
-from verify_rates.theory.symbolic.assumptions.setting import Term
+from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed
+from verify_rates.theory._symbolic.assumptions.classes import get_class
+from verify_rates.theory._symbolic.assumptions.setting import Term
+from verify_rates.theory._symbolic.scripts import classes as of_prover
 
 SMOOTH = "smooth_strongly_convex"
 COMPOSITE = f"f: {SMOOTH}(mu=0.1) + h: convex"

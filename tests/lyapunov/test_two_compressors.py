@@ -7,11 +7,11 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
-from verify_rates.proofs_check.rates import certificate_of, confirm_rate
 from verify_rates.solvers.method import Method
-from verify_rates.theory.worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case.instances.instance import Instance
 
 
 class State(NamedTuple):

@@ -10,9 +10,9 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.proofs_check.certificates import confirm
-from verify_rates.proofs_check.rates import certificate_of
-from verify_rates.theory.lyapunov.rounds._combinations import FEATURES, RateKind, limits_in_markdown, require_words
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
+from verify_rates.theory._lyapunov.rounds.combinations import FEATURES, RateKind, limits_in_markdown, require_words
 
 
 class State(NamedTuple):

@@ -7,12 +7,12 @@ from scipy.signal import lfilter
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._checker.steps.known import TANGENTS
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import certificate_of, confirm_rate
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.lyapunov._adam import long_run
-from verify_rates.theory.lyapunov._adam.long_run import LARGE_ROOT, Reserve, clock_after_a_square
-from verify_rates.theory.lyapunov._job import Job, checked_question
+from verify_rates.theory._lyapunov.adam import long_run
+from verify_rates.theory._lyapunov.adam.long_run import LARGE_ROOT, Reserve, clock_after_a_square
+from verify_rates.theory._lyapunov.job import Job, checked_question
 
 L = 50
 LEAST_EPS = float(long_run.LEAST_EPS)

@@ -7,7 +7,7 @@ import pytest
 from published import clip21, distributed_lion
 
 import verify_rates as vr
-from verify_rates.proofs_check.rates import certificate_of
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 
 NOISY = {"functions": "smooth", "workers": 8, "sigma2": 1}
 

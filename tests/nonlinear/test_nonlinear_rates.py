@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check.rates import certificate_of, confirm_rate
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.solvers._operators.built_in import AdamQuotient
 from verify_rates.solvers.method import Method
 

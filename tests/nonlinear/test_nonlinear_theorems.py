@@ -15,15 +15,15 @@ from published import ASKED
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
+from verify_rates.proofs_check._writers.rate_certificates import confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import confirm_rate
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers.traced.latex import field_symbol
-from verify_rates.theory.lyapunov._state_theorem.bound import LetterBound
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial
-from verify_rates.theory.lyapunov._state_theorem.read_back import value_of
-from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.lyapunov._state_theorem.weight import without_weight
+from verify_rates.solvers._traced.latex import field_symbol
+from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
+from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial
+from verify_rates.theory._lyapunov.state_theorem.read_back import value_of
+from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
+from verify_rates.theory._lyapunov.state_theorem.weight import without_weight
 
 FOLDER = Path(__file__).parents[1] / "data" / "with_operators"
 NOISY = {"functions": "smooth", "sigma2": 1, "n": 4}

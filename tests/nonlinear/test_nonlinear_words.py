@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.solvers._engine.arrays import ArrayWorld
 from verify_rates.solvers._operators import built_in as ours
-from verify_rates.solvers.engine.arrays import ArrayWorld
 from verify_rates.solvers.measures import get_measure
 
 PROBLEM = "quadratic(n=3, d=6, mu=0.1, sigma2=1, zeta2_star=1)"

@@ -7,30 +7,29 @@ import importlib
 import pkgutil
 import re
 import tomllib
+from collections import Counter
 from pathlib import Path
 
 import pytest
 from example_world import OF_OPERATIONS, within_a_step
+from write_stub import FOLDERS, packages_on_disk
 
 import verify_rates
 from verify_rates.solvers.method import REGISTRY, methods
 from verify_rates.solvers.topologies.fixed_graphs import GRAPHS, OWN_GRAPHS
 
 ROOT = Path(__file__).resolve().parents[2]
-FOLDERS = ("src", "solvers", "problems", "theory", "proofs_check")
 MOST_LINES = 30  # of a step function: a definition that is read at one sight
+MOST_FILES = 25  # of a folder
+CATALOGUE = {"verify_rates.solvers.methods", "verify_rates.theory.papers"}
+PACKAGES = packages_on_disk()
 CONFIG = tomllib.loads((ROOT / "pyproject.toml").read_text())
-
-
-def packages_on_disk():
-    inits = (init.parent.relative_to(ROOT).parts for folder in FOLDERS for init in (ROOT / folder).rglob("__init__.py"))
-    return {".".join(parts[1:] if parts[0] == "src" else ("verify_rates", *parts)) for parts in inits}
 
 
 def modules():
     """Every module of the installed package, the mapped folders included."""
     found = []
-    for name in sorted(packages_on_disk()):
+    for name in sorted(PACKAGES):
         package = importlib.import_module(name)
         found.append(name)
         found += [f"{name}.{m.name}" for m in pkgutil.iter_modules(package.__path__) if not m.ispkg]
@@ -38,13 +37,33 @@ def modules():
 
 
 def test_the_package_list_is_what_the_folders_hold():
-    assert set(CONFIG["tool"]["setuptools"]["packages"]) == packages_on_disk()
+    assert set(CONFIG["tool"]["setuptools"]["packages"]) == PACKAGES
 
 
 def test_every_python_file_lies_in_a_package():
     for folder in FOLDERS:
         for file in (ROOT / folder).rglob("*.py"):
             assert (file.parent / "__init__.py").exists(), f"{file.relative_to(ROOT)} would not be installed"
+
+
+def test_an_underscore_stands_only_at_the_top_of_a_private_part():
+    marked = {name: [part for part in name.split(".") if re.match("_[a-z]", part)] for name in modules()}
+    assert [name for name, parts in marked.items() if len(parts) > 1] == []
+
+
+def test_only_the_catalogue_has_crowded_folders():
+    sizes = Counter(name.rpartition(".")[0] for name in modules() if name not in PACKAGES)
+    assert {folder for folder, size in sizes.items() if size > MOST_FILES} == CATALOGUE
+
+
+def test_no_old_path_hides_a_file():
+    assert [name for name in modules() if importlib.import_module(name).__name__ != name] == []
+
+
+def test_a_folder_keeps_its_former_parts_as_attributes():
+    assert verify_rates.theory.lyapunov.__name__ == "verify_rates.theory._lyapunov"
+    assert verify_rates.plots.__name__ == "verify_rates._plots"
+    assert not hasattr(verify_rates.theory, "no_such_part")
 
 
 def rooms():

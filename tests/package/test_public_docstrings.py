@@ -13,7 +13,7 @@ from example_world import OF_OPERATIONS, within_a_step
 
 import verify_rates as vr
 from verify_rates import testing
-from verify_rates.support._docstrings import described, with_parameters
+from verify_rates._support.docstrings import described, with_parameters
 
 PUBLIC = {name: getattr(module, name) for module in (vr, testing) for name in module.__all__}
 FUNCTIONS = {name: value for name, value in PUBLIC.items() if inspect.isfunction(value)}

@@ -53,7 +53,7 @@ import sys
 sys.modules["resource"] = None
 import verify_rates
 real, sys.platform = sys.platform, "win32"
-from verify_rates.support import limits
+from verify_rates._support import limits
 sys.platform = real
 limits.require_memory(1e9, "a job", "take less")
 from verify_rates.cli import main

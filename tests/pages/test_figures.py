@@ -18,15 +18,15 @@ from click.testing import CliRunner
 from PIL import Image
 
 import verify_rates as vr
+from verify_rates._plots import data as figure_data
+from verify_rates._plots import figures as figure_plots
+from verify_rates._plots import files as figure_files
+from verify_rates._plots.comparison import COMPARED, SHOWN
+from verify_rates._plots.data import Frame
+from verify_rates._plots.figures import fig_methods
+from verify_rates._plots.files import DPI, FIGURES, figures, write
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.plots import data as figure_data
-from verify_rates.plots import figures as figure_plots
-from verify_rates.plots import files as figure_files
-from verify_rates.plots.comparison import COMPARED, SHOWN
-from verify_rates.plots.data import Frame
-from verify_rates.plots.figures import fig_methods
-from verify_rates.plots.files import DPI, FIGURES, figures, write
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.claims import claims
 
@@ -191,7 +191,7 @@ def test_methods_at_their_best_step(frames):
 
 def test_bits_are_those_that_a_run_counts(frames):
     """Where a method compresses, the engine counts what it sends; the figure's bits are the same."""
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.solvers._engine.run import simulate
 
     c, p = frames["methods"].columns, frames["methods"].parameters
     history = simulate(
@@ -397,7 +397,7 @@ def test_the_figure_of_the_readme_is_what_the_command_makes():
 
 
 def test_a_comparison_shows_every_round_or_says_that_it_does_not():
-    from verify_rates.plots.comparison import COMPARED, data_methods
+    from verify_rates._plots.comparison import COMPARED, data_methods
 
     given = {"compared": COMPARED[:1], "rounds": 70, "seeds": 1, "grid": (0.5, 1.0), "engine": "numpy"}
     whole, thinned = data_methods(**given), data_methods(**given, records=5)

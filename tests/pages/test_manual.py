@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.cli import main
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -5,8 +5,8 @@ import re
 import pytest
 from shipped import shipped, splitting
 
-from verify_rates.pages import mathml
-from verify_rates.pages.methods import rule_of
+from verify_rates._pages import mathml
+from verify_rates._pages.methods import rule_of
 
 
 @pytest.mark.parametrize("method", [*shipped().values(), *splitting().values()], ids=lambda method: method.name)

@@ -9,8 +9,8 @@ from click.testing import CliRunner
 from IPython.core.formatters import DisplayFormatter
 
 import verify_rates as vr
+from verify_rates._pages import mathml
 from verify_rates.cli import main
-from verify_rates.pages import mathml
 from verify_rates.solvers.method import get_method
 
 CLAIM = vr.Claim(

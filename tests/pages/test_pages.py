@@ -11,17 +11,17 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from verify_rates.browse.listing import paper_modules
-from verify_rates.checks.base.verdicts import RTOL_RUN, Check, Verdict
+from verify_rates._browse.listing import paper_modules
+from verify_rates._pages import write as pages
+from verify_rates._pages.compare import difference, text_difference
+from verify_rates._pages.curves import CURVES
+from verify_rates._pages.data import data_of
+from verify_rates._pages.text import context, paper_page, repair
+from verify_rates._pages.words import prose
+from verify_rates.checks._base.verdicts import RTOL_RUN, Check, Verdict
 from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.pages import write as pages
-from verify_rates.pages.compare import difference, text_difference
-from verify_rates.pages.curves import CURVES
-from verify_rates.pages.data import data_of
-from verify_rates.pages.text import context, paper_page, repair
-from verify_rates.pages.words import prose
 from verify_rates.theory.claims import claims, collect
 
 ROOT = Path(__file__).resolve().parents[2]

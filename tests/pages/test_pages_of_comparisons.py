@@ -10,18 +10,18 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates._browse.listing import paper_modules
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Basis, Point, Study
-from verify_rates.browse.listing import paper_modules
+from verify_rates._pages.experiment import stored as storing
+from verify_rates._pages.experiment.bounds import papers_claim, study_of
+from verify_rates._pages.experiment.calls import at_best_batch, at_given_batch, calls_of
+from verify_rates._pages.experiment.figure import figure_of
+from verify_rates._pages.experiment.gains import Gain, Raced, Time
+from verify_rates._pages.experiment.overview import overview
+from verify_rates._pages.experiment.section import section
+from verify_rates._pages.experiment.stored import Stored
 from verify_rates.cli import main
-from verify_rates.pages._experiment import stored as storing
-from verify_rates.pages._experiment.bounds import papers_claim, study_of
-from verify_rates.pages._experiment.calls import at_best_batch, at_given_batch, calls_of
-from verify_rates.pages._experiment.figure import figure_of
-from verify_rates.pages._experiment.gains import Gain, Raced, Time
-from verify_rates.pages._experiment.overview import overview
-from verify_rates.pages._experiment.section import section
-from verify_rates.pages._experiment.stored import Stored
 from verify_rates.problems._tasks import default_tasks
 from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, SIGMOID, Contender, Experiment, Race, Varied
 

@@ -9,8 +9,8 @@ from matplotlib import pyplot
 from matplotlib.figure import Figure
 
 import verify_rates as vr
-from verify_rates.plots import comparison, figures
-from verify_rates.plots.sweep import draw_sweep
+from verify_rates._plots import comparison, figures
+from verify_rates._plots.sweep import draw_sweep
 
 METHODS = ["ef21(compressor=topk:1, gamma=0.05)", "gd(gamma=0.05)"]
 

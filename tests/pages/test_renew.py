@@ -80,7 +80,7 @@ def test_only_the_results_of_a_stored_notebook_are_compared(checkout, name, old,
 
 
 def test_a_stored_theorem_is_compared_by_its_statement(checkout):
-    source = ROOT / "theory" / "lyapunov" / "_stored" / "gd.strong.json"
+    source = ROOT / "theory" / "_lyapunov" / "stored" / "gd.strong.json"
     (checkout / "write.py").write_text(f"import shutil\nshutil.copy({str(source)!r}, 'theorem.json')")
     assert stale(checkout, ["write.py"]) == ["theorem.json: it is missing"]
     renew(checkout, ["write.py"])

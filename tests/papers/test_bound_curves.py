@@ -10,10 +10,10 @@ import pytest
 from scipy import stats
 
 import verify_rates as vr
-from verify_rates.pages._bound_curve import POINTS, SEEDS, BoundCurve, bound_curve, curve_of
-from verify_rates.pages._bound_task import CONSTANTS, bound_task
-from verify_rates.pages._proved import our_bound
-from verify_rates.problems.scalar import OneMinusCos
+from verify_rates._pages.bound_curve import POINTS, SEEDS, BoundCurve, bound_curve, curve_of
+from verify_rates._pages.bound_task import CONSTANTS, bound_task
+from verify_rates._pages.proved import our_bound
+from verify_rates.problems.families.scalar import OneMinusCos
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory.claims import Bounded, Optimiser, papers

@@ -7,11 +7,11 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.checks._by_theorem.scope import Source, kept_of, scope_of
-from verify_rates.proofs_check.rates import certificate_of, check_rate
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of, check_rate
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._lyapunov.rate import rate
+from verify_rates.theory._lyapunov.stored import stored_theorem
 from verify_rates.theory.claims import FOR_ALL_PARAMETERS, FOR_GIVEN_VALUES, Bounded, claims, papers
-from verify_rates.theory.lyapunov._stored import stored_theorem
-from verify_rates.theory.lyapunov.rate import rate
 
 OPTIMISERS = {slug: module.PAPER.optimiser for slug, module in papers().items() if module.PAPER.optimiser}
 BOUNDED = {slug: one.bounded for slug, one in OPTIMISERS.items() if one.bounded.kind}

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import adaptive_dfl, decoupled_diloco, dgc, mt_dao, tailopt, zero_one_adam
 from verify_rates.theory.protocols import _fragments

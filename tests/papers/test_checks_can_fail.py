@@ -15,8 +15,8 @@ from unittest import mock
 import pytest
 from waiting import HUNG
 
-from verify_rates.checks.base.verdicts import Verdict, outcome
-from verify_rates.checks.by_runs.formula import check_formula, function_of
+from verify_rates.checks._base.verdicts import Verdict, outcome
+from verify_rates.checks._by_runs.formula import check_formula, function_of
 from verify_rates.theory.claims import Claim, claims, product
 from verify_rates.theory.papers import adaptive_dfl, saef, zero_one_adam
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL, Found

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from verify_rates.checks.base.verdicts import Check, Verdict, judge, outcome
-from verify_rates.checks.pipeline import SUITES, check, check_one, evidence, mutated
-from verify_rates.checks.reports.store import key
+from verify_rates.checks._base.verdicts import Check, Verdict, judge, outcome
+from verify_rates.checks._pipeline import SUITES, check, check_one, evidence, mutated
+from verify_rates.checks.reports._store import key
 from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim, Setting, claims, product
@@ -181,7 +181,7 @@ def test_gradient_descent_is_certified(results):
 
 
 def test_a_refused_certificate_does_not_certify(monkeypatch):
-    from verify_rates.checks.by_worst_case import exact
+    from verify_rates.checks._by_worst_case import exact
     from verify_rates.proofs_check.checker import Refused
 
     def refuse(*args, **options):
@@ -244,7 +244,7 @@ def test_an_infinite_constant_says_nothing():
 
 def test_without_verification_nothing_holds(monkeypatch):
     """A solver's word is not enough: results whose ends were not verified, and failed solves, are inconclusive."""
-    import verify_rates.theory.worst_case.solve as solve
+    import verify_rates.theory._worst_case.solve as solve
 
     honest = solve.worst_case
     claim = _gd("L/(4*N + 2)*V0", grid=product(L=1, N=2))
@@ -254,7 +254,7 @@ def test_without_verification_nothing_holds(monkeypatch):
 
 
 def test_an_internal_error_in_one_claim_does_not_lose_the_others(monkeypatch):
-    from verify_rates.checks import pipeline
+    from verify_rates.checks import _pipeline as pipeline
 
     honest = pipeline.check_one
 
@@ -331,8 +331,8 @@ def test_a_malformed_claim_is_one_sentence(change, words):
 @pytest.mark.slow
 def test_rates_agree_with_the_table_of_known_rates(results):
     table = Path(__file__).parents[1] / "data" / "known_rates.csv"
-    from verify_rates.theory.letters.numbers import number
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._letters.symbols import parse
 
     rows = list(csv.DictReader(table.read_text().splitlines()))
     for claim_id in [i for i in IDS if re.fullmatch(r"rates\.\d+", i) and CATALOGUE[i].tight]:

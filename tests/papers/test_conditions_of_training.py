@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers.engine.plan import generators
+from verify_rates.solvers._engine.plan import generators
 from verify_rates.theory.papers import ab_training, decoupled_diloco
 
 ROUNDING = 1e-10  # of a few dozen steps

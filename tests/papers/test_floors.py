@@ -2,8 +2,8 @@
 
 import pytest
 
-from verify_rates.checks.base.verdicts import Verdict, outcome
-from verify_rates.checks.by_runs.formula import check_formula
+from verify_rates.checks._base.verdicts import Verdict, outcome
+from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import signsgd_fd
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.attacks.attack import attack
-from verify_rates.checks.by_runs.formula import function_of
+from verify_rates.checks._attacks.attack import attack
+from verify_rates.checks._by_runs.formula import function_of
 from verify_rates.theory.claims import claims, collect, papers
 from verify_rates.theory.papers import salientgrads
 from verify_rates.theory.protocols.evidence import each_case

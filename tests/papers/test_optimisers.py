@@ -6,12 +6,12 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.pages.text import optimiser_text
+from verify_rates._pages.text import optimiser_text
 from verify_rates.solvers import method as registry
+from verify_rates.solvers._engine.run import simulate
+from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.compressors import base, get_compressor
-from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.methods import gtopk
-from verify_rates.solvers.specs import split_spec
 from verify_rates.theory.claims import papers
 
 OPTIMISERS = {slug: module.PAPER.optimiser for slug, module in papers().items() if module.PAPER.optimiser}

@@ -7,14 +7,14 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.solvers._engine.plan import generators
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.engine.plan import generators
-from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.methods.gd import Hyper, State
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory.papers import ab_training, cocoa, decoupled_diloco, gtopk, loscar, resource_allocation
-from verify_rates.theory.protocols.messages import Network
+from verify_rates.theory.protocols._messages import Network
 
 ROUNDING = 1e-10  # of a few dozen steps
 D = 12

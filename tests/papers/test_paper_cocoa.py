@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import UsageError
-from verify_rates.problems.columns import KINDS
+from verify_rates.problems._columns import KINDS
 from verify_rates.theory.papers import cocoa
 
 CLOSE = 1e-9  # objectives of order 1, minimised to double precision

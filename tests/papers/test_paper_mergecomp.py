@@ -5,7 +5,7 @@ import pytest
 from verify_rates.errors import UsageError
 from verify_rates.theory.papers import mergecomp
 from verify_rates.theory.papers.mergecomp import affine
-from verify_rates.theory.protocols import streams
+from verify_rates.theory.protocols import _streams as streams
 
 
 def test_broken_closed_forms_are_noticed(monkeypatch):

@@ -7,7 +7,7 @@ import pytest
 
 from verify_rates.problems import get_problem
 from verify_rates.solvers import method as registry
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory.papers import oldsgd
 

@@ -9,7 +9,7 @@ import pytest
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory.papers import resource_allocation as ra
 

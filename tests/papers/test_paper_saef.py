@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import methods
 from verify_rates.theory.papers import saef
-from verify_rates.theory.protocols import messages
+from verify_rates.theory.protocols import _messages as messages
 
 AGREE = 1e-12  # some hundred steps of a contracting recursion in double precision
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.theory.papers import tailopt
 
 ROUNDING = 1e-12  # forty contracting steps in double precision

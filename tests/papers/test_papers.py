@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from verify_rates.browse import listing
-from verify_rates.browse.listing import catalogue
+from verify_rates._browse import listing
+from verify_rates._browse.listing import catalogue
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import ORIGINS, OWN, Paper, claims, collect, papers
 

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import (
     adaptive_dfl,
@@ -23,7 +23,7 @@ from verify_rates.theory.papers import (
     lasgd,
     semantic_comm,
 )
-from verify_rates.theory.protocols.messages import Network
+from verify_rates.theory.protocols._messages import Network
 
 ONE_OF_A_ROW = {"M": 2, "n": 3, "steps": 400, "seed": 0, "s": 0, "c": 0.5}
 

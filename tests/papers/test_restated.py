@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Verdict, outcome
-from verify_rates.checks.by_runs.formula import check_formula
+from verify_rates.checks._base.verdicts import Verdict, outcome
+from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.cli import main
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.words import World

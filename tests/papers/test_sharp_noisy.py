@@ -7,12 +7,12 @@ import pytest
 from scipy.optimize import brentq
 
 import verify_rates as vr
-from verify_rates.checks.by_runs.runs import define
+from verify_rates.checks._by_runs.runs import define
 from verify_rates.proofs_check.scripts import of_noisy_rates
+from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._theorems.unrolled import UNROLLED_FEEDBACK
 from verify_rates.theory.claims import claims
-from verify_rates.theory.letters.numbers import number
 from verify_rates.theory.papers import sharp
-from verify_rates.theory.theorems.unrolled import UNROLLED_FEEDBACK
 
 PAGE = (Path(__file__).parents[2] / "docs" / "findings" / "results.md").read_text(encoding="utf-8")
 DELTAS = (0.1, 0.25, 0.5, 0.75, 0.9)

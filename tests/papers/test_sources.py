@@ -10,9 +10,9 @@ from types import SimpleNamespace
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks import theorems as table
-from verify_rates.checks.reports.standing import RECOLLECTION_FAILS, Standing, premises_met, standing
-from verify_rates.pages.write import page
+from verify_rates._pages.write import page
+from verify_rates.checks import _theorems as table
+from verify_rates.checks.reports._standing import RECOLLECTION_FAILS, Standing, premises_met, standing
 from verify_rates.theory.claims import claims, papers, product
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source

@@ -9,7 +9,7 @@ from scipy import sparse, stats
 
 import verify_rates as vr
 from verify_rates.problems._accumulated import accumulated, is_noisy
-from verify_rates.problems._counts import draw_counts, poisson_tables
+from verify_rates.problems._kernels.counts import draw_counts, poisson_tables
 
 
 def own_noise():

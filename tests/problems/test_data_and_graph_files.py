@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.problems.data import get_data
+from verify_rates.problems._data.datasets import get_data
 from verify_rates.solvers.topologies import get_topology
 
 FILES = Path(__file__).parents[1] / "data" / "measured"

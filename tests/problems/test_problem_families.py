@@ -15,9 +15,9 @@ from test_problems import Declaring, generators
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems.checks import check_constants
+from verify_rates.problems.families.pl import pl_of_waves
 from verify_rates.problems.local import LocallySmooth, on_ball
-from verify_rates.problems.pl import pl_of_waves
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 
 RTOL_KERNEL = 1e-12  # two orders of summation over a few thousand terms of like size, exp and tanh of two libraries
 RTOL_DIFFERENCE = (
@@ -506,7 +506,7 @@ def test_the_same_dual_by_columns_and_by_gradients():
 
 
 def test_the_squared_hinge_dual_has_the_svm_s_minimum():
-    from verify_rates.problems.columns import instance
+    from verify_rates.problems._columns import instance
     from verify_rates.theory.papers import cocoa
 
     made = instance("squared_hinge_dual", K=2, per=6, m=3, seed=1, mu=0.3)

@@ -15,12 +15,13 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems import get_problem, glm, problems
+from verify_rates.problems import get_problem, problems
+from verify_rates.problems._data.datasets import dataset, get_data, read_libsvm
+from verify_rates.problems._data.shards import shard
+from verify_rates.problems._rounding import gram, gram_norm, largest_eigenvalue, smallest_eigenvalue
 from verify_rates.problems.checks import check_constants
 from verify_rates.problems.custom import make_problem
-from verify_rates.problems.data import dataset, get_data, read_libsvm
-from verify_rates.problems.rounding import gram, gram_norm, largest_eigenvalue, smallest_eigenvalue
-from verify_rates.problems.shards import shard
+from verify_rates.problems.families import glm
 from verify_rates.solvers.oracle import Data
 
 DATA_FILES = pathlib.Path(__file__).parents[1] / "data"
@@ -742,7 +743,7 @@ def test_a_users_wrong_functions_and_names_are_refused():
 def test_a_users_kernel_is_compared_with_the_array_code():
     from numba import njit
 
-    from verify_rates.solvers.kernels.signatures import GRAD
+    from verify_rates.solvers._kernels.signatures import GRAD
 
     def right(data, i, x, gen, exact, out):
         for j in range(x.size):

@@ -10,12 +10,12 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.arguments import userfile
+from verify_rates._arguments import userfile
+from verify_rates._support.later import later
 from verify_rates.cli import main
 from verify_rates.problems._accumulated import accumulated
 from verify_rates.problems._identity import fingerprint_of
 from verify_rates.problems.base import FAMILIES
-from verify_rates.support.later import later
 
 with later():
     import cloudpickle

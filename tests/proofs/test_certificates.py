@@ -16,17 +16,17 @@ from shipped import shipped
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check import checker
-from verify_rates.proofs_check.certificates import certify, certify_contraction, confirm, gd_certificate, write
+from verify_rates.proofs_check._writers.certificates import certify, certify_contraction, confirm, gd_certificate, write
+from verify_rates.proofs_check._writers.lyapunov import Stated
+from verify_rates.proofs_check._writers.multipliers import _inequalities
+from verify_rates.proofs_check._writers.trace import trace
 from verify_rates.proofs_check.checker import Refused, Statement, Sum, check, read, seal, semidefinite
-from verify_rates.proofs_check.lyapunov import Stated
-from verify_rates.proofs_check.multipliers import _inequalities
-from verify_rates.proofs_check.trace import trace
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import grad, mean, prox, sqnorm
-from verify_rates.theory.lyapunov.contraction import Contraction
-from verify_rates.theory.symbolic.assumptions.classes import get_class
-from verify_rates.theory.symbolic.interpreters.initial import Fall
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._lyapunov.contraction import Contraction
+from verify_rates.theory._symbolic.assumptions.classes import get_class
+from verify_rates.theory._symbolic.interpreters.initial import Fall
+from verify_rates.theory._worst_case.solve import worst_case
 
 F = Fraction
 SHARP = F(1, 10**7)

@@ -18,15 +18,16 @@ from test_potentials import OGM, at_y, thetas
 
 from verify_rates.cli import main
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.proofs_check import chain_checker, chains
-from verify_rates.proofs_check.certificates import confirm, write
+from verify_rates.proofs_check import chain_checker
+from verify_rates.proofs_check._writers import chains
+from verify_rates.proofs_check._writers.certificates import confirm, write
+from verify_rates.proofs_check._writers.chains import certify_chain, confirm_chain
+from verify_rates.proofs_check._writers.multipliers import INFLATION
 from verify_rates.proofs_check.chain_checker import check_chain
-from verify_rates.proofs_check.chains import certify_chain, confirm_chain
 from verify_rates.proofs_check.checker import Refused, read
-from verify_rates.proofs_check.multipliers import INFLATION
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory.sdp.precise.chain_solver import solve
-from verify_rates.theory.worst_case.potentials import potential
+from verify_rates.theory._sdp.precise.chain_solver import solve
+from verify_rates.theory._worst_case.potentials import potential
 
 F = Fraction
 HALF = {"delta": F(1, 2)}
@@ -284,7 +285,7 @@ def test_long_chains_with_messages_need_no_more_digits(monkeypatch):
     """Doubles are quicker there, and prove the same rate."""
     given = {"steps": 6, "compressor": HALF, "take": "mean"}
     precise = certify_chain("ef_sgd", {"gamma": F(1, 5)}, **given)
-    monkeypatch.setattr("verify_rates.proofs_check.chains.MAX_STEPS_IN_MORE_DIGITS", 1)
-    monkeypatch.delattr("verify_rates.proofs_check.chains.in_more_digits")
+    monkeypatch.setattr("verify_rates.proofs_check._writers.chains.MAX_STEPS_IN_MORE_DIGITS", 1)
+    monkeypatch.delattr("verify_rates.proofs_check._writers.chains.in_more_digits")
     made = certify_chain("ef_sgd", {"gamma": F(1, 5)}, **given)
     assert confirm(made) and abs(F(made["rate"]) / F(precise["rate"]) - 1) <= INFLATION

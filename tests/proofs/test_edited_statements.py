@@ -5,7 +5,8 @@ import json
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check import certificates, checker
+from verify_rates.proofs_check import checker
+from verify_rates.proofs_check._writers import certificates
 from verify_rates.proofs_check.chain_checker import check_chain
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate

@@ -7,11 +7,11 @@ import pytest
 import sympy as sp
 
 from verify_rates.errors import UsageError
+from verify_rates.proofs_check._writers.guess import guess_closed_form
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.proofs_check.guess import guess_closed_form
 from verify_rates.proofs_check.scripts.of_descent import L, distance_slack, g, gamma, mu, x
 from verify_rates.proofs_check.scripts.proof import Proof, ProofError
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._worst_case.solve import worst_case
 
 F = Fraction
 u = sp.Symbol("u", nonnegative=True)

@@ -8,8 +8,8 @@ import pytest
 from verify_rates.proofs_check._checker.check import accepted, unproved
 from verify_rates.proofs_check._checker.formats import FORMAT
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS
+from verify_rates.proofs_check._writers.rate_certificates import certify_rate, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import certify_rate, confirm_rate
 
 
 def vector(mean, deviation=None):

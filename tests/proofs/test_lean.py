@@ -16,7 +16,7 @@ from with_lean import Lean, program
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check.certificates import Refused, gd_certificate, write
+from verify_rates.proofs_check._writers.certificates import Refused, gd_certificate, write
 from verify_rates.proofs_check.lean import source
 from verify_rates.solvers.method import Method, get_method
 
@@ -278,7 +278,7 @@ def test_bad_input_gets_one_sentence_and_no_file(line, code, said, run):
 
 
 def test_the_certificate_of_a_theorem_for_all_parameters_is_refused(run):
-    Path("theorem.json").write_bytes((ROOT / "theory" / "lyapunov" / "_stored" / "gd.strong.json").read_bytes())
+    Path("theorem.json").write_bytes((ROOT / "theory" / "_lyapunov" / "stored" / "gd.strong.json").read_bytes())
     result = run("prove theorem.json")
     assert result.exit_code == 2 and "the certificate of a rate" in result.stderr
 

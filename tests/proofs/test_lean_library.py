@@ -14,11 +14,11 @@ import sympy as sp
 from with_lean import Lean
 
 import verify_rates as vr
-from verify_rates.checks.by_runs.runs import NotApplicable, define
+from verify_rates.checks._by_runs.runs import NotApplicable, define
 from verify_rates.proofs_check.lean import source
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
+from verify_rates.theory._letters.numbers import number
 from verify_rates.theory.claims import claims
-from verify_rates.theory.letters.numbers import number
 
 ROOT = Path(__file__).parents[2]
 MODULES = sorted(

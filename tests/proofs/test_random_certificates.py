@@ -13,7 +13,7 @@ from test_wrong_noisy_bounds import own_method, then_a_shared_gradient
 
 import verify_rates as vr
 from verify_rates.proofs_check import checker, random_checker
-from verify_rates.proofs_check.certificates import Refused, check, confirm
+from verify_rates.proofs_check._writers.certificates import Refused, check, confirm
 
 NONCONVEX = {"functions": "smooth", "initial": "function_gap", "measure": "grad_norm", "take": "mean"}
 LOCAL = {"gamma": 0.5, "H": 2}

@@ -17,10 +17,10 @@ import verify_rates as vr
 from verify_rates.proofs_check._checker.check import accepted, check_rate
 from verify_rates.proofs_check._checker.steps import squares
 from verify_rates.proofs_check._checker.steps.known import QUOTIENTS
+from verify_rates.proofs_check._writers.rate_certificates import confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import confirm_rate
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov._adam import long_run
+from verify_rates.theory._lyapunov.adam import long_run
 
 PROBLEM = {"functions": "smooth", "L": 50, "sigma2": 1, "n": 1, "d": 1}
 QUESTIONS = {

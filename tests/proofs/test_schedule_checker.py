@@ -16,9 +16,9 @@ from with_tex import compiled
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.proofs_check._checker.check import check_rate
-from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory.typeset.text import Latex
+from verify_rates.theory._typeset.text import Latex
 
 STORED = Path(__file__).parents[1] / "data" / "schedule_of_ef_sgd.json"
 GAMMA = "2/(mu*(t + 200))"

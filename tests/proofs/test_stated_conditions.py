@@ -11,12 +11,12 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
-from verify_rates.proofs_check.rates import certificate_of, confirm_rate
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov import rate_answer
-from verify_rates.theory.symbolic.interpreters.past import Past
+from verify_rates.theory._lyapunov import rate_answer
+from verify_rates.theory._symbolic.interpreters.past import Past
 
 SMOOTH = "smooth_strongly_convex"
 ONE = {"mu": 0.1, "n": 1}

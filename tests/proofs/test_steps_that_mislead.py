@@ -8,8 +8,8 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import accepted
-from verify_rates.proofs_check.certificates import confirm
-from verify_rates.proofs_check.rates import certificate_of
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 
 pytestmark = pytest.mark.slow
 

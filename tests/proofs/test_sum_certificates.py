@@ -10,9 +10,9 @@ from shipped import splitting
 from test_sums import COMPOSITE, command, moving
 
 import verify_rates as vr
-from verify_rates.proofs_check.certificates import confirm, to_prove
+from verify_rates.proofs_check._writers.certificates import confirm, to_prove
 from verify_rates.proofs_check.checker import Refused, check, seal
-from verify_rates.solvers.sums import usual_sum
+from verify_rates.solvers._sums import usual_sum
 
 BELOW = 1e-3
 WITHOUT = {

@@ -15,9 +15,9 @@ from verify_rates.cli import main
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check._listing.alone import checked_alone, needs_code
 from verify_rates.proofs_check._listing.of_rates import rate_lines
-from verify_rates.proofs_check.certificates import gd_certificate
+from verify_rates.proofs_check._writers.certificates import gd_certificate
 from verify_rates.proofs_check.checker import seal
-from verify_rates.theory.lyapunov._stored import FOLDER, stored_names
+from verify_rates.theory._lyapunov.stored import FOLDER, stored_names
 
 RELEASED = Path(__file__).parents[1] / "data" / "released"
 NOT_COMPARED = "was not compared with any code"

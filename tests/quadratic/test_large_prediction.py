@@ -9,11 +9,11 @@ from scipy import sparse
 
 import verify_rates as vr
 from verify_rates.problems._tasks import TARGETS, default_tasks
-from verify_rates.theory.quadratic._prediction import Forecast, matrix_free, quadratic_model
-from verify_rates.theory.quadratic._prediction.curve import arrival
-from verify_rates.theory.quadratic._prediction.expansion import MOST_DIMENSIONS, dense_model
-from verify_rates.theory.quadratic._prediction.lanczos import lanczos
-from verify_rates.theory.quadratic._prediction.vicinity import Vicinity
+from verify_rates.theory._quadratic.prediction import Forecast, matrix_free, quadratic_model
+from verify_rates.theory._quadratic.prediction.curve import arrival
+from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS, dense_model
+from verify_rates.theory._quadratic.prediction.lanczos import lanczos
+from verify_rates.theory._quadratic.prediction.vicinity import Vicinity
 
 AS_DENSE = 0.1  # both models sample the noise, and interpolate between other nodes
 AS_RUNS = 1.5

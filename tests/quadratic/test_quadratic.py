@@ -9,15 +9,15 @@ import pytest
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems.quadratic import Quadratic as Problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.problems.families.quadratic import Quadratic as Problem
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import PerWorker, Shared, chance, grad, mean, sign
-from verify_rates.theory.letters.symbols import letters
-from verify_rates.theory.quadratic import transfer as module
-from verify_rates.theory.quadratic.forms import G, Z
-from verify_rates.theory.quadratic.stability import schur_stable
-from verify_rates.theory.quadratic.transfer import quadratic
+from verify_rates.theory._letters.symbols import letters
+from verify_rates.theory._quadratic import transfer as module
+from verify_rates.theory._quadratic.forms import G, Z
+from verify_rates.theory._quadratic.stability import schur_stable
+from verify_rates.theory._quadratic.transfer import quadratic
 
 SIGMAS = 5  # a sampled mean may be off by this many of its own standard errors
 # 40 steps of float64 sums over d = 5 in another order: about 40 * 5 * 1e-16, times the growth of an eigenbasis

@@ -9,15 +9,15 @@ from from_pepit import EXAMPLES
 from questions import drawn
 
 import verify_rates as vr
-from verify_rates.theory.sdp import facial, newton
-from verify_rates.theory.sdp import strategy as refine
-from verify_rates.theory.sdp.cones import blocks_of, products, triangle
-from verify_rates.theory.sdp.conic import Conic, compressed
-from verify_rates.theory.sdp.precise import high_precision
-from verify_rates.theory.worst_case import solution
-from verify_rates.theory.worst_case.program import in_more_digits, program_of
-from verify_rates.theory.worst_case.question import question_of
-from verify_rates.theory.worst_case.symbols import symbols_of
+from verify_rates.theory._sdp import facial, newton
+from verify_rates.theory._sdp import strategy as refine
+from verify_rates.theory._sdp.cones import blocks_of, products, triangle
+from verify_rates.theory._sdp.conic import Conic, compressed
+from verify_rates.theory._sdp.precise import high_precision
+from verify_rates.theory._worst_case import solution
+from verify_rates.theory._worst_case.program import in_more_digits, program_of
+from verify_rates.theory._worst_case.question import question_of
+from verify_rates.theory._worst_case.symbols import symbols_of
 
 ROUNDING, WIDTH, FINE = 1e-12, 1e-6, 1e-11
 

@@ -10,7 +10,7 @@ import pytest
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.words import optimum, sqnorm
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._worst_case.solve import worst_case
 
 
 def gd(gamma=1.0, **problem):
@@ -45,7 +45,7 @@ def test_a_failed_solve_is_no_statement_about_the_problem(monkeypatch):
     """A solver that runs away from a large finite value does not make it infinite:
     the value does not grow with the size of the start.
     """
-    monkeypatch.setattr("verify_rates.theory.sdp.precise.high_precision.MAX_GROWTH", 1e10)
+    monkeypatch.setattr("verify_rates.theory._sdp.precise.high_precision.MAX_GROWTH", 1e10)
     found = gd(1000.0, steps=4)
     assert found.status == "failed" and "the solver failed" in found.message and found.instance is None
 

@@ -15,14 +15,14 @@ from questions import Hyper, State, drawn, reference, resolvent_steps
 from shipped import shipped
 
 import verify_rates as vr
-from verify_rates.browse.readings import _small
-from verify_rates.checks.base.verdicts import Verdict
+from verify_rates._browse.readings import _small
+from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.theory._sdp.precise import high_precision
+from verify_rates.theory._symbolic.assemble import Assembler
+from verify_rates.theory._symbolic.assumptions.classes import class_names, get_class
+from verify_rates.theory._worst_case import solution
+from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory.claims import claims
-from verify_rates.theory.sdp.precise import high_precision
-from verify_rates.theory.symbolic.assemble import Assembler
-from verify_rates.theory.symbolic.assumptions.classes import class_names, get_class
-from verify_rates.theory.worst_case import solution
-from verify_rates.theory.worst_case.instances.instance import Instance
 
 WIDTH = 1e-8  # promised of [lower, upper]
 REFERENCE = 1e-13  # error of a reference value
@@ -49,7 +49,7 @@ def test_random_questions_have_their_value_between_the_ends(seed):
 @pytest.mark.parametrize("seed", range(3))
 def test_another_order_of_rows_and_unknowns_gives_the_same_verdicts(seed, monkeypatch):
     """Another order rounds differently, as another processor does."""
-    from verify_rates.proofs_check import certificates
+    from verify_rates.proofs_check._writers import certificates
 
     made, interpolation, inequalities = Assembler.__init__, Assembler.interpolation, certificates._inequalities
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers.chunks import sampled_selection
+from verify_rates.solvers._chunks import sampled_selection
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.check import check_compressor
 from verify_rates.solvers.compressors.common import TopK
@@ -25,7 +25,7 @@ def test_declared_class_survives_the_search(spec):
 @pytest.mark.parametrize("spec", CLASSED)
 def test_the_class_is_tight(spec):
     """Equal entries, in the basis in which entries are chosen, lose exactly 1 - delta."""
-    from verify_rates.solvers.chunks import dct_basis, in_chunks
+    from verify_rates.solvers._chunks import dct_basis, in_chunks
 
     made = get_compressor(spec)
     v = np.ones((1, 12))
@@ -84,8 +84,8 @@ def test_bad_parameters_are_refused(spec, says):
 
 
 def test_both_engines_have_the_same_cosines():
-    from verify_rates.solvers.chunks import dct_basis
-    from verify_rates.solvers.compressors.kernels import _cosine_basis
+    from verify_rates.solvers._chunks import dct_basis
+    from verify_rates.solvers.compressors._kernels import _cosine_basis
 
     for size in (1, 2, 5, 6, 48, 64):
         assert np.array_equal(dct_basis(size), _cosine_basis(size))

@@ -9,15 +9,15 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.problems import get_problem
+from verify_rates.solvers._engine.arrays import ArrayWorld, SumWorld
+from verify_rates.solvers._engine.plan import generators, twins
+from verify_rates.solvers._kinds import words_that
 from verify_rates.solvers._operators.built_in import OPERATORS
 from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.solvers._traced.tracer import WORDS
 from verify_rates.solvers._traits import OF_WORDS, SHIFT, Sign, traits_of
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.engine.arrays import ArrayWorld, SumWorld
-from verify_rates.solvers.engine.plan import generators, twins
-from verify_rates.solvers.kinds import words_that
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.solvers.traced.tracer import WORDS
 
 N, D = 4, 6
 SOLVED = 1e-6  # the relative error of the words that solve an equation

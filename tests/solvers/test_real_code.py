@@ -18,7 +18,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates import testing
-from verify_rates.arguments.userfile import forget, load
+from verify_rates._arguments.userfile import forget, load
 from verify_rates.cli import main
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -7,7 +7,7 @@ import pytest
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.engine.run import simulate
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.topologies import get_topology, topologies
 from verify_rates.solvers.topologies.fixed_graphs import MATCHA8_MATCHINGS, MIXINGS, Topology
 from verify_rates.solvers.topologies.switching import (
@@ -320,9 +320,9 @@ def test_one_worker_alone_mixes_with_itself(name):
 
 
 def test_readings_of_one_graph_refuse_with_the_reason():
-    from verify_rates.theory.quadratic.transfer import quadratic
-    from verify_rates.theory.timeline.traffic import traffic
-    from verify_rates.theory.worst_case.solve import worst_case
+    from verify_rates.theory._quadratic.transfer import quadratic
+    from verify_rates.theory._timeline.traffic import traffic
+    from verify_rates.theory._worst_case.solve import worst_case
 
     t = get_topology("one_peer", 4)
     for reading in (

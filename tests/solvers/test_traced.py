@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers.inferred import sample_hypers
+from verify_rates.solvers._inferred import sample_hypers
+from verify_rates.solvers._traced.latex import update_rule
 from verify_rates.solvers.method import get_method, methods
-from verify_rates.solvers.traced.latex import update_rule
 
 RNG, BETA, SHARE = np.random.default_rng(0), 0.99, 1.0
 

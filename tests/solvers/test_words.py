@@ -7,12 +7,12 @@ import pytest
 
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers.chunks import dct_basis, largest_divisor
+from verify_rates.solvers._chunks import dct_basis, largest_divisor
+from verify_rates.solvers._engine.arrays import ArrayWorld
+from verify_rates.solvers._engine.plan import generators, twins
+from verify_rates.solvers._engine.run import simulate
+from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.engine.arrays import ArrayWorld
-from verify_rates.solvers.engine.plan import generators, twins
-from verify_rates.solvers.engine.run import simulate
-from verify_rates.solvers.kinds import check_kinds
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import (
     PerWorker,
@@ -171,7 +171,7 @@ def test_kinds_are_checked(step):
 
 
 def test_traffic_of_messages_that_are_turned_averaged_over_senders_or_gathered():
-    from verify_rates.theory.timeline.traffic import traffic
+    from verify_rates.theory._timeline.traffic import traffic
 
     for name, compressor, bits in (
         ("signsgd_mv", "sign", 64),

@@ -8,10 +8,10 @@ from test_own_claims import GD, claim, method  # noqa: F401
 from test_wrong_verdicts import Each, One, forward, verdict
 
 import verify_rates as vr
-from verify_rates.checks.by_runs.signs import never_negative
+from verify_rates._sweeps import rows_of
+from verify_rates.checks._by_runs.signs import never_negative
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import get_method
-from verify_rates.sweeps import rows_of
 
 
 def test_a_proof_at_another_point_does_not_cover_a_graph():

@@ -5,9 +5,9 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Verdict, outcome
-from verify_rates.checks.by_runs import runs
-from verify_rates.checks.pipeline import check
+from verify_rates.checks._base.verdicts import Verdict, outcome
+from verify_rates.checks._by_runs import runs
+from verify_rates.checks._pipeline import check
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import Method
@@ -357,7 +357,7 @@ def test_a_true_bound_at_its_exact_mean_is_rarely_refuted(monkeypatch):
     """The level of a whole check, made large enough to be seen:
     200 true claims at level 0.05, of which both samples may err in 0.05^2.
     """
-    from verify_rates.checks.base import verdicts
+    from verify_rates.checks._base import verdicts
 
     monkeypatch.setattr(verdicts, "LEVEL", 0.05)
     exact = check(

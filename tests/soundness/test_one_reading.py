@@ -15,14 +15,14 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.arguments.userfile import local_sources
-from verify_rates.checks.base.trust import Broken, vouch
+from verify_rates._arguments.userfile import local_sources
+from verify_rates.checks._base.trust import Broken, vouch
 from verify_rates.problems.base import FAMILIES
-from verify_rates.proofs_check.certificates import confirm
-from verify_rates.solvers.kernels.cache import values_key
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.solvers._kernels.cache import values_key
+from verify_rates.solvers._traced.outside import effects_of
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.solvers.traced.outside import effects_of
-from verify_rates.theory.symbolic.vectors.algebra import binary_literals, typed
+from verify_rates.theory._symbolic.vectors.algebra import binary_literals, typed
 
 RNG, TICKS, SHARE, LOG = np.random.default_rng(0), itertools.count(), 1.0, []
 HOLDER = SimpleNamespace(rng=np.random.default_rng(0), calls=0, share=1.0, late=False)

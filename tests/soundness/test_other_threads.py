@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from verify_rates.solvers.traced.outside import OWN_DRAWS, effects_of
+from verify_rates.solvers._traced.outside import OWN_DRAWS, effects_of
 
 
 def quiet():

@@ -8,14 +8,14 @@ import pytest
 from test_wrong_verdicts import ONE_STEP, Each, Hyper, One, Two, forward, verdict
 
 import verify_rates as vr
-from verify_rates.arguments import userfile
-from verify_rates.checks.base.verdicts import Check, Verdict, outcome
-from verify_rates.checks.by_runs.runs import check_run
-from verify_rates.checks.pipeline import mutated
-from verify_rates.checks.reports.store import self_contained
+from verify_rates._arguments import userfile
+from verify_rates._sweeps import rows_of
+from verify_rates.checks._base.verdicts import Check, Verdict, outcome
+from verify_rates.checks._by_runs.runs import check_run
+from verify_rates.checks._pipeline import mutated
+from verify_rates.checks.reports._store import self_contained
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import REGISTRY, Method
-from verify_rates.sweeps import rows_of
 
 RUN = {"problem": {"name": "quadratic", "n": 1, "d": 3, "L": 1, "mu": 0.5}, "N": 1, "gamma": 1}
 APART = {"name": "quadratic", "n": 4, "d": 2, "zeta2_star": 1}
@@ -437,7 +437,7 @@ def test_rare_negative_values_are_not_overlooked(method):
 def test_only_a_narrow_interval_is_called_exact(width, exact, monkeypatch):
     found = vr.worst_case("gd", {"gamma": 1}, steps=1, n=1, mu=0.5, measure="distance", zeta2_star=None)
     monkeypatch.setattr(
-        "verify_rates.theory.worst_case.solve.worst_case", lambda *_, **__: replace(found, upper=found.upper + width)
+        "verify_rates.theory._worst_case.solve.worst_case", lambda *_, **__: replace(found, upper=found.upper + width)
     )
     message = vr.check([claim(bound="V0", **GD)]).results[0].message
     assert "worst case in [" in message and ("exact worst case" in message) is exact

@@ -7,12 +7,12 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates._support.ignored import IgnoredWarning
 from verify_rates.cli import main
-from verify_rates.proofs_check.certificates import certify, check
+from verify_rates.proofs_check._writers.certificates import certify, check
+from verify_rates.proofs_check._writers.chains import certify_chain
 from verify_rates.proofs_check.chain_checker import check_chain
-from verify_rates.proofs_check.chains import certify_chain
-from verify_rates.support._ignored import IgnoredWarning
-from verify_rates.theory.lyapunov.contraction import quick_rate
+from verify_rates.theory._lyapunov.contraction import quick_rate
 
 ON_A_SET = "f: smooth_convex + h: bounded_indicator(L=1)"
 IN_THE_SET = "lies in that set"
@@ -196,7 +196,7 @@ def test_a_narrower_class_gets_no_worse_rate(L):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore::verify_rates.support._ignored.IgnoredWarning")
+@pytest.mark.filterwarnings("ignore::verify_rates._support.ignored.IgnoredWarning")
 @pytest.mark.parametrize("steps", [1, 2])
 @pytest.mark.parametrize(
     ("idle", "using", "assumed", "clause"),

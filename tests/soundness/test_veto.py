@@ -7,15 +7,15 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.base.verdicts import Check, State, Verdict
-from verify_rates.checks.by_worst_case import exact
-from verify_rates.checks.by_worst_case.guard import UNGUARDED, guarded
-from verify_rates.checks.by_worst_case.members import SHAPES, Member
-from verify_rates.solvers.traced.program import Program
-from verify_rates.theory.symbolic.assumptions.classes import class_names, get_class
-from verify_rates.theory.worst_case import solve
-from verify_rates.theory.worst_case.instances.instance import Instance
-from verify_rates.theory.worst_case.question import question_of
+from verify_rates.checks._base.verdicts import Check, State, Verdict
+from verify_rates.checks._by_worst_case import exact
+from verify_rates.checks._by_worst_case.guard import UNGUARDED, guarded
+from verify_rates.checks._by_worst_case.members import SHAPES, Member
+from verify_rates.solvers._traced.program import Program
+from verify_rates.theory._symbolic.assumptions.classes import class_names, get_class
+from verify_rates.theory._worst_case import solve
+from verify_rates.theory._worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case.question import question_of
 
 GRID = vr.product(L=1, mu=0.5, gamma=1, N=1)  # the worst case of gradient descent is 0.25
 SUM = {"f": "smooth_strongly_convex", "h": "convex"}

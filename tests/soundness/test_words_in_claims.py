@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.by_runs.signs import never_negative
+from verify_rates.checks._by_runs.signs import never_negative
+from verify_rates.checks.reports._store import from_json
 from verify_rates.checks.reports.report import shown
-from verify_rates.checks.reports.store import from_json
 from verify_rates.solvers import measures
 from verify_rates.solvers._operators.measures import EXAMPLES
 from verify_rates.solvers.method import REGISTRY, get_method

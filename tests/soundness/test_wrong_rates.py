@@ -9,7 +9,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates import Shared, compress, full_grad, grad, mean, spread, sqnorm
-from verify_rates.theory.lyapunov.rate import Claimed, prove_claimed
+from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed
 
 NONCONVEX = {"functions": "smooth", "sigma2": 1, "n": 4}
 

@@ -16,13 +16,13 @@ from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._checker.check import accepted, check_rate, unproved
 from verify_rates.proofs_check._checker.formats import FORMAT, migrated
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS
-from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.proofs_check.rates import certificate_of
-from verify_rates.theory.lyapunov._state_theorem.agreement import Disagreement, require_agreement
-from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.lyapunov._stored import FOLDER, stored_theorem
-from verify_rates.theory.lyapunov.readable import _lemmas
+from verify_rates.theory._lyapunov.readable import lemmas
+from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
+from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
+from verify_rates.theory._lyapunov.stored import FOLDER, stored_theorem
 
 
 def mean(form):
@@ -427,6 +427,6 @@ def test_a_parameter_inside_another_function_keeps_its_number(step_size, value):
 
 def test_the_manual_proves_every_lemma_that_a_page_may_cite(request):
     manual = (request.config.rootpath / "docs" / "reference" / "soundness.md").read_text(encoding="utf-8")
-    cited = re.findall(r"""["']([HD][0-9]|M)["']""", inspect.getsource(_lemmas))
-    assert manual.startswith(f"# {_lemmas.CHAPTER}\n") and len(set(cited)) == 8
+    cited = re.findall(r"""["']([HD][0-9]|M)["']""", inspect.getsource(lemmas))
+    assert manual.startswith(f"# {lemmas.CHAPTER}\n") and len(set(cited)) == 8
     assert all(f"**Lemma {name} (" in manual for name in cited)

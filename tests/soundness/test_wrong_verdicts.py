@@ -7,12 +7,12 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.by_runs.membership import other_constant
+from verify_rates.checks._by_runs.membership import other_constant
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check.checker import check
 from verify_rates.solvers.method import REGISTRY, Method
+from verify_rates.theory._symbolic.assumptions.classes import class_names, get_class
 from verify_rates.theory.clock import repeats
-from verify_rates.theory.symbolic.assumptions.classes import class_names, get_class
 
 PLUS = "f: smooth_strongly_convex + h: "
 

@@ -3,9 +3,9 @@
 import numpy as np
 
 import verify_rates as vr
+from verify_rates.solvers._engine.arrays import ArrayWorld
+from verify_rates.solvers._engine.plan import generators, twins
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.engine.arrays import ArrayWorld
-from verify_rates.solvers.engine.plan import generators, twins
 
 OF_OPERATIONS = ("verify_rates.solvers.words", "verify_rates.solvers._operators.built_in")
 

@@ -1,7 +1,7 @@
 """What ships: tests that run over the whole catalogue must not meet the methods that other tests register."""
 
+from verify_rates.solvers._sums import usual_sum
 from verify_rates.solvers.method import methods
-from verify_rates.solvers.sums import usual_sum
 
 
 def _all():

@@ -12,12 +12,12 @@ from from_pepit.registry import SMOOTH, X, away, bregman
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory.symbolic.assumptions.inputs import setting_of
-from verify_rates.theory.symbolic.interpreters import conditions
-from verify_rates.theory.symbolic.interpreters.points import Point
-from verify_rates.theory.symbolic.interpreters.world import PepWorld
-from verify_rates.theory.symbolic.vectors.algebra import Form, Vec
-from verify_rates.theory.worst_case import symbols
+from verify_rates.theory._symbolic.assumptions.inputs import setting_of
+from verify_rates.theory._symbolic.interpreters import conditions
+from verify_rates.theory._symbolic.interpreters.points import Point
+from verify_rates.theory._symbolic.interpreters.world import PepWorld
+from verify_rates.theory._symbolic.vectors.algebra import Form, Vec
+from verify_rates.theory._worst_case import symbols
 
 WIDTH = 1e-7  # relative: ten times the default accuracy
 HALF = {"gamma": 0.5}

@@ -5,10 +5,10 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check.certificates import confirm
+from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, check, seal
-from verify_rates.theory.symbolic.assumptions.statement import Draw, Statement
-from verify_rates.theory.worst_case.question import statement_of
+from verify_rates.theory._symbolic.assumptions.statement import Draw, Statement
+from verify_rates.theory._worst_case.question import statement_of
 
 
 class State(NamedTuple):

@@ -8,16 +8,16 @@ import click
 import pytest
 
 import verify_rates as vr
-from verify_rates.arguments.values import over_a_class
+from verify_rates._arguments.values import over_a_class
 from verify_rates.cli import main
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.lyapunov.rate_answer import statement_of as statement_of_rate
-from verify_rates.theory.lyapunov.rounds import round_question
-from verify_rates.theory.symbolic.assumptions._table import TABLE, Analysis, Written, taken_by
-from verify_rates.theory.symbolic.assumptions.statement import Draw, Statement
-from verify_rates.theory.typeset.setting import Setting
-from verify_rates.theory.typeset.text import Latex
-from verify_rates.theory.worst_case.question import statement_of
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.rate_answer import statement_of as statement_of_rate
+from verify_rates.theory._lyapunov.rounds import round_question
+from verify_rates.theory._symbolic.assumptions.statement import Draw, Statement
+from verify_rates.theory._symbolic.assumptions.table import TABLE, Analysis, Written, taken_by
+from verify_rates.theory._typeset.setting import Setting
+from verify_rates.theory._typeset.text import Latex
+from verify_rates.theory._worst_case.question import statement_of
 
 OF_A_COMMAND = {"pairs", "files", "as_json", "certificate", "latex", "proof", "formula", "formula_seconds"}
 NETWORK = {"compute", "latency", "bandwidth", "size", "collective", "measured"}  # in Python, of in_seconds

@@ -8,7 +8,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory.worst_case import symbols
+from verify_rates.theory._worst_case import symbols
 
 PEPIT = json.loads((Path(__file__).parents[1] / "data" / "pepit_examples.json").read_text())
 ON_A_SET = "f: smooth_convex + h: bounded_indicator(L=1)"

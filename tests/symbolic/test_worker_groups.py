@@ -9,8 +9,8 @@ import math
 import pytest
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._lyapunov.contraction import contraction
+from verify_rates.theory._worst_case.solve import worst_case
 
 RTOL = 1e-6
 KIND = {"L": 1, "mu": 0.1, "delta": 0.75}

@@ -9,9 +9,9 @@ import pytest
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.theory.symbolic.assumptions.mixing import exact_matrix
-from verify_rates.theory.symbolic.interpreters.apart import ApartWorld
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._symbolic.assumptions.mixing import exact_matrix
+from verify_rates.theory._symbolic.interpreters.apart import ApartWorld
+from verify_rates.theory._worst_case.solve import worst_case
 
 RTOL = 1e-6
 MU = 0.1

@@ -6,12 +6,12 @@ from shipped import shipped
 from test_timeline import differ, needed
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory.inputs.traces import constant
-from verify_rates.theory.protocols.streams import fifo
-from verify_rates.theory.timeline import round_seconds_by_simulation, timeline
-from verify_rates.theory.timeline.collectives import collective
-from verify_rates.theory.timeline.networks import run_along
-from verify_rates.theory.timeline.stragglers import stragglers
+from verify_rates.theory._inputs.traces import constant
+from verify_rates.theory._timeline import round_seconds_by_simulation, timeline
+from verify_rates.theory._timeline.collectives import collective
+from verify_rates.theory._timeline.networks import run_along
+from verify_rates.theory._timeline.stragglers import stragglers
+from verify_rates.theory.protocols._streams import fifo
 
 
 def costs(rng):

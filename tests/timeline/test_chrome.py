@@ -17,14 +17,14 @@ import numpy as np
 import pytest
 from click.testing import CliRunner
 
+from verify_rates._plots import gantt
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.plots import gantt
-from verify_rates.theory.inputs.traces import markov
-from verify_rates.theory.timeline import timeline
-from verify_rates.theory.timeline.networks import along
-from verify_rates.theory.timeline.tasks import chrome
-from verify_rates.theory.timeline.tasks.simulate import Event
+from verify_rates.theory._inputs.traces import markov
+from verify_rates.theory._timeline import timeline
+from verify_rates.theory._timeline.networks import along
+from verify_rates.theory._timeline.tasks import chrome
+from verify_rates.theory._timeline.tasks.simulate import Event
 
 NANOSECOND = 1e-9  # what the format resolves
 LINES = {

@@ -17,16 +17,16 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory.protocols import messages
-from verify_rates.theory.timeline import algorithms, collectives, exchange, round_seconds_by_simulation, timeline
-from verify_rates.theory.timeline.algorithms import ALGORITHMS, M, T_tx, T_tx_local, c, g, lat, lat_local, n, transfers
-from verify_rates.theory.timeline.coins import expected_time
-from verify_rates.theory.timeline.collectives import TABLE_KINDS, collective, collective_table
-from verify_rates.theory.timeline.exchange import Exchange, Link, pace_of
-from verify_rates.theory.timeline.question import asked
-from verify_rates.theory.timeline.tasks import simulate
-from verify_rates.theory.timeline.tasks.simulate import Cost
-from verify_rates.theory.timeline.tasks.transfers import Move, Transfer, critical, play, play_fair
+from verify_rates.theory._timeline import algorithms, collectives, exchange, round_seconds_by_simulation, timeline
+from verify_rates.theory._timeline.algorithms import ALGORITHMS, M, T_tx, T_tx_local, c, g, lat, lat_local, n, transfers
+from verify_rates.theory._timeline.coins import expected_time
+from verify_rates.theory._timeline.collectives import TABLE_KINDS, collective, collective_table
+from verify_rates.theory._timeline.exchange import Exchange, Link, pace_of
+from verify_rates.theory._timeline.question import asked
+from verify_rates.theory._timeline.tasks import simulate
+from verify_rates.theory._timeline.tasks.simulate import Cost
+from verify_rates.theory._timeline.tasks.transfers import Move, Transfer, critical, play, play_fair
+from verify_rates.theory.protocols import _messages as messages
 
 RTOL = 1e-9  # what the issue asks for; the sums of at most some hundreds of times agree to about 1e-14
 RULES = ("fifo", "blocking")
@@ -379,7 +379,7 @@ def test_shares_fill_a_side_of_every_transfer_and_overfill_none(workers, seed):
 
 
 def shares_of(made):
-    from verify_rates.theory.timeline.tasks.transfers import _Sharing
+    from verify_rates.theory._timeline.tasks.transfers import _Sharing
 
     m = len(made)
     return _Sharing(made, [], [])._shares(range(m))
@@ -531,7 +531,7 @@ def test_bad_input_is_one_sentence(given, word):
 
 
 def test_very_many_transfers_are_refused(monkeypatch):
-    monkeypatch.setattr("verify_rates.theory.timeline.tasks.transfers.MOST_TRANSFERS", 1000)
+    monkeypatch.setattr("verify_rates.theory._timeline.tasks.transfers.MOST_TRANSFERS", 1000)
     with pytest.raises(UsageError, match="more than 1000 transfers"):
         collective("ring", n=60, size="1MB", latency=0.1, bandwidth=1e9)
 
@@ -550,7 +550,7 @@ def test_matchings_of_a_topology():
 
 
 def test_a_result_as_data_picture_and_trace(tmp_path):
-    from verify_rates.theory.timeline.tasks import chrome
+    from verify_rates.theory._timeline.tasks import chrome
 
     found = collective("tree", n=5, size="1MB", latency="1ms", bandwidth="1Gbit/s", chunks=2)
     data = json.loads(found.to_json())

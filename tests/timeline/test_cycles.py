@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import UsageError
-from verify_rates.theory.timeline.tasks import cycles
-from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
+from verify_rates.theory._timeline.tasks import cycles
+from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
 
 GRAPHS = 1_000
 ROUNDING = 16 * 2.0**-52  # a cycle of at most 7 edges: 6 sums and one division, twice over

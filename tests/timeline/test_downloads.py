@@ -10,7 +10,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method
-from verify_rates.theory.timeline import round_seconds_by_simulation
+from verify_rates.theory._timeline import round_seconds_by_simulation
 
 DATA = Path(__file__).parents[1] / "data"
 D = 1024

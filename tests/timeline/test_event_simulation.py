@@ -13,14 +13,14 @@ from test_timeline import _program, needed
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import PerWorker, Shared
-from verify_rates.theory.letters import units
-from verify_rates.theory.timeline import round_seconds_by_simulation, timeline
-from verify_rates.theory.timeline.tasks import replay
-from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
-from verify_rates.theory.timeline.tasks.events import Workers
-from verify_rates.theory.timeline.tasks.periods import constants
-from verify_rates.theory.timeline.tasks.rounds import GraphWorld
-from verify_rates.theory.timeline.tasks.simulate import run
+from verify_rates.theory._letters import units
+from verify_rates.theory._timeline import round_seconds_by_simulation, timeline
+from verify_rates.theory._timeline.tasks import replay
+from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
+from verify_rates.theory._timeline.tasks.events import Workers
+from verify_rates.theory._timeline.tasks.periods import constants
+from verify_rates.theory._timeline.tasks.rounds import GraphWorld
+from verify_rates.theory._timeline.tasks.simulate import run
 
 RTOL = 1e-9  # what the project promises
 STEPS = 60
@@ -151,8 +151,8 @@ def test_fractions_agree_exactly():
 
 
 def exact_pace(m, hyper, given):
-    from verify_rates.theory.timeline import EventGraph
-    from verify_rates.theory.timeline.question import asked
+    from verify_rates.theory._timeline import EventGraph
+    from verify_rates.theory._timeline.question import asked
 
     q = asked(m, hyper, exact=True, **given)
     return EventGraph(q.tasks, q.costs).pace().ratio

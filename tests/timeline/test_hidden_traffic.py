@@ -7,11 +7,11 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates._plots.comparison import compared, data_methods
 from verify_rates.errors import Unsupported
-from verify_rates.plots.comparison import compared, data_methods
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import REGISTRY, Method
-from verify_rates.theory.timeline.coins import expected_time
+from verify_rates.theory._timeline.coins import expected_time
 
 DENSE = 3200
 LINK = {"compute": 1, "latency": 0, "bandwidth": DENSE, "size": DENSE / 8}  # a dense vector takes one second

@@ -5,7 +5,7 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates.theory.timeline import line
+from verify_rates.theory._timeline import line
 
 LINK = {"compute": "50ms", "latency": "1ms", "bandwidth": "1Gbit/s", "size": "4MB"}
 SLOW = LINK | {"latency": "40s"}
@@ -31,7 +31,7 @@ def test_a_million_local_steps():
 def test_the_short_way_agrees_with_the_long_one(monkeypatch, method, hyper, network):
     hyper |= {"H": 240}
     listed = vr.timeline(method, hyper, steps=4, **network)
-    monkeypatch.setattr("verify_rates.theory.timeline.tasks.long_rounds.LONG", 200)
+    monkeypatch.setattr("verify_rates.theory._timeline.tasks.long_rounds.LONG", 200)
     stretched = vr.timeline(method, hyper, steps=4, **network)
     assert "taken as one task" in stretched.notes[-1]
     assert stretched.seconds_per_round == pytest.approx(listed.seconds_per_round, rel=1e-12)

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory.inputs.traces import (
+from verify_rates.theory._inputs.traces import (
     Trace,
     constant,
     generate,
@@ -22,8 +22,8 @@ from verify_rates.theory.inputs.traces import (
     resampled,
     write_trace,
 )
-from verify_rates.theory.timeline import timeline
-from verify_rates.theory.timeline.networks import along, run_along
+from verify_rates.theory._timeline import timeline
+from verify_rates.theory._timeline.networks import along, run_along
 
 TRACES = Path(__file__).parents[1] / "data" / "networks"
 F = Fraction

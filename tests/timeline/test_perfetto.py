@@ -22,12 +22,12 @@ from pathlib import Path
 import pytest
 from waiting import HUNG
 
-from verify_rates.plots import gantt
-from verify_rates.theory.inputs.profiles import read_profile
-from verify_rates.theory.inputs.traces import markov
-from verify_rates.theory.timeline import timeline
-from verify_rates.theory.timeline.networks import along
-from verify_rates.theory.timeline.tasks import chrome
+from verify_rates._plots import gantt
+from verify_rates.theory._inputs.profiles import read_profile
+from verify_rates.theory._inputs.traces import markov
+from verify_rates.theory._timeline import timeline
+from verify_rates.theory._timeline.networks import along
+from verify_rates.theory._timeline.tasks import chrome
 
 HOST = Path(__file__).parent / "perfetto_host.js"
 REAL = Path(__file__).parents[1] / "data" / "ddp-rank1.pt.trace.json.gz"

@@ -11,8 +11,8 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory.inputs.models import Model
-from verify_rates.theory.protocols.streams import fifo
+from verify_rates.theory._inputs.models import Model
+from verify_rates.theory.protocols._streams import fifo
 
 
 def by_the_clock(schedule, m, forward, backward, tx, late):

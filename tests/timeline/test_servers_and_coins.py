@@ -11,17 +11,17 @@ import pytest
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._traced.clock import Clock
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.solvers.traced.clock import Clock
 from verify_rates.solvers.words import PerWorker, Shared, SharedQueue, chance, compress, delay, each, grad, mean
-from verify_rates.theory.timeline import coins, round_seconds_by_simulation, timeline
-from verify_rates.theory.timeline.coins import expected_time
-from verify_rates.theory.timeline.question import Costs
-from verify_rates.theory.timeline.tasks import periods, rounds
-from verify_rates.theory.timeline.tasks.events import EventWorld, Sent
-from verify_rates.theory.timeline.tasks.periods import period_steps
-from verify_rates.theory.timeline.tasks.simulate import ClockWorld
-from verify_rates.theory.timeline.traffic import traffic
+from verify_rates.theory._timeline import coins, round_seconds_by_simulation, timeline
+from verify_rates.theory._timeline.coins import expected_time
+from verify_rates.theory._timeline.question import Costs
+from verify_rates.theory._timeline.tasks import periods, rounds
+from verify_rates.theory._timeline.tasks.events import EventWorld, Sent
+from verify_rates.theory._timeline.tasks.periods import period_steps
+from verify_rates.theory._timeline.tasks.simulate import ClockWorld
+from verify_rates.theory._timeline.traffic import traffic
 
 GIVEN = {"compute": 1.0, "latency": 0.3, "bandwidth": 8.0, "size": 4.0}
 T_comp, T_tx, T_tx_1, T_tx_2, lat, T_enc = sp.symbols("T_comp T_tx T_tx_1 T_tx_2 lat T_enc", nonnegative=True)
@@ -323,7 +323,7 @@ def test_sampled_workers_send_with_their_probability():
 
 
 def test_figures_compare_methods_with_coins_by_expected_rounds():
-    from verify_rates.plots.comparison import compared, data_methods
+    from verify_rates._plots.comparison import compared, data_methods
 
     both = [compared("scaffnew(p=0.4)"), compared("fedavg(p=0.5, H=2)")]
     frame = data_methods(

@@ -11,9 +11,9 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory.timeline import shared, timeline
-from verify_rates.theory.timeline.shared import SharedTimeLine
-from verify_rates.theory.timeline.tasks import chrome
+from verify_rates.theory._timeline import shared, timeline
+from verify_rates.theory._timeline.shared import SharedTimeLine
+from verify_rates.theory._timeline.tasks import chrome
 
 RTOL = 1e-9  # a pattern that repeats: sums of at most some thousands of times
 # no pattern: a mean over 256 starts and ends of about 256 rounds,
@@ -107,7 +107,7 @@ def test_rounds_that_nothing_follows_do_not_count(monkeypatch):
 
 
 def _question(hyper, given):
-    from verify_rates.theory.timeline.question import asked as read
+    from verify_rates.theory._timeline.question import asked as read
 
     q = read("dd_ef_sgd", hyper, **given)
     return q.tasks, q.costs

@@ -20,11 +20,11 @@ import numpy as np
 import pytest
 from waiting import HUNG
 
-from verify_rates.theory.timeline.algorithms import ALGORITHMS
-from verify_rates.theory.timeline.collectives import collective
-from verify_rates.theory.timeline.question import asked as question
-from verify_rates.theory.timeline.tasks import simulate
-from verify_rates.theory.timeline.tasks.events import EventWorld
+from verify_rates.theory._timeline.algorithms import ALGORITHMS
+from verify_rates.theory._timeline.collectives import collective
+from verify_rates.theory._timeline.question import asked as question
+from verify_rates.theory._timeline.tasks import simulate
+from verify_rates.theory._timeline.tasks.events import EventWorld
 
 PYTHON = "/usr/bin/python3"
 WITNESS = Path(__file__).parent / "simgrid_witness.py"

@@ -14,10 +14,10 @@ from scipy import integrate, stats
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory.inputs.profiles import Profile
-from verify_rates.theory.timeline import stragglers as module
-from verify_rates.theory.timeline import timeline
-from verify_rates.theory.timeline.stragglers import durations, stragglers
+from verify_rates.theory._inputs.profiles import Profile
+from verify_rates.theory._timeline import stragglers as module
+from verify_rates.theory._timeline import timeline
+from verify_rates.theory._timeline.stragglers import durations, stragglers
 
 FREE = {"latency": 0, "bandwidth": 1e12, "size": 1e-9}  # a link that costs nothing, to 1e-20 s
 # standard errors: Student's law with 11 degrees of freedom exceeds them with probability 4e-4, and seeds are fixed

@@ -12,16 +12,16 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers import method as registry
 from verify_rates.solvers.method import method, methods
 from verify_rates.solvers.words import PerWorker, Shared, chance, compress, gossip, grad, mean, spread
-from verify_rates.theory.letters import units
-from verify_rates.theory.protocols.streams import same_maximum
-from verify_rates.theory.timeline import EventGraph, round_seconds_by_simulation, timeline
-from verify_rates.theory.timeline.question import asked
-from verify_rates.theory.timeline.tasks import replay
-from verify_rates.theory.timeline.tasks.cycles import cycle_ratio
-from verify_rates.theory.timeline.tasks.events import EventWorld
-from verify_rates.theory.timeline.tasks.periods import period_steps
-from verify_rates.theory.timeline.tasks.simulate import ClockWorld
-from verify_rates.theory.timeline.traffic import traffic
+from verify_rates.theory._letters import units
+from verify_rates.theory._timeline import EventGraph, round_seconds_by_simulation, timeline
+from verify_rates.theory._timeline.question import asked
+from verify_rates.theory._timeline.tasks import replay
+from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
+from verify_rates.theory._timeline.tasks.events import EventWorld
+from verify_rates.theory._timeline.tasks.periods import period_steps
+from verify_rates.theory._timeline.tasks.simulate import ClockWorld
+from verify_rates.theory._timeline.traffic import traffic
+from verify_rates.theory.protocols._streams import same_maximum
 
 RTOL = 1e-9  # what the project promises; sums of at most some thousands of times are good to 1e-12
 INSTANCES = 200
@@ -81,7 +81,7 @@ def needed(name):
 
 
 def words_of(name):
-    from verify_rates.solvers.kinds import check_kinds
+    from verify_rates.solvers._kinds import check_kinds
 
     m = methods()[name]
     return check_kinds(m, m.hypers(**dict.fromkeys({"gamma"} & set(m.hyper._fields), 0.0), **needed(name)))
@@ -762,7 +762,7 @@ def test_traffic_of_every_method_and_compressor(name, spec):
 def test_traffic_against_a_run(name, spec):
     """The bits that the array engine counts, message by message."""
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.solvers._engine.run import simulate
 
     problem = get_problem("quadratic")
     hyper = {"gamma": 0.01} | ({"tau": 2} if name == "dd_ef_sgd" else {})

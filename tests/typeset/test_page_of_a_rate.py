@@ -12,9 +12,9 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory.lyapunov.readable import _numbers
-from verify_rates.theory.typeset.numbers import exactly, rounded
-from verify_rates.theory.typeset.text import Display
+from verify_rates.theory._lyapunov.readable import numbers
+from verify_rates.theory._typeset.numbers import exactly, rounded
+from verify_rates.theory._typeset.text import Display
 
 NOISE = {"sigma2": 1, "n": 3}
 DELAYED = {"mu": 0.1, "delta": 0.75, "zeta2_star": 1, "n": 3, "factor": 0.985}
@@ -89,7 +89,7 @@ def test_no_proof_is_printed_for_a_theorem_that_is_too_strong():
 @pytest.mark.parametrize("name", ["sgd", "nonconvex", "coin", "long"])
 def test_the_printed_weights_prove_the_inequalities(name):
     proof, page = answer(name).proof, answer(name).latex()
-    short = _numbers.with_short_weights(proof)
+    short = numbers.with_short_weights(proof)
     assert short.holds and r"\approx" not in page
     assert all(exactly(abs(weight)) in page for weight in short.weights[0] if abs(weight) not in (0, 1))
     assert not replace(proof, weights=[[rounded(c, 3) for c in proof.weights[0]], *proof.weights[1:]]).holds

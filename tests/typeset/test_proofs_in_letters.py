@@ -8,7 +8,7 @@ import pytest
 from with_tex import compiled
 
 import verify_rates as vr
-from verify_rates.theory.typeset.text import Display
+from verify_rates.theory._typeset.text import Display
 
 pytestmark = pytest.mark.slow
 

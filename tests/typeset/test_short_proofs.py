@@ -7,11 +7,11 @@ from functools import cache
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check.rates import certificate_of
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
+from verify_rates.theory._symbolic.assumptions.statement import Statement
+from verify_rates.theory._typeset.text import Latex
 from verify_rates.theory.lyapunov.readable.shorten import FLOOR_LOSS, PROGRESS_LOSS, START_LOSS, shortened
 from verify_rates.theory.lyapunov.readable.written import ShortProof, short_proof, theorem_with_proof
-from verify_rates.theory.symbolic.assumptions.statement import Statement
-from verify_rates.theory.typeset.text import Latex
 
 NOISE = {"sigma2": 1, "n": 3}
 CASES = {

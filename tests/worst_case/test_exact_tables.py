@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._lyapunov.contraction import contraction
+from verify_rates.theory._worst_case.solve import worst_case
 
 DOCS = Path(__file__).parents[2] / "docs"
 TEXT = (DOCS / "findings" / "exact_tables.md").read_text()

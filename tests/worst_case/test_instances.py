@@ -11,17 +11,17 @@ import numpy as np
 import pytest
 from shipped import shipped
 
-from verify_rates.browse.readings import _small, readings
-from verify_rates.checks.base.verdicts import Verdict
-from verify_rates.checks.pipeline import check
+from verify_rates._browse.readings import _small, readings
+from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.checks._pipeline import check
 from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
 from verify_rates.solvers.words import optimum, sqnorm
+from verify_rates.theory._symbolic.interpreters.modes import circulant
+from verify_rates.theory._worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case.instances.replay import ReplayWorld
+from verify_rates.theory._worst_case.solve import worst_case
 from verify_rates.theory.claims import Claim, Setting
-from verify_rates.theory.symbolic.interpreters.modes import circulant
-from verify_rates.theory.worst_case.instances.instance import Instance
-from verify_rates.theory.worst_case.instances.replay import ReplayWorld
-from verify_rates.theory.worst_case.solve import worst_case
 
 RTOL = 1e-6  # what callers are promised of a replay
 RTOL_GRADIENT = 1e-5  # of an interpolant, whose values are minima solved to the square of it

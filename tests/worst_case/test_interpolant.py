@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory.worst_case.instances.interpolant import interpolant
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._worst_case.instances.interpolant import interpolant
+from verify_rates.theory._worst_case.solve import worst_case
 
 # Values are a minimum solved to about 1e-10 in units where the problem is about 1, gradients to its square root.
 RTOL_VALUE, RTOL_GRADIENT = 1e-8, 1e-5

@@ -32,10 +32,10 @@ from verify_rates.solvers.words import (
     spread,
     sqnorm,
 )
-from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.symbolic.interpreters.initial import Fall
-from verify_rates.theory.worst_case.instances.instance import Instance
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._lyapunov.contraction import contraction
+from verify_rates.theory._symbolic.interpreters.initial import Fall
+from verify_rates.theory._worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case.solve import worst_case
 
 TABLE = Path(__file__).parents[1] / "data" / "known_rates.csv"
 RTOL = 1e-6  # tight rows
@@ -966,7 +966,7 @@ def test_an_end_without_searches_is_one_sided(monkeypatch):
     """
     from dataclasses import replace
 
-    from verify_rates.theory.worst_case import ends
+    from verify_rates.theory._worst_case import ends
 
     honest = ends.solved
     monkeypatch.setattr(ends, "solved", lambda question: replace(made := honest(question), lower=made.lower / 2))
@@ -1188,7 +1188,7 @@ def test_bad_functions(given, words):
 def test_words_of_worst_cases_are_refused_elsewhere():
     from verify_rates.errors import Unsupported
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.solvers._engine.run import simulate
 
     for step in (_proximal_gradient, _frank_wolfe):
         for engine in ("numpy", "numba"):

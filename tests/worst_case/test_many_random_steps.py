@@ -10,12 +10,12 @@ import pytest
 import verify_rates as vr
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import World
-from verify_rates.theory.symbolic.interpreters.steps import run
-from verify_rates.theory.worst_case import solution
-from verify_rates.theory.worst_case.program import program_of
-from verify_rates.theory.worst_case.question import question_of
-from verify_rates.theory.worst_case.solution import solution_of
-from verify_rates.theory.worst_case.symbols import symbols_of
+from verify_rates.theory._symbolic.interpreters.steps import run
+from verify_rates.theory._worst_case import solution
+from verify_rates.theory._worst_case.program import program_of
+from verify_rates.theory._worst_case.question import question_of
+from verify_rates.theory._worst_case.solution import solution_of
+from verify_rates.theory._worst_case.symbols import symbols_of
 
 NONCONVEX = {"functions": "smooth", "initial": "function_gap", "measure": "grad_norm", "take": "mean"}
 

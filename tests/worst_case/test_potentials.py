@@ -16,9 +16,9 @@ from verify_rates.cli import main
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Shared, chance, gap, grad, mean
-from verify_rates.theory.worst_case import chain_search
-from verify_rates.theory.worst_case.potentials import potential
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._worst_case import chain_search
+from verify_rates.theory._worst_case.potentials import potential
+from verify_rates.theory._worst_case.solve import worst_case
 
 RTOL = 1e-6  # what callers are promised where a chain is tight
 ROUNDING = 1e-12  # of a formula evaluated in double precision
@@ -97,7 +97,7 @@ def test_optimized_gradient_method(N):
 @pytest.mark.slow
 def test_ends_of_a_long_run(monkeypatch):
     """A run's rounding does not lift the lower end above L/(2 theta_N^2), which is 1e-4 of the units here."""
-    monkeypatch.setattr("verify_rates.theory.worst_case.solution.MAX_ORDER_WITHOUT_CHAIN", 1)
+    monkeypatch.setattr("verify_rates.theory._worst_case.solution.MAX_ORDER_WITHOUT_CHAIN", 1)
     hyper, truth = ogm_of(90)
     found = worst_case(OGM, hyper, steps=90, n=1, measure=at_y)
     assert found.message.startswith("a chain") and found.lower <= truth <= found.upper <= found.lower * (1 + RTOL)

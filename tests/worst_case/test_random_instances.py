@@ -12,8 +12,8 @@ import verify_rates as vr
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import Kind, World
-from verify_rates.theory.worst_case import random_ends
-from verify_rates.theory.worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case import random_ends
+from verify_rates.theory._worst_case.instances.instance import Instance
 
 NONCONVEX = {"functions": "smooth", "initial": "function_gap", "measure": "grad_norm", "zeta2_sup": 0}
 QUESTIONS = {

@@ -16,10 +16,10 @@ import pytest
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import PerWorker, Shared, chance, compress, grad, mean, optimum, prox, spread, sqnorm
-from verify_rates.theory.lyapunov.contraction import contraction
-from verify_rates.theory.symbolic.interpreters.noise import RandomWorld
-from verify_rates.theory.worst_case.instances.instance import Instance
-from verify_rates.theory.worst_case.solve import worst_case
+from verify_rates.theory._lyapunov.contraction import contraction
+from verify_rates.theory._symbolic.interpreters.noise import RandomWorld
+from verify_rates.theory._worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case.solve import worst_case
 
 RTOL = 1e-6  # what callers are promised
 ROUNDING = 1e-12  # of a formula in double precision

@@ -18,20 +18,20 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import Kind, Shared, World, chance, compress, grad, mean, sign
-from verify_rates.theory.sdp.cones import products
-from verify_rates.theory.sdp.conic import Conic
-from verify_rates.theory.symbolic import interior
-from verify_rates.theory.symbolic.assemble import sparse_products
-from verify_rates.theory.symbolic.interpreters.steps import run
-from verify_rates.theory.symbolic.interpreters.world import PepWorld
-from verify_rates.theory.symbolic.vectors.algebra import Vec, exact
-from verify_rates.theory.worst_case import solution
-from verify_rates.theory.worst_case.instances.instance import Instance
-from verify_rates.theory.worst_case.instances.unpacking import simplex
-from verify_rates.theory.worst_case.program import program_of
-from verify_rates.theory.worst_case.question import question_of
-from verify_rates.theory.worst_case.solve import worst_case
-from verify_rates.theory.worst_case.symbols import symbols_of
+from verify_rates.theory._sdp.cones import products
+from verify_rates.theory._sdp.conic import Conic
+from verify_rates.theory._symbolic import interior
+from verify_rates.theory._symbolic.assemble import sparse_products
+from verify_rates.theory._symbolic.interpreters.steps import run
+from verify_rates.theory._symbolic.interpreters.world import PepWorld
+from verify_rates.theory._symbolic.vectors.algebra import Vec, exact
+from verify_rates.theory._worst_case import solution
+from verify_rates.theory._worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case.instances.unpacking import simplex
+from verify_rates.theory._worst_case.program import program_of
+from verify_rates.theory._worst_case.question import question_of
+from verify_rates.theory._worst_case.solve import worst_case
+from verify_rates.theory._worst_case.symbols import symbols_of
 
 # What callers are promised: ends closer to the truth than this, relatively.
 RTOL = 1e-6
@@ -463,7 +463,7 @@ def test_few_inequalities_give_what_all_give(name, hyper, problem, monkeypatch):
     """The short cut over neighbouring points changes time, not ends."""
     n = "any" if name == "local_sgd" else 1
     short = worst_case(name, hyper, n=n, accuracy=RTOL, **problem)
-    monkeypatch.setattr("verify_rates.theory.sdp.strategy.solve_few", lambda conic, margin: None)
+    monkeypatch.setattr("verify_rates.theory._sdp.strategy.solve_few", lambda conic, margin: None)
     full = worst_case(name, hyper, n=n, accuracy=RTOL, **problem)
     assert short.rigorous and full.rigorous
     assert abs(short.upper - full.upper) <= RTOL * full.upper and abs(short.lower - full.lower) <= RTOL * full.upper
@@ -531,7 +531,7 @@ def test_chains_give_what_one_program_gives(problem, chained, monkeypatch):
 
 def test_few_inequalities_are_not_believed(conic, monkeypatch):
     """Were the others simply forgotten, the primal point would be no instance; it is noticed."""
-    from verify_rates.theory.sdp import working_set
+    from verify_rates.theory._sdp import working_set
 
     problem = {"steps": 16, "n": 1, "take": "average_iterate"}
     honest = worst_case("gd", {"gamma": 1.0}, **problem)
@@ -647,7 +647,7 @@ def test_a_changed_step_function_is_noticed():
 
 
 def test_a_missing_interpolation_row_is_noticed(monkeypatch):
-    from verify_rates.theory.symbolic.assemble import Assembler
+    from verify_rates.theory._symbolic.assemble import Assembler
 
     honest = Assembler.interpolation
 
@@ -662,8 +662,8 @@ def test_a_missing_interpolation_row_is_noticed(monkeypatch):
 
 
 def _solved(conic):
-    from verify_rates.theory.sdp import backends
-    from verify_rates.theory.sdp import verify as bounds
+    from verify_rates.theory._sdp import backends
+    from verify_rates.theory._sdp import verify as bounds
 
     raw = backends.solve_conic(conic, 1e-8, "CLARABEL")  # a margin that covers any machine's rounding
     return raw, bounds
@@ -962,8 +962,8 @@ def test_large_is_not_unbounded(gamma, N):
 
 def test_scalars_that_nearly_balance_count(conic):
     """What function values leave over, within rounding of large multipliers, is added to the upper end."""
-    from verify_rates.theory.sdp import backends
-    from verify_rates.theory.sdp import verify as bounds
+    from verify_rates.theory._sdp import backends
+    from verify_rates.theory._sdp import verify as bounds
 
     raw = backends.solve_conic(conic, 1e-9, "CLARABEL")
     dual = bounds.upper(conic, raw)
@@ -983,8 +983,8 @@ def test_products_of_few_entries(share):
 
 
 def test_claims_know_every_class():
+    from verify_rates.theory._symbolic.assumptions.classes import class_names
     from verify_rates.theory.claims import FUNCTIONS
-    from verify_rates.theory.symbolic.assumptions.classes import class_names
 
     assert set(FUNCTIONS) == set(class_names())
 
@@ -1077,7 +1077,7 @@ def test_a_thin_instance_is_a_huber_function():
 
 def test_a_thin_point_that_violates_is_not_taken(monkeypatch):
     """The search is not trusted."""
-    from verify_rates.theory.sdp import low_rank
+    from verify_rates.theory._sdp import low_rank
 
     honest = low_rank._descent
     monkeypatch.setattr(low_rank, "_descent", lambda *given: (z * (1 + 1e-6) for z in honest(*given)))

@@ -10,20 +10,20 @@ from functools import cached_property
 import numpy as np
 import sympy as sp
 
+from verify_rates._support.plain import Plain
+from verify_rates._support.views import Printer
 from verify_rates.errors import Unsupported
-from verify_rates.support.plain import Plain
-from verify_rates.support.views import Printer
+from verify_rates.theory._letters.units import bits_per_second, seconds
+from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
 from verify_rates.theory._seconds.best import Best, Choices, least_seconds
 from verify_rates.theory._seconds.law import COUNTS, Law
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory._seconds.order import COSTS, Order
 from verify_rates.theory._seconds.wording import Wording
-from verify_rates.theory.letters.units import bits_per_second, seconds
-from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
-from verify_rates.theory.timeline._in_letters import TimeLineInLetters
-from verify_rates.theory.timeline._lettered_round import LEAST
-from verify_rates.theory.timeline.exchange import MOST_IN_FORMULA, table
-from verify_rates.theory.typeset.text import Latex
+from verify_rates.theory._timeline.exchange import MOST_IN_FORMULA, table
+from verify_rates.theory._timeline.in_letters import TimeLineInLetters
+from verify_rates.theory._timeline.lettered_round import LEAST
+from verify_rates.theory._typeset.text import Latex
 
 INSTANT = 1e30  # bit/s
 FEW = (1, 2, 4, 8, 16, 32, 64)

@@ -9,13 +9,13 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory._letters.of_claims import parse, parse_condition, require_known
+from verify_rates.theory._letters.own import Texts
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE
 from verify_rates.theory._seconds.law import ROUNDS, STEP, Law, renamed
 from verify_rates.theory._seconds.step_sizes import GAMMA, is_never_negative, longest_step
+from verify_rates.theory._timeline.tasks.periods import constants, period_steps
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.letters._of_claims import parse, parse_condition, require_known
-from verify_rates.theory.letters._own import Texts
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE
-from verify_rates.theory.timeline.tasks.periods import constants, period_steps
 
 STARTS = {"distance": "D", "function_gap": "F0"}
 FREE = ("a", "b", "c", "u")  # the standard letters without a meaning

@@ -14,13 +14,13 @@ from numpy.typing import ArrayLike
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory.letters.symbols import parse
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
-from verify_rates.theory.timeline.tasks.periods import constants, period_steps, words_used
+from verify_rates.theory._letters.symbols import parse
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
+from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 
 if TYPE_CHECKING:
+    from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
     from verify_rates.theory.claims import Claim
-    from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 
 ROUNDS = "k"
 STEP = "t"  # the number of a step, in a step size that decays

@@ -17,7 +17,7 @@ import sympy as sp
 from scipy.optimize import nnls
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor
+from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial, factor
 
 ONE = Monomial()
 RESIDUAL = 1e-9  # exponents are small fractions, so a true residual is far larger

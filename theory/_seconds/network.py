@@ -12,18 +12,18 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Compressor
-from verify_rates.solvers.traced.graph import Hyper
-from verify_rates.theory.letters import units
-from verify_rates.theory.timeline._in_letters import SHARE, TimeLineInLetters, entries_of, in_letters
-from verify_rates.theory.timeline._lettered_round import BASE, LetteredRound, lettered_round
-from verify_rates.theory.timeline._random_pace import RandomTimes
-from verify_rates.theory.timeline._warm_up import seconds_by_step
-from verify_rates.theory.timeline.coins import expected_time
-from verify_rates.theory.timeline.exchange import too_long
-from verify_rates.theory.timeline.line import timeline
-from verify_rates.theory.timeline.question import _BACKWARD, Question, _changing, asked
+from verify_rates.theory._letters import units
+from verify_rates.theory._timeline.coins import expected_time
+from verify_rates.theory._timeline.exchange import too_long
+from verify_rates.theory._timeline.in_letters import SHARE, TimeLineInLetters, entries_of, in_letters
+from verify_rates.theory._timeline.lettered_round import BASE, LetteredRound, lettered_round
+from verify_rates.theory._timeline.line import timeline
+from verify_rates.theory._timeline.question import _BACKWARD, Question, _changing, asked
+from verify_rates.theory._timeline.random_pace import RandomTimes
+from verify_rates.theory._timeline.warm_up import seconds_by_step
 
 NEEDED = ("compute", "latency", "bandwidth", "size")
 ARGUMENTS = inspect.signature(timeline).parameters.keys() - {"method", "hyper", "steps"}

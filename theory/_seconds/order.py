@@ -16,10 +16,10 @@ from functools import cached_property
 import sympy as sp
 
 from verify_rates.errors import Unsupported
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
+from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial, factor
 from verify_rates.theory._seconds.law import ROUNDS, Law, renamed
 from verify_rates.theory._seconds.monomials import ONE, Sizes, bounds_on, implies, largest, needed, without
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor
 
 SECONDS = "t"
 COSTS = {"compute": "T_comp", "latency": "T_lat", "bandwidth": "T_bw"}

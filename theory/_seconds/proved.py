@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import sympy as sp
 
 from verify_rates.errors import Unsupported
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
+from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory._seconds.law import Law, renamed
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
-from verify_rates.theory.lyapunov._state_theorem.theorem import Theorem
 
 # For a step of a fixed length, whose theorem allows every step size.  Longer steps promise less than the start has.
 LONGEST_MOVE = sp.sqrt(2 * symbol("F0") / symbol("L"))

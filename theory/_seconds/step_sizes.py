@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sympy as sp
 
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory._seconds.law import ROUNDS, renamed
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, symbol
 
 GAMMA = sp.Symbol(STEP_SIZE)
 

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial, factor
 from verify_rates.theory._seconds.monomials import ONE, bounds_on, needed
 from verify_rates.theory._seconds.order import COSTS, EPS, SECONDS, Order, Rule
-from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial, factor
-from verify_rates.theory.symbolic.assumptions._sentences import listed
-from verify_rates.theory.typeset.text import Block, Display, NewParagraph, Paragraph, Verbatim
+from verify_rates.theory._symbolic.assumptions.sentences import listed
+from verify_rates.theory._typeset.text import Block, Display, NewParagraph, Paragraph, Verbatim
 
 TERMS_IN_A_ROW = 4
 COMPUTE = factor(COSTS["compute"])

@@ -10,8 +10,8 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.errors import nearest
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
@@ -20,8 +20,8 @@ with later():
     import numpy as np
     import sympy as sp
 
-    from verify_rates.theory.letters.numbers import exact
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory._letters.numbers import exact
+    from verify_rates.theory._letters.symbols import parse
     from verify_rates.theory.protocols.evidence import Found, relative
 
 

@@ -9,8 +9,8 @@ import math
 from dataclasses import dataclass
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.solvers.words import World
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import (
     LOGISTIC,
     Contender,
@@ -18,17 +18,17 @@ from verify_rates.theory._experiment import (
     Race,
     Varied,
 )
+from verify_rates.theory._theorems.common import for_every_worker
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
-from verify_rates.theory.theorems.common import for_every_worker
 
 with later():
     import numpy as np
 
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory.letters.numbers import number
+    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._theorems.line import run_on_line
     from verify_rates.theory.protocols.evidence import Found, trace
-    from verify_rates.theory.theorems.line import run_on_line
 
 
 PAPER = Paper(

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import BANDWIDTH, LATENCY, Contender, Experiment, Race
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._restated import STALE_COPIES
@@ -23,11 +23,11 @@ from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 with later():
     import networkx as nx
 
-    from verify_rates.solvers.engine.run import simulate
-    from verify_rates.theory.letters.numbers import number
+    from verify_rates.solvers._engine.run import simulate
+    from verify_rates.theory._letters.numbers import number
     from verify_rates.theory.protocols._floors import Parabolas
+    from verify_rates.theory.protocols._lines import function
     from verify_rates.theory.protocols.evidence import Found
-    from verify_rates.theory.protocols.lines import function
 
 
 _STEPS = 12250  # of the 49 rounds of the released run

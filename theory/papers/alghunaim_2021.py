@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NETWORK, around
 
 PAPER = Paper(
     "Decentralized Proximal Gradient Algorithms with Linear Convergence Rates", "arXiv 1909.06479", kind="convergence"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.solvers.measures import round_grad_norm
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import SIGMOID, Asked, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.papers.slowmo import (
@@ -22,11 +22,11 @@ from verify_rates.theory.papers.slowmo import (
 from verify_rates.theory.sources import Reading, Source
 
 with later():
+    from verify_rates.theory.protocols._lines import function, pace_function, pace_of, printed
+    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
     from verify_rates.theory.protocols._rates import rate_within
+    from verify_rates.theory.protocols._streams import same_maximum
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.lines import function, pace_function, pace_of, printed
-    from verify_rates.theory.protocols.messages import Network, ring_all_reduce
-    from verify_rates.theory.protocols.streams import same_maximum
 
 
 PAPER = Paper(

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import (
     LATENCY,
     LOGISTIC,
@@ -29,10 +29,10 @@ from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 with later():
     import numpy as np
 
-    from verify_rates.problems.columns import Columns, instance
-    from verify_rates.theory.letters.numbers import number
+    from verify_rates.problems._columns import Columns, instance
+    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._timeline.line import timeline
     from verify_rates.theory.protocols.evidence import Found
-    from verify_rates.theory.timeline.line import timeline
 
 
 _RIDGE = UNIT_CONVEX | {"mu": 0.01}

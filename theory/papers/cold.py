@@ -11,7 +11,7 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import (
     BANDWIDTH,
     Asked,
@@ -28,14 +28,14 @@ with later():
     import numpy as np
 
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine import arrays
-    from verify_rates.solvers.engine.arrays import state_of, world_of
-    from verify_rates.solvers.engine.run import make_plan, simulate
+    from verify_rates.solvers._engine import arrays
+    from verify_rates.solvers._engine.arrays import state_of, world_of
+    from verify_rates.solvers._engine.run import make_plan, simulate
     from verify_rates.solvers.topologies import get_topology
-    from verify_rates.theory.letters.numbers import exact, number
+    from verify_rates.theory._letters.numbers import exact, number
+    from verify_rates.theory._quadratic.transfer import quadratic
+    from verify_rates.theory._timeline.traffic import traffic
     from verify_rates.theory.protocols.evidence import Found, relative, trace
-    from verify_rates.theory.quadratic.transfer import quadratic
-    from verify_rates.theory.timeline.traffic import traffic
 
 
 PAPER = Paper(

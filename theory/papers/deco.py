@@ -5,30 +5,30 @@ from __future__ import annotations
 import math
 from fractions import Fraction
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
+from verify_rates.theory._theorems.common import for_every_worker
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import for_every_worker
 
 with later():
     import numpy as np
     import sympy as sp
 
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.solvers._engine.run import simulate
+    from verify_rates.theory._letters.numbers import holds, number
+    from verify_rates.theory._letters.symbols import parse, parse_condition
+    from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial
+    from verify_rates.theory._lyapunov.stored import stored_theorem
+    from verify_rates.theory._quadratic.transfer import quadratic
     from verify_rates.theory._seconds.answer import InSeconds
     from verify_rates.theory._seconds.network import Network
     from verify_rates.theory._seconds.proved import law_of_theorem
-    from verify_rates.theory.letters.numbers import holds, number
-    from verify_rates.theory.letters.symbols import parse, parse_condition
-    from verify_rates.theory.lyapunov._state_theorem.monomials import Monomial
-    from verify_rates.theory.lyapunov._stored import stored_theorem
+    from verify_rates.theory._timeline.line import timeline
+    from verify_rates.theory.protocols._lines import function, pace_of, printed
+    from verify_rates.theory.protocols._streams import same_maximum
     from verify_rates.theory.protocols.evidence import Found, each_case, relative, trace
-    from verify_rates.theory.protocols.lines import function, pace_of, printed
-    from verify_rates.theory.protocols.streams import same_maximum
-    from verify_rates.theory.quadratic.transfer import quadratic
-    from verify_rates.theory.timeline.line import timeline
 
 
 PAPER = Paper(

@@ -14,8 +14,8 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
@@ -28,9 +28,9 @@ with later():
     import sympy as sp
 
     from verify_rates.theory.protocols import _fragments
+    from verify_rates.theory.protocols._lines import function
+    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.lines import function
-    from verify_rates.theory.protocols.messages import Network, ring_all_reduce
 
 
 _RATE = StatedRate(

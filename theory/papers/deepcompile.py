@@ -14,15 +14,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product, tuples
 
 with later():
     import sympy as sp
 
+    from verify_rates.theory.protocols._streams import affine, positive
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.streams import affine, positive
 
 
 PAPER = Paper(

@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import SIGMOID, Asked, Contender, Experiment, Race, Varied
+from verify_rates.theory._theorems.common import for_every_worker
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import for_every_worker
 
 with later():
     import numpy as np
     import sympy as sp
 
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine.run import simulate
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.solvers._engine.run import simulate
+    from verify_rates.theory._letters.symbols import parse
     from verify_rates.theory.protocols.evidence import Found, relative
 
 

@@ -12,8 +12,8 @@ import itertools
 from collections.abc import Callable, Sequence
 from fractions import Fraction
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 
 with later():

@@ -9,9 +9,9 @@ from typing import Any
 
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.words import grad, optimum, sqnorm
+from verify_rates.theory._theorems.common import around
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import around
 
 PAPER = Paper(
     "A Unified Theory of SGD: Variance Reduction, Sampling, Quantization and Coordinate Descent",

@@ -6,9 +6,9 @@ from typing import Any
 
 from verify_rates.solvers.measures import grad_norm
 from verify_rates.solvers.words import gap, grad, mean, sqnorm
+from verify_rates.theory._theorems.common import around
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import around
 
 PAPER = Paper("MARINA: Faster Non-Convex Distributed Learning with Compression", "arXiv 2102.07845", kind="convergence")
 

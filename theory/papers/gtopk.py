@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
@@ -22,9 +22,9 @@ from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 with later():
     import numpy as np
 
+    from verify_rates.theory.protocols._lines import function
+    from verify_rates.theory.protocols._messages import Network, all_gather, broadcast, ring_all_reduce, tree_reduce
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.lines import function
-    from verify_rates.theory.protocols.messages import Network, all_gather, broadcast, ring_all_reduce, tree_reduce
 
 
 PAPER = Paper(

@@ -12,8 +12,8 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import (
     Contender,
     Experiment,
@@ -29,11 +29,11 @@ with later():
     import numpy as np
     import sympy as sp
 
-    from verify_rates.theory.letters.numbers import number
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory.protocols._lines import function
+    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found
-    from verify_rates.theory.protocols.lines import function
-    from verify_rates.theory.protocols.messages import Network, ring_all_reduce
 
 
 _MISSED = 100 + 7 * 100  # het.9

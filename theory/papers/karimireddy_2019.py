@@ -7,11 +7,11 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
+from verify_rates.theory._theorems.common import around
+from verify_rates.theory._theorems.line import run_on_line
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import around
-from verify_rates.theory.theorems.line import run_on_line
 
 PAPER = Paper(
     "Error Feedback Fixes SignSGD and other Gradient Compression Schemes", "arXiv 1901.09847", kind="convergence"

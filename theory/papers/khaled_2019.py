@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, distance, function_gap
+from verify_rates.theory._theorems.common import around
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import around
 
 PAPER = Paper("First Analysis of Local GD on Heterogeneous Data", "arXiv 1909.04715", kind="convergence")
 

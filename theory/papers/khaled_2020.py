@@ -1,8 +1,8 @@
 """Tighter theory for local SGD (arXiv 1909.04746)."""
 
+from verify_rates.theory._theorems.common import NOISY, QUADRATICS, around
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY, QUADRATICS, around
 
 PAPER = Paper(
     "Tighter Theory for Local SGD on Identical and Heterogeneous Data", "arXiv 1909.04746", kind="convergence"

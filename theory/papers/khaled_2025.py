@@ -12,9 +12,9 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.words import gap
+from verify_rates.theory._theorems.common import NOISY, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY, around
 
 PAPER = Paper(
     "Understanding Outer Optimizers in Local SGD: Learning Rates, Momentum, and Acceleration",

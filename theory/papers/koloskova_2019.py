@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.solvers.measures import consensus_error
 from verify_rates.solvers.words import sqnorm
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.sources import Reading, Source
@@ -18,8 +18,8 @@ with later():
     import numpy as np
 
     from verify_rates.problems import get_problem
+    from verify_rates.solvers._engine.arrays import ArrayWorld
     from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.solvers.engine.arrays import ArrayWorld
     from verify_rates.solvers.methods.choco_gossip import Hyper, State, choco_gossip
 
 PAPER = Paper(

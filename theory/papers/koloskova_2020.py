@@ -8,16 +8,16 @@ import itertools
 import math
 from collections.abc import Callable
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
+from verify_rates.theory._theorems.common import around
+from verify_rates.theory._theorems.line import run_on_line
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.papers.koloskova_2019 import CONSENSUS_STEP
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
-from verify_rates.theory.theorems.common import around
-from verify_rates.theory.theorems.line import run_on_line
 
 with later():
-    from verify_rates.theory.letters.numbers import number
+    from verify_rates.theory._letters.numbers import number
 
 PAPER = Paper(
     "Decentralized Deep Learning with Arbitrary Communication Compression", "arXiv 1907.09356", kind="convergence"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, distance, function_gap
+from verify_rates.theory._theorems.common import NOISY, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY, around
 
 PAPER = Paper(
     "A Unified Theory of Decentralized SGD with Changing Topology and Local Updates",

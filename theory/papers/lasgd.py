@@ -7,18 +7,18 @@ from __future__ import annotations
 import itertools
 from fractions import Fraction
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Optimiser, Paper, claim, product
 
 with later():
     import numpy as np
 
+    from verify_rates.theory._timeline.line import timeline
+    from verify_rates.theory.protocols._lines import function, pace_of, printed
+    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
+    from verify_rates.theory.protocols._streams import same_maximum
     from verify_rates.theory.protocols.evidence import Found, relative, trace
-    from verify_rates.theory.protocols.lines import function, pace_of, printed
-    from verify_rates.theory.protocols.messages import Network, ring_all_reduce
-    from verify_rates.theory.protocols.streams import same_maximum
-    from verify_rates.theory.timeline.line import timeline
 
 
 PAPER = Paper(

@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, distance
+from verify_rates.theory._theorems.common import NOISY, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY, around
 
 PAPER = Paper("On the Convergence of FedAvg on Non-IID Data", "arXiv 1907.02189", kind="convergence")
 

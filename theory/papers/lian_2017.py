@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from verify_rates.theory._theorems.common import NOISY_NONCONVEX, WAVES, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY_NONCONVEX, WAVES, around
 
 PAPER = Paper("Can Decentralized Algorithms Outperform Centralized Algorithms?", "arXiv 1705.09056", kind="convergence")
 

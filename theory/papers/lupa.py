@@ -9,7 +9,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import (
     LATENCY,
     LOGISTIC,
@@ -23,12 +23,12 @@ from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
 
 with later():
-    from verify_rates.theory.lyapunov.rate import rate
+    from verify_rates.theory._lyapunov.rate import rate
+    from verify_rates.theory._timeline.line import timeline
+    from verify_rates.theory.protocols._lines import function, pace_of, printed
+    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
+    from verify_rates.theory.protocols._streams import same_maximum
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.lines import function, pace_of, printed
-    from verify_rates.theory.protocols.messages import Network, ring_all_reduce
-    from verify_rates.theory.protocols.streams import same_maximum
-    from verify_rates.theory.timeline.line import timeline
 
 
 PAPER = Paper(

@@ -14,18 +14,18 @@ import random
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import LOGISTIC, SIGMOID, Asked, Contender, Experiment, Race, Varied
+from verify_rates.theory._theorems.common import NOISY_FEEDBACK
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, claim, product, tuples
-from verify_rates.theory.theorems.common import NOISY_FEEDBACK
 
 with later():
     import sympy as sp
 
+    from verify_rates.theory.protocols._streams import affine, fifo, positive, same_maximum
+    from verify_rates.theory.protocols._streams import cuts as all_cuts
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.streams import affine, fifo, positive, same_maximum
-    from verify_rates.theory.protocols.streams import cuts as all_cuts
 
 
 PAPER = Paper(

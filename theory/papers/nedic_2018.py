@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import around
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import around
 
 PAPER = Paper(
     "Network Topology and Communication-Computation Tradeoffs in Decentralized Optimization",

@@ -6,7 +6,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 
@@ -15,16 +15,16 @@ with later():
     import sympy as sp
 
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine.arrays import world_of
-    from verify_rates.solvers.engine.run import make_plan
+    from verify_rates.solvers._engine.arrays import world_of
+    from verify_rates.solvers._engine.run import make_plan
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory.letters.numbers import holds
-    from verify_rates.theory.letters.symbols import parse, parse_condition
+    from verify_rates.theory._letters.numbers import holds
+    from verify_rates.theory._letters.symbols import parse, parse_condition
+    from verify_rates.theory._quadratic import forms
+    from verify_rates.theory._quadratic.transfer import quadratic
+    from verify_rates.theory.protocols._lines import function, pace_function, pace_of, printed
+    from verify_rates.theory.protocols._streams import same_maximum
     from verify_rates.theory.protocols.evidence import Found, each_case, relative, trace
-    from verify_rates.theory.protocols.lines import function, pace_function, pace_of, printed
-    from verify_rates.theory.protocols.streams import same_maximum
-    from verify_rates.theory.quadratic import forms
-    from verify_rates.theory.quadratic.transfer import quadratic
 
 
 PAPER = Paper(

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.words import grad, optimum, spread, sqnorm
+from verify_rates.theory._theorems.common import EVERY
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import EVERY
 
 PAPER = Paper(
     "FedSplit: An Algorithmic Framework for Fast Federated Optimization", "arXiv 2005.05238", kind="convergence"

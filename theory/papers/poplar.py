@@ -14,18 +14,18 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
     import numpy as np
 
-    from verify_rates.theory.letters.numbers import exact
+    from verify_rates.theory._letters.numbers import exact
+    from verify_rates.theory.protocols._messages import Network, carry
+    from verify_rates.theory.protocols._streams import positive
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.messages import Network, carry
-    from verify_rates.theory.protocols.streams import positive
 
 
 PAPER = Paper(

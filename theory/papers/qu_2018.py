@@ -7,9 +7,9 @@ Its spectral radius is 1 at c = 1.
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NETWORK, around
 
 PAPER = Paper("Harnessing Smoothness to Accelerate Distributed Optimization", "arXiv 1605.07112", kind="convergence")
 

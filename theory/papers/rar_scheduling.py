@@ -15,10 +15,10 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Claim, Paper, claim, product
-from verify_rates.theory.protocols.cluster import (
+from verify_rates.theory.protocols._cluster import (
     Cluster,
     Job,
     Placed,
@@ -31,9 +31,9 @@ from verify_rates.theory.protocols.cluster import (
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
+    from verify_rates.theory.protocols._messages import Network
+    from verify_rates.theory.protocols._streams import ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.messages import Network
-    from verify_rates.theory.protocols.streams import ring_all_reduce
 
 
 PAPER = Paper(

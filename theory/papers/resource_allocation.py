@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import (
     BANDWIDTH,
     Asked,
@@ -38,7 +38,7 @@ with later():
     import numpy as np
 
     from verify_rates.solvers.topologies import get_topology
-    from verify_rates.theory.letters.numbers import exact, number
+    from verify_rates.theory._letters.numbers import exact, number
 
 
 _OF_THE_DUAL = UNIT_CONVEX | {"mixing": 0.5, "measure": share_distance}

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.words import gap, grad, sqnorm
+from verify_rates.theory._theorems.common import around
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import around
 
 PAPER = Paper(
     "EF21: A New, Simpler, Theoretically Better, and Practically Faster Error Feedback",

@@ -8,8 +8,8 @@ import itertools
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.solvers.words import World
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import (
     BANDWIDTH,
     LOGISTIC,
@@ -26,12 +26,12 @@ with later():
     import numpy as np
 
     from verify_rates.problems import get_problem
+    from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.solvers.engine.run import simulate
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory.letters.numbers import number
+    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory.protocols._messages import ring_numbers
     from verify_rates.theory.protocols.evidence import Found, relative, trace
-    from verify_rates.theory.protocols.messages import ring_numbers
 
 
 PAPER = Paper(

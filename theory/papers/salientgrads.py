@@ -6,7 +6,7 @@ import itertools
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import (
     Contender,
     Experiment,
@@ -21,10 +21,10 @@ with later():
     import numpy as np
 
     from verify_rates.problems import get_problem
+    from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.theory.protocols._messages import Network
     from verify_rates.theory.protocols.evidence import Found, each_case, relative
-    from verify_rates.theory.protocols.messages import Network
 
 
 _RATE = StatedRate(

@@ -10,8 +10,8 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 
 with later():
@@ -19,7 +19,7 @@ with later():
     import numpy as np
     import sympy as sp
 
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory._letters.symbols import parse
     from verify_rates.theory.protocols.evidence import Found
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
+from verify_rates.theory._theorems.line import run_on_line
 from verify_rates.theory.claims import Paper, claim, product
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.line import run_on_line
 
 with later():
     import numpy as np

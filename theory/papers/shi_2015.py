@@ -7,9 +7,9 @@ from typing import Any
 
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.words import gossip, grad, inner, mean, optimum, spread, sqnorm
+from verify_rates.theory._theorems.common import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NETWORK, around
 
 PAPER = Paper(
     "EXTRA: An Exact First-Order Algorithm for Decentralized Consensus Optimization",

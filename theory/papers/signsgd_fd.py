@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Sequence
 from fractions import Fraction
 
+from verify_rates._support.later import later
 from verify_rates.solvers.words import World
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import (
     SIGMOID,
     Contender,
@@ -29,10 +29,10 @@ with later():
     import numpy as np
 
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory.letters.numbers import exact, number
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory._letters.numbers import exact, number
+    from verify_rates.theory._letters.symbols import parse
     from verify_rates.theory.protocols.evidence import Found
 
 

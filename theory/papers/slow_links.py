@@ -4,12 +4,12 @@ docs/findings/outer.md has the whole map of outer settings.
 
 from __future__ import annotations
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.protocols.evidence import Found
 
 with later():
-    from verify_rates.theory.lyapunov.contraction import contraction
+    from verify_rates.theory._lyapunov.contraction import contraction
     from verify_rates.theory.protocols._rates import rate_within
 
 PAPER = Paper("Methods for slow links", kind="convergence")

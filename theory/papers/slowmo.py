@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.solvers.measures import grad_norm_less_drift
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import LATENCY, LOGISTIC, SIGMOID, Contender, Experiment, Race
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
@@ -19,11 +19,11 @@ from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 with later():
     import sympy as sp
 
-    from verify_rates.theory.letters.numbers import holds
-    from verify_rates.theory.letters.symbols import parse, parse_condition
+    from verify_rates.theory._letters.numbers import holds
+    from verify_rates.theory._letters.symbols import parse, parse_condition
+    from verify_rates.theory._quadratic.transfer import quadratic
+    from verify_rates.theory.protocols._lines import function
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.lines import function
-    from verify_rates.theory.quadratic.transfer import quadratic
 
 
 PAPER = Paper("SlowMo", "arXiv 1910.00643", kind="convergence")

@@ -5,9 +5,9 @@ The paper bounds E||g||^2 by G2. That implies sigma2 <= G2, so this condition le
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import WEIGHTS, around, weighted_gap
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import WEIGHTS, around, weighted_gap
 
 PAPER = Paper("Sparsified SGD with Memory", "arXiv 1809.07599", kind="convergence")
 

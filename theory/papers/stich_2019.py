@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import NOISY, WEIGHTS, around, weighted_gap
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY, WEIGHTS, around, weighted_gap
 
 PAPER = Paper("Local SGD Converges Fast and Communicates Little", "arXiv 1805.09767", kind="convergence")
 

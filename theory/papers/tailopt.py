@@ -8,7 +8,7 @@ import itertools
 import math
 from typing import Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory._experiment import LATENCY, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
@@ -20,16 +20,16 @@ with later():
     import sympy as sp
 
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine.arrays import ArrayWorld
-    from verify_rates.solvers.engine.plan import generators
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.solvers._engine.arrays import ArrayWorld
+    from verify_rates.solvers._engine.plan import generators
+    from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.methods.bi2clip import biclip
     from verify_rates.solvers.words import rescale
-    from verify_rates.theory.letters.numbers import number
-    from verify_rates.theory.letters.symbols import parse
+    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._timeline.traffic import traffic
     from verify_rates.theory.protocols._rates import rate_within
     from verify_rates.theory.protocols.evidence import Found
-    from verify_rates.theory.timeline.traffic import traffic
 
 
 _CLIPPED_INSIDE = {"gamma": 1e-3, "H": 4, "high": 4}

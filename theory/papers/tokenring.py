@@ -12,8 +12,8 @@ from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -21,8 +21,8 @@ with later():
     import numpy as np
     import sympy as sp
 
+    from verify_rates.theory.protocols._streams import positive
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.streams import positive
 
 
 PAPER = Paper(

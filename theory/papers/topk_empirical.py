@@ -11,8 +11,8 @@ import math
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.support.later import later
 from verify_rates.theory._experiment import (
     BANDWIDTH,
     LOGISTIC,
@@ -27,8 +27,8 @@ with later():
     import sympy as sp
 
     from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.theory.protocols._streams import positive, ring_all_gather, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found, each_case
-    from verify_rates.theory.protocols.streams import positive, ring_all_gather, ring_all_reduce
 
 
 PAPER = Paper(

@@ -1,8 +1,8 @@
 """Cooperative SGD (arXiv 1808.07576): local SGD on identical, non-convex data."""
 
+from verify_rates.theory._theorems.common import NOISY_NONCONVEX, WAVES
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY_NONCONVEX, WAVES
 
 PAPER = Paper(
     "Cooperative SGD: A Unified Framework for the Design and Analysis of Communication-Efficient SGD Algorithms",

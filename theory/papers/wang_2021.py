@@ -4,10 +4,10 @@ zeta2_sup bounds their mean, which is the same for n = 2.
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import NOISY, around
+from verify_rates.theory._theorems.means import mean_gap_after_steps
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems._means import mean_gap_after_steps
-from verify_rates.theory.theorems.common import NOISY, around
 
 PAPER = Paper("A Field Guide to Federated Optimization", "arXiv 2107.06917", kind="convergence")
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, function_gap, grad_norm
+from verify_rates.theory._theorems.common import NOISY_NONCONVEX, around
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY_NONCONVEX, around
 
 PAPER = Paper(
     "Parallel Restarted SGD with Faster Convergence and Less Communication", "arXiv 1807.06629", kind="convergence"

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import NOISY_NONCONVEX, WAVES, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NOISY_NONCONVEX, WAVES, around
 
 PAPER = Paper(
     "On the Linear Speedup Analysis of Communication Efficient Momentum SGD for Distributed Non-Convex Optimization",

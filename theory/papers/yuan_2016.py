@@ -7,9 +7,9 @@ So the claim is sharper, and its ratio is not the looseness of the paper.
 
 from __future__ import annotations
 
+from verify_rates.theory._theorems.common import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
-from verify_rates.theory.theorems.common import NETWORK, around
 
 PAPER = Paper("On the Convergence of Decentralized Gradient Descent", "arXiv 1310.7063", kind="convergence")
 

@@ -15,10 +15,10 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 from verify_rates.theory.claims import Paper, claim, product, tuples
-from verify_rates.theory.protocols.sparse import (
+from verify_rates.theory.protocols._sparse import (
     COO,
     doubling,
     hash_owners,
@@ -37,9 +37,9 @@ with later():
     import sympy as sp
     from scipy.optimize import brentq
 
+    from verify_rates.theory.protocols._messages import Network, all_gather, carry
+    from verify_rates.theory.protocols._streams import positive, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found
-    from verify_rates.theory.protocols.messages import Network, all_gather, carry
-    from verify_rates.theory.protocols.streams import positive, ring_all_reduce
 
 
 PAPER = Paper(

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from types import ModuleType
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory.claims import Claim, product
 from verify_rates.theory.protocols.evidence import Found
 
 with later():
     import numpy as np
 
-    from verify_rates.solvers.engine.run import simulate
+    from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.oracle import Constants
 
 Centres = Sequence[Sequence[float]]

@@ -6,8 +6,8 @@ import math
 from collections.abc import Mapping
 
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.lyapunov._job import Job, checked_goal, checked_question
-from verify_rates.theory.lyapunov.rounds.round_question import with_smooth_samples
+from verify_rates.theory._lyapunov.job import Job, checked_goal, checked_question
+from verify_rates.theory._lyapunov.rounds.round_question import with_smooth_samples
 from verify_rates.theory.protocols.evidence import Found
 
 ROUNDS = 10**6  # at which the search makes the bound least

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 from verify_rates.theory.claims import Bounded
 from verify_rates.theory.protocols.evidence import Found
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from verify_rates.solvers.method import Method
 
 with later():
-    from verify_rates.theory.lyapunov.rate import rate
+    from verify_rates.theory._lyapunov.rate import rate
 
 OF_A_RATE: dict[str, Any] = {"kind": "table", "covers": "numbers"}  # the record of such a claim
 LETTERS = ("L", "mu", "n", "d", "sigma2", "zeta2_star", "zeta2_sup", "G2", "delta", "Delta2")  # the text lists these

@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._support.later import later
 from verify_rates.errors import nearest
-from verify_rates.support.later import later
 
 with later():
     import numpy as np
 
     from verify_rates.problems import get_problem
-    from verify_rates.solvers.engine import arrays
-    from verify_rates.solvers.engine.arrays import state_of, world_of
-    from verify_rates.solvers.engine.run import make_plan
+    from verify_rates.solvers._engine import arrays
+    from verify_rates.solvers._engine.arrays import state_of, world_of
+    from verify_rates.solvers._engine.run import make_plan
 
 # A run has at most a few hundred steps in double precision.
 # Each step adds a few rounding errors relative to the iterates.

@@ -9,10 +9,10 @@ from functools import partial
 
 from verify_rates._compare.question.settings import BATCHES, SHARE
 from verify_rates._compare.runs.subject import Subject
+from verify_rates._support.later import later
 from verify_rates.errors import Unsupported
 from verify_rates.problems.base import Family
-from verify_rates.solvers.own import is_own
-from verify_rates.support.later import later
+from verify_rates.solvers._own import is_own
 
 with later():
     from verify_rates._compare.theory.bounds import bound_of
@@ -39,7 +39,7 @@ def proving(subjects: Sequence[Subject], spare_cores: int) -> list[Piece]:
 
 
 def _compile_engine() -> None:
-    importlib.import_module("verify_rates.solvers.engine.compiled")
+    importlib.import_module("verify_rates.solvers._engine.compiled")
 
 
 def _compile_kernels(subject: Subject) -> None:

@@ -21,7 +21,7 @@ from verify_rates._compare.runs.tuning import Ending
 from verify_rates._compare.theory.band import Band
 from verify_rates._compare.theory.predicted import Predicted
 from verify_rates._compare.words import in_a_row, value_in_words
-from verify_rates.support._progress import doing
+from verify_rates._support.progress import doing
 
 DIGITS = 4  # of the numbers in a trace
 

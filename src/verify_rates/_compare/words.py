@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from verify_rates.theory.letters.units import with_prefix
+from verify_rates.theory._letters.units import with_prefix
 
 if TYPE_CHECKING:
     from sympy import Rel

@@ -24,13 +24,13 @@ from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.words import short
+from verify_rates._support.later import later
+from verify_rates._support.progress import is_wanted, shown
 from verify_rates._work.kept import Kept
 from verify_rates._work.shared import shared_out, tell
 from verify_rates._work.stamps import names_in, stamp_of, stamp_of_step
 from verify_rates._work.time_left import Log, followed
-from verify_rates.support._progress import is_wanted, shown
-from verify_rates.support.later import later
-from verify_rates.theory.inputs.bends import BentBandwidth
+from verify_rates.theory._inputs.bends import BentBandwidth
 
 with later():
     from verify_rates._compare.study import Studying

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeVar, cast
 
-from verify_rates.solvers.kernels import cache
-from verify_rates.solvers.kernels._turns import in_turn
-from verify_rates.support.plain import plain
+from verify_rates._support.plain import plain
+from verify_rates.solvers._kernels import cache
+from verify_rates.solvers._kernels.turns import in_turn
 
 PATIENCE = 120  # seconds to wait for the result of another process
 

@@ -12,12 +12,12 @@ from typing import NamedTuple, TypeVar, cast
 
 import cloudpickle
 
+from verify_rates._arguments import userfile
+from verify_rates._support.garbage import collected_rarely, skip_last_collection
 from verify_rates._work.stamps import loaded_files, stamp_of_files
-from verify_rates.arguments import userfile
-from verify_rates.checks.processes import DIFFERS, KILLED, _one_thread, side_by_side
+from verify_rates.checks._processes import DIFFERS, KILLED, _one_thread, side_by_side
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import REGISTRY, Method, get_method, home
-from verify_rates.support._garbage import collected_rarely, skip_last_collection
 
 Item = TypeVar("Item")
 Answer = TypeVar("Answer")

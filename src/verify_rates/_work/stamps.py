@@ -11,17 +11,17 @@ from pathlib import Path
 from types import FunctionType
 from typing import get_type_hints
 
-from verify_rates.arguments import userfile
-from verify_rates.checks.reports.store import package_digest, versions
-from verify_rates.solvers.kernels import cache
+from verify_rates._arguments import userfile
+from verify_rates._support.later import later
+from verify_rates.checks.reports._store import package_digest, versions
+from verify_rates.solvers._kernels import cache
+from verify_rates.solvers._sums import names_in_problem
+from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.sums import names_in_problem
-from verify_rates.solvers.traced.clock import clock_of
-from verify_rates.solvers.traced.graph import Hyper
-from verify_rates.support.later import later
 
 with later():
-    from verify_rates.problems import terms
+    from verify_rates.problems._sums import terms
     from verify_rates.problems.base import FAMILIES
     from verify_rates.solvers.compressors import base
     from verify_rates.solvers.topologies.fixed_graphs import OWN_GRAPHS

@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from verify_rates.support._progress import doing
+from verify_rates._support.progress import doing
 
 POLL = 0.5  # seconds between two looks at the logs
 WARM = 0.15  # the share of the work after which imports and compiling no longer set the pace

@@ -6,14 +6,14 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import PASSES, Check, judge
+from verify_rates.checks._base.records import Json
+from verify_rates.checks._base.verdicts import PASSES, Check, judge
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._letters.own import WHOLE_ROUNDS, Texts
+from verify_rates.theory._quadratic.parabolas import Parabolas
+from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory.claims import Claim, Point
-from verify_rates.theory.letters._own import WHOLE_ROUNDS, Texts
-from verify_rates.theory.quadratic.parabolas import Parabolas
-from verify_rates.theory.worst_case.instances.instance import Instance
 
 
 class Added(NamedTuple):

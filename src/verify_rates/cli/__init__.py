@@ -1,9 +1,9 @@
-"""The commands, one file for each subject.  Data go to stdout; progress and errors go to stderr."""
+"""The command line.  Data go to stdout; progress and errors go to stderr."""
 
-from verify_rates.cli import (  # noqa: F401 - their commands join main
-    _compare,
+from verify_rates.cli._commands import (  # noqa: F401 - their commands join main
     catalogue,
     claims,
+    compare,
     documents,
     new,
     plan,
@@ -16,6 +16,6 @@ from verify_rates.cli import (  # noqa: F401 - their commands join main
     times,
     worst_cases,
 )
-from verify_rates.cli.front import main
+from verify_rates.cli._front import main
 
 __all__ = ["main"]

@@ -3,10 +3,10 @@
 ``moved.py`` hands them to programs that import them.  They keep their released values, and nothing of ours reads them.
 """
 
-from verify_rates.compat import _former_comparisons
+from verify_rates.compat import former_comparisons
 
 FORMER_CONSTANTS: dict[str, dict[str, object]] = {
-    **_former_comparisons.OF_THE_PAPERS,
+    **former_comparisons.OF_THE_PAPERS,
     "runs": {
         "SPLITS": {
             "homogeneous": "at random; the problem's option shards=label makes the workers differ more",

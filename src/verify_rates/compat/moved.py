@@ -1,6 +1,7 @@
 """Import paths of released versions.
 
 A name that has moved to another file, or is retired, is still found under its old path.
+The tables may call a module by any name that it has had, so a move never changes an older entry.
 """
 
 from __future__ import annotations
@@ -15,6 +16,22 @@ from typing import Any, TypeVar
 
 from verify_rates.compat.former_constants import FORMER_CONSTANTS
 
+# A folder -> its parts that have gained an underscore.  The names inside such a part have lost theirs.
+_MADE_PRIVATE = {
+    "": "arguments browse guaranteed pages plots support runs sweeps",
+    "checks": "attacks base by_runs by_worst_case attack_plan cluster evidence pipeline processes theorems",
+    "checks.reports": "junit keys notes standing store",
+    "cli": "common front",
+    "problems": "columns minimise rounding",
+    "solvers": "engine kernels readers traced chunks inferred kinds layouts own specs sums",
+    "solvers.compressors": "kernels",
+    "solvers.topologies": "edge_files",
+    "theory": (
+        "choose formulas inputs letters lyapunov quadratic sdp symbolic theorems timeline typeset worst_case "
+        "own_terms sums"
+    ),
+    "theory.protocols": "cluster lines messages sparse streams",
+}
 _SYMBOLIC = (
     "algebra",
     "classes",
@@ -57,7 +74,7 @@ _SCRIPTS = (
 )
 _SHORT_PROOFS = ("ledger", "shorten", "squares", "written")
 _RETIRED_FILES = ("bounds", "commands", "engine", "papers", "programs", "steps")
-# A folder -> its files that lay in the folder above it.
+# A folder -> its files that lay in the folder above it.  "a=b" is called b there.
 _SORTED_INTO = {
     "arguments": "values userfile",
     "browse": "listing readings doctor",
@@ -95,11 +112,31 @@ _SORTED_INTO = {
     "theory.worst_case.instances": (
         "instance interpolant random_replay record_checks recording replay unpacking outcomes factoring"
     ),
+    "cli._commands": (
+        "catalogue claims documents new plan prove rate real_code runs sweep theorems times worst_cases "
+        "_compare=compare"
+    ),
+    "checks.attacks.points": (
+        "attack_arenas=arenas attack_border=border attack_domain=domain attack_points=tried attack_record=record "
+        "summands"
+    ),
+    "checks.attacks.faces": "attack_axes=axes attack_climb=climb attack_faces=face attack_terms=terms monomial",
+    "problems.families": (
+        "embedding factorisation glm mixture network phase_retrieval pl quadratic ridge_dual scalar "
+        "_hard=hard _language=language _low_rank=low_rank"
+    ),
+    "problems._data": "data=datasets data_tables=tables sharded shards",
+    "problems._kernels": "kernels=gradients custom_kernels=custom nonconvex_kernels=nonconvex dense_rows",
+    "problems._sums": "sums=problem members terms zeros",
+    "proofs_check._writers": (
+        "averaging certificates chains coordinates exactly expecting flat guess lyapunov multipliers retracing trace "
+        "rates=rate_certificates"
+    ),
 }
 # Old module -> the same file under its next name.  All its names give one module, and the tables may use any of them.
 RENAMED = {
     **{
-        ".".join([*folder.split(".")[:-1], name]): f"{folder}.{name}"
+        ".".join([*folder.split(".")[:-1], name.partition("=")[0]]): f"{folder}.{name.rpartition('=')[2]}"
         for folder, names in _SORTED_INTO.items()
         for name in names.split()
     },
@@ -187,12 +224,12 @@ HOMES = {
 }
 # Old module -> a file of the folder retired, and the names that it keeps for that module: "a=b" is called b there.
 RETIRED = {
-    "checks.processes": "_values T",
-    "plots.comparison": "_figures FURTHER LAST_SHARE MAX_CHOICES Search best_of",
-    "theory.formulas.reading": "_formulas LetterWorld",
-    "theory.papers.khaled_2025": "_values ONE",
-    "theory.worst_case.classes": "_values Inequalities Products Rows",
-    "theory.worst_case.interior": "_values POSITIONS",
+    "checks.processes": "values T",
+    "plots.comparison": "figures FURTHER LAST_SHARE MAX_CHOICES Search best_of",
+    "theory.formulas.reading": "formulas LetterWorld",
+    "theory.papers.khaled_2025": "values ONE",
+    "theory.worst_case.classes": "values Inequalities Products Rows",
+    "theory.worst_case.interior": "values POSITIONS",
     "checks.signs": "steps SignWorld",
     "checks.witness": "commands formula",
     "cli.arguments": "commands link_tables measured problem_from",
@@ -232,31 +269,47 @@ PACKAGE = "verify_rates."
 _Entry = TypeVar("_Entry")
 
 
+def _marked(module: str) -> str:
+    """A name with its underscore where it stands today: at the top of a private part, and nowhere inside it.
+
+    >>> _marked("theory.lyapunov._stored"), _marked("theory.claims")
+    ('theory._lyapunov.stored', 'theory.claims')
+    """
+    parts = module.split(".")
+    for depth, part in enumerate(parts):
+        if part in _MADE_PRIVATE.get(".".join(parts[:depth]), "").split():
+            inside = [name if name.startswith("__") else name.removeprefix("_") for name in parts[depth + 1 :]]
+            return ".".join([*parts[:depth], f"_{part}", *inside])
+    return module
+
+
+_NEXT_NAME = {_marked(old): _marked(new) for old, new in RENAMED.items()}
+_WITH_FORMER_PARTS = {*_MADE_PRIVATE, "proofs_check"}
+
+
+@cache
 def _today(module: str) -> str:
     """The name of a module after all its renames.
 
     >>> _today("verify_rates.theory.worst_case.cones"), _today("errors")
-    ('theory.sdp.cones', 'errors')
+    ('theory._sdp.cones', 'errors')
     """
-    name = module.removeprefix(PACKAGE)
-    while name in RENAMED:
-        name = RENAMED[name]
+    name = _marked(module.removeprefix(PACKAGE))
+    while name in _NEXT_NAME:
+        name = _NEXT_NAME[name]
     return name
-
-
-@cache
-def _all_names() -> dict[str, list[str]]:
-    """Today's name of each renamed module -> all names that it has had."""
-    names: dict[str, list[str]] = {}
-    for old in RENAMED:
-        names.setdefault(_today(old), [_today(old)]).append(old)
-    return names
 
 
 def _entries(table: Mapping[str, _Entry], module: str) -> list[_Entry]:
     """What a table lists under any name of a module."""
     today = _today(module)
-    return [table[name] for name in _all_names().get(today, [today]) if name in table]
+    return [entry for name, entry in table.items() if _today(name) == today]
+
+
+def _former_part(folder: str, name: str) -> ModuleType | None:
+    """The module that a folder had as an attribute, as in ``vr.theory.lyapunov``; None if it had no such part."""
+    old = f"{folder}.{name}".removeprefix(PACKAGE)
+    return None if _today(old) == old else importlib.import_module(PACKAGE + old)
 
 
 def homes(old: str) -> list[str] | None:
@@ -299,12 +352,12 @@ class _Loader:
             if name in kept:
                 file, called = kept[name]
                 return getattr(importlib.import_module(f"{PACKAGE}compat.retired.{file}"), called)
-            inside = (
-                f"{module.__name__}.{name}".removeprefix(PACKAGE) in self.places
-            )  # a file of this folder: Python imports it
+            inside = _today(f"{module.__name__}.{name}") in map(_today, self.places)  # Python imports such a file
             for place in () if inside or name.startswith("__") else self.places:
                 if name in (names := vars(importlib.import_module(PACKAGE + place))):
                     return names[name]
+            if part := _former_part(module.__name__, name):
+                return part
             raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
         if self.own:
@@ -333,7 +386,8 @@ class _Finder:
         if PACKAGE + today != name:
             return ModuleSpec(name, _Alias(today))  # type: ignore[arg-type]  # importlib.abc.Loader is slow to import
         places = homes(today)
-        if places is None and not _entries(RETIRED, today) and not _entries(FORMER_CONSTANTS, today):
+        has_lost_names = _entries(RETIRED, today) or _entries(FORMER_CONSTANTS, today) or today in _WITH_FORMER_PARTS
+        if places is None and not has_lost_names:
             return None
         spec: Any = PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=places == [])
         spec.loader = _Loader(spec.loader, places or [])

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory.worst_case.result import WorstCase
+from verify_rates.theory._worst_case.result import WorstCase
 
 # Our file of each family, and PEPit's folder.
 FAMILIES = {

@@ -24,16 +24,16 @@ from verify_rates._compare.answer.result import (
     Tuning,
 )
 from verify_rates._compare.answer.winners import summary
-from verify_rates.checks.processes import optional
-from verify_rates.support import views
-from verify_rates.support.later import later
-from verify_rates.support.plain import Plain, plain
+from verify_rates._support import views
+from verify_rates._support.later import later
+from verify_rates._support.plain import Plain, plain
+from verify_rates.checks._processes import optional
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
     from pandas import DataFrame
 
-    from verify_rates.theory.typeset.text import Latex
+    from verify_rates.theory._typeset.text import Latex
 
 with later():
     from verify_rates._compare.answer.latex import side_by_side

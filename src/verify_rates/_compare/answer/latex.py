@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from verify_rates._compare.answer.result import Basis, Outcome, Statement, Study
 from verify_rates._compare.answer.text import kind
 from verify_rates.errors import Unsupported
-from verify_rates.theory.typeset.sums import ROW_WIDTH, equation, width
-from verify_rates.theory.typeset.text import (
+from verify_rates.theory._typeset.sums import ROW_WIDTH, equation, width
+from verify_rates.theory._typeset.text import (
     Block,
     Display,
     Items,

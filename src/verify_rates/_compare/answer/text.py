@@ -9,7 +9,7 @@ from typing import Protocol, TypeVar
 
 from verify_rates._compare.answer.result import Basis, Outcome, Point, Study
 from verify_rates._compare.words import in_a_row, value_in_words
-from verify_rates.checks.reports.notes import counted
+from verify_rates.checks.reports._notes import counted
 
 CONSISTENT, DISAGREES, INCONCLUSIVE = "consistent", "disagrees", "inconclusive"
 WIDTH = 116

@@ -18,7 +18,7 @@ from verify_rates._compare.answer.text import (
     wrapped,
 )
 from verify_rates._compare.words import in_a_row
-from verify_rates.checks.reports.notes import counted
+from verify_rates.checks.reports._notes import counted
 
 TIE = 1.1  # times within this factor tie, since all parameters are tuned on grids
 MOST_PAIRS = 3  # that are named for the worst case

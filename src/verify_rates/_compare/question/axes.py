@@ -12,8 +12,8 @@ import numpy as np
 
 from verify_rates._compare.question.values import as_number, listed
 from verify_rates.errors import UsageError
-from verify_rates.theory.inputs.bends import BentBandwidth
-from verify_rates.theory.letters import units
+from verify_rates.theory._inputs.bends import BentBandwidth
+from verify_rates.theory._letters import units
 
 LATENCIES, BANDWIDTHS = "1ms:10s:5", "100Mbit/s:100Gbit/s:4"
 LATENCY, BANDWIDTH = "10ms", "10Gbit/s"  # beside a range of the other

@@ -9,18 +9,18 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import cast, get_type_hints
 
+from verify_rates._arguments import userfile
 from verify_rates._compare.question.settings import Setting, delay, local_steps, one_of
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.question.values import as_numbers, listed
-from verify_rates.arguments import userfile
 from verify_rates.errors import Unsupported, UsageError, found
+from verify_rates.solvers._kinds import words_in
+from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers._traits import draws
-from verify_rates.solvers.kinds import words_in
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Compressor
-from verify_rates.solvers.specs import split_spec
-from verify_rates.solvers.traced.clock import clock_of
-from verify_rates.solvers.traced.graph import Hyper
 from verify_rates.theory.claims import Claim, claims
 
 MOST_METHODS = 8  # of one figure

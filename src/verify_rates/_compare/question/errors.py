@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers.engine.plan import Measure
 
 TAKES = ("last", "best", "mean", "mean_of_steps", "average_iterate")
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass, replace
 
 from verify_rates._compare.question.entries import Entry
 from verify_rates.solvers._models import compressor_on
+from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._tensors import Shapes, shapes_of
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors._by_tensor import InTiles
 from verify_rates.solvers.compressors.blocks import BlockTopK, SampledTopK
 from verify_rates.solvers.compressors.common import RandK, TopK
 from verify_rates.solvers.oracle import Compressor, Oracle
-from verify_rates.solvers.specs import split_spec
 
 Sparsifier = TopK | RandK | BlockTopK | SampledTopK
 SPARSIFIERS = ("topk", "randk", "block_topk", "dct_topk", "sampled_topk")

@@ -11,14 +11,14 @@ from verify_rates._compare.question.task import Task, described, is_strongly_con
 from verify_rates._compare.question.values import as_number, listed
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
-from verify_rates.problems._language import Language
+from verify_rates.problems._data.datasets import _has_clients
 from verify_rates.problems._tasks import TARGETS, default_tasks
-from verify_rates.problems.data import _has_clients
+from verify_rates.problems.families.language import Language
 from verify_rates.solvers._losses import has_held_out
+from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.oracle import Oracle
-from verify_rates.solvers.specs import split_spec
-from verify_rates.solvers.sums import is_sum
 from verify_rates.theory.claims import Claim
 
 WORKERS = 4

@@ -12,14 +12,14 @@ import numpy as np
 from verify_rates._compare.words import in_a_row
 from verify_rates.errors import Unsupported
 from verify_rates.problems._accumulated import accumulated
+from verify_rates.problems._data.sharded import Sharded
 from verify_rates.problems._identity import fingerprint_of
 from verify_rates.problems._known import unknown
 from verify_rates.problems.base import Problem
-from verify_rates.problems.sharded import Sharded
 from verify_rates.solvers._data_paths import without_options
+from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers._operators.measures import State
-from verify_rates.solvers.engine.plan import Measure
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.words import World, grad, mean, spread, sqnorm
 

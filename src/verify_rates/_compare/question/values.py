@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import numpy as np
 
-from verify_rates.arguments.values import number
+from verify_rates._arguments.values import number
 from verify_rates.errors import UsageError, real
-from verify_rates.solvers.specs import comma_parts
+from verify_rates.solvers._specs import comma_parts
 
 
 def listed(given: object) -> list:

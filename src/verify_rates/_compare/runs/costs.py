@@ -12,15 +12,15 @@ import numpy as np
 from verify_rates._compare.question.axes import Link
 from verify_rates._compare.question.settings import SHARE, Choice, Settings, batches_of, hyper_of
 from verify_rates.errors import UsageError
-from verify_rates.solvers.kinds import every_word
+from verify_rates.solvers._kinds import every_word
+from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.traced.graph import Hyper
+from verify_rates.theory._letters import units
 from verify_rates.theory._seconds.network import Network
-from verify_rates.theory.letters import units
-from verify_rates.theory.timeline._in_letters import entries_of
-from verify_rates.theory.timeline._warm_up import WarmUp, messages_by_step, warm_up_of
-from verify_rates.theory.timeline.tasks.periods import SOME_STEP
-from verify_rates.theory.timeline.traffic import _down, _graph, message_of, traffic
+from verify_rates.theory._timeline.in_letters import entries_of
+from verify_rates.theory._timeline.tasks.periods import SOME_STEP
+from verify_rates.theory._timeline.traffic import _down, _graph, message_of, traffic
+from verify_rates.theory._timeline.warm_up import WarmUp, messages_by_step, warm_up_of
 
 
 class Bits(NamedTuple):

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS, arrival
+from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS, arrival
 
 DRAWS = 100  # of the seeds, for an interval
 

@@ -16,7 +16,7 @@ from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.runner import MOST_STEPS, Arrival
 from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.runs.tuning import LUCKY, PATIENCE, Ending, Start, Tuned, blind_start
-from verify_rates.theory.quadratic._prediction import Prediction
+from verify_rates.theory._quadratic.prediction import Prediction
 
 AGREES = 1.5  # a prediction has failed if the run at its choice differs by more than this factor
 NEAR = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one

@@ -25,18 +25,18 @@ from verify_rates._compare.words import percent
 from verify_rates._work.kept import Kept
 from verify_rates._work.shared import shared_out
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.plan import Measure
+from verify_rates.solvers._engine.proximal import NOT_SOLVED
+from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._traits import draws
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
 from verify_rates.solvers.compressors.common import TopK
-from verify_rates.solvers.engine.history import History
-from verify_rates.solvers.engine.plan import Measure
-from verify_rates.solvers.engine.proximal import NOT_SOLVED
-from verify_rates.solvers.engine.run import simulate
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle
-from verify_rates.theory.quadratic._prediction.curve import DIVERGED, STAYS
+from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS
 
 MOST_STEPS = 400_000  # to the accuracy, in one run
 RECORDS = {False: 60, True: 90}  # of a run that searches, and of one that measures

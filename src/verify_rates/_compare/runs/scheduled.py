@@ -16,8 +16,8 @@ from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import drawn_seeds, in_whole_rounds
 from verify_rates._compare.runs.runner import DECIMALS, FRESH, MOST_STEPS, Arrival, Run, Runner
 from verify_rates._compare.runs.tuning import LUCKY, MOST_HALVINGS, PATIENCE, STALLED, Ending, Start, Tuned
-from verify_rates.support._climb import climbed
-from verify_rates.theory.quadratic._prediction.curve import DIVERGED
+from verify_rates._support.climb import climbed
+from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 
 RECORDS = 16  # of a run that measures
 CLOSE = 1.5  # ratio of the two lengths that fresh seeds measure

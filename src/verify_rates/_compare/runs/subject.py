@@ -20,12 +20,12 @@ from verify_rates._compare.runs.runner import Runner
 from verify_rates._work.kept import Kept
 from verify_rates.problems._accumulated import is_noisy
 from verify_rates.solvers._models import method_on
+from verify_rates.solvers._own import is_own
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.own import is_own
+from verify_rates.theory._letters import units
 from verify_rates.theory._seconds.network import Network
-from verify_rates.theory.letters import units
-from verify_rates.theory.timeline._in_letters import entries_of
+from verify_rates.theory._timeline.in_letters import entries_of
 
 NOISY_WORDS = frozenset({"grad", "grad_pair", "uneven_grad"})
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from verify_rates._compare.question.settings import Choice, Settings
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.runner import LONG_RUN, MOST_STEPS, RECORDS, Arrival, Run, Runner
-from verify_rates.support._climb import climbed
+from verify_rates._support.climb import climbed
 
 FIRST_LAGS = 100  # the first length of the runs if nothing is known, in the steps that a gradient is under way
 LONGEST_FIRST = 3200  # of that length, in steps, unless a gradient is under way for longer

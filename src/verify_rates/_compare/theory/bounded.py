@@ -15,8 +15,8 @@ from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.theory.judge import Judge
 from verify_rates._compare.theory.rates import suited_measure
 from verify_rates.solvers._operators.measures import size_of
+from verify_rates.theory._lyapunov.job import NONLINEAR_WORDS
 from verify_rates.theory._seconds.law import Law
-from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
 
 
 @dataclass(frozen=True)

@@ -23,21 +23,21 @@ from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.theory.bounded import Bounded
 from verify_rates._compare.words import condition_in_words
+from verify_rates._guaranteed.laws import Sizes, law_at, law_for, of_sample
+from verify_rates._support.progress import shown
 from verify_rates._work.kept import Kept
 from verify_rates.errors import Unsupported
-from verify_rates.guaranteed._laws import Sizes, law_at, law_for, of_sample
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.topologies.switching import Switching
-from verify_rates.support._progress import shown
+from verify_rates.theory._lyapunov.job import NONLINEAR_WORDS
+from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
+from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_words
+from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.law import COUNTS, Law, renamed
 from verify_rates.theory._seconds.network import Network
-from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
-from verify_rates.theory.lyapunov._prove_theorem.statement import symbol
-from verify_rates.theory.lyapunov._state_theorem.theorem import theorem_of
-from verify_rates.theory.lyapunov.rounds._combinations import RateKind, require_words
-from verify_rates.theory.symbolic._scripts.script import Word
+from verify_rates.theory._symbolic.scripts.script import Word
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
 UNDERSTOOD = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= -1 + 1/delta"}

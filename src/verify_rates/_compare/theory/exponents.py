@@ -25,7 +25,7 @@ from verify_rates._compare.runs.runner import MOST_STEPS, Arrival, Runner
 from verify_rates._compare.runs.tuning import blind_start, confirmed, searched
 from verify_rates._compare.theory.hard import hard_task
 from verify_rates._compare.theory.judge import Judge
-from verify_rates.support._progress import doing
+from verify_rates._support.progress import doing
 
 SLACK = 0.25  # by which two exponents may differ; in theorems they differ by 1/2 or more
 FURTHER = 64  # factor of a letter that takes the bound far out

@@ -16,7 +16,7 @@ from verify_rates._compare.question.settings import (
     without_batches,
 )
 from verify_rates._compare.question.task import Task
-from verify_rates.support.later import later
+from verify_rates._support.later import later
 
 with later():
     from verify_rates._compare.theory.bounded import Bounded

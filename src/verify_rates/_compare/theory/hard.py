@@ -9,7 +9,7 @@ from dataclasses import replace
 import numpy as np
 
 from verify_rates._compare.question.task import Task
-from verify_rates.problems._hard import Hard
+from verify_rates.problems.families.hard import Hard
 
 HARD_TARGETS = {True: 0.01, False: 0.05}  # share of the first error, with and without strong convexity
 FLAT_CURVATURE = 0.1  # of L, where the class has no mu

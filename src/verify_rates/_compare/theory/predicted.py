@@ -14,9 +14,9 @@ from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.measured import FEW_ROUNDS, NO_PREDICTION
 from verify_rates._compare.runs.subject import Subject
 from verify_rates.errors import Unsupported
-from verify_rates.theory.quadratic._prediction import Forecast, Prediction, QuadraticModel, quadratic_model
-from verify_rates.theory.quadratic._prediction.compression import is_roughly_modelled
-from verify_rates.theory.quadratic._prediction.expansion import MOST_DIMENSIONS
+from verify_rates.theory._quadratic.prediction import Forecast, Prediction, QuadraticModel, quadratic_model
+from verify_rates.theory._quadratic.prediction.compression import is_roughly_modelled
+from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
 
 RUNNER_UP = 1.5  # runs try the best choice of a side if the model puts it within this factor of the best of all
 MOST_MODELS = 2  # that a process remembers; a comparison has two tasks by default

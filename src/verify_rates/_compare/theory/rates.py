@@ -15,15 +15,15 @@ from verify_rates._compare.question.settings import (
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.theory.promises import Promise
+from verify_rates._guaranteed.assumptions import ClassOfRun, Unmet, class_of
+from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.guaranteed.assumptions import ClassOfRun, Unmet, class_of
-from verify_rates.solvers.engine.history import Setup
+from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.support._progress import shown
-from verify_rates.theory.lyapunov._job import checked_question
-from verify_rates.theory.lyapunov.rate import rate
-from verify_rates.theory.lyapunov.rate_result import Rate
-from verify_rates.theory.symbolic.assumptions._record import Key
+from verify_rates.theory._lyapunov.job import checked_question
+from verify_rates.theory._lyapunov.rate import rate
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._symbolic.assumptions.record import Key
 
 TRIAL_STEP = 1e-3  # over L and the steps under way; where it has no rate, no step size is searched
 SHORTER, LONGER = 1 / 30, 3  # factors between the step sizes at which a floor is looked at

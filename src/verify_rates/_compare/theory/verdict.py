@@ -17,8 +17,8 @@ from verify_rates._compare.question.settings import (
 from verify_rates._compare.theory.bounded import Bounded
 from verify_rates._compare.theory.hard import HARD_TARGETS, hard_task
 from verify_rates._compare.theory.worst_case import WorstCase
-from verify_rates.checks.attacks._growth import examine
-from verify_rates.checks.reports.notes import counted
+from verify_rates.checks._attacks.growth import examine
+from verify_rates.checks.reports._notes import counted
 
 ERRORS = (1, 100)  # the noise and the heterogeneity of the hard function, in units of the accuracy
 HARSH = 3  # the place among the choices of each setting at which it is tested too

@@ -23,12 +23,12 @@ from verify_rates._compare.theory.bounded import Bounded
 from verify_rates._compare.theory.promises import Promise
 from verify_rates._compare.theory.rates import has_bounded_steps, promise_of_rate
 from verify_rates.errors import Unsupported
+from verify_rates.theory._lyapunov.job import NONLINEAR_WORDS
+from verify_rates.theory._quadratic.forced import Forced
+from verify_rates.theory._quadratic.forced.search import ZOOMS
 from verify_rates.theory._seconds.answer import InSeconds
 from verify_rates.theory._seconds.best import least_seconds
 from verify_rates.theory._seconds.law import MOST_ROUNDS, OCTAVES
-from verify_rates.theory.lyapunov._job import NONLINEAR_WORDS
-from verify_rates.theory.quadratic._forced import Forced
-from verify_rates.theory.quadratic._forced.search import ZOOMS
 
 NO_RATE = "`rate` finds no bound that reaches the accuracy"
 WORSE = 1.05  # no larger batch is tried once the bound has risen by this factor

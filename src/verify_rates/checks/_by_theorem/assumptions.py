@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 import sympy as sp
 
+from verify_rates.theory._symbolic.scripts.random_round import Letter
 from verify_rates.theory.claims import Setting
-from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 ANY = "any"  # a size of any value, by which a theorem's bound grows
 NONCONVEX = "smooth"

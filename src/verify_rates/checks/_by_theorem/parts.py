@@ -22,8 +22,8 @@ from verify_rates.checks._by_theorem.signs import (
     polynomial_conditions,
 )
 from verify_rates.proofs_check._writers.stating import question_for, varying
-from verify_rates.theory.claims import Claim
-from verify_rates.theory.lyapunov._prove_theorem.statement import (
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.prove_theorem.statement import (
     STEP_SIZE,
     NoProof,
     Parameter,
@@ -31,8 +31,8 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
     RateStatement,
     substituted,
 )
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory._symbolic.scripts.random_round import Letter
+from verify_rates.theory.claims import Claim
 
 Terms = Mapping[Letter, sp.Expr]
 NEVER_HALVED = ("n", "sampled", "mu", "half_H")

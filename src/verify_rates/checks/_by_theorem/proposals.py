@@ -17,11 +17,11 @@ import sympy as sp
 from verify_rates.checks._by_theorem.parts import Bound, Part
 from verify_rates.checks._by_theorem.signs import GAMMA, Signs, is_rational, value_at
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.lyapunov._find_theorem.sharper import HELP, Halves, covering, monomial_of, with_constant
-from verify_rates.theory.lyapunov._find_theorem.step_law import rays
-from verify_rates.theory.lyapunov._prove_theorem.charts import PLAIN_FIELDS
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, NoProof, Parameter, symbol
-from verify_rates.theory.symbolic._scripts.random_round import Letter
+from verify_rates.theory._lyapunov.find_theorem.sharper import HELP, Halves, covering, monomial_of, with_constant
+from verify_rates.theory._lyapunov.find_theorem.step_law import rays
+from verify_rates.theory._lyapunov.prove_theorem.charts import PLAIN_FIELDS
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, NoProof, Parameter, symbol
+from verify_rates.theory._symbolic.scripts.random_round import Letter
 
 TINY = Fraction(1, 2**24)
 SHARES = (TINY, Fraction(1, 16), Fraction(1, 4), Fraction(1, 2), Fraction(3, 4), Fraction(1))  # where limits are read

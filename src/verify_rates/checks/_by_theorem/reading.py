@@ -9,21 +9,21 @@ from typing import NamedTuple
 
 import sympy as sp
 
+from verify_rates.checks._base.ignored import LIMITS, free_names, letters_of
+from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
+from verify_rates.checks._base.stated_ranges import FAR, excludes
 from verify_rates.checks._by_theorem.assumptions import NONCONVEX, Sizes
 from verify_rates.checks._by_theorem.parts import SUMMED, Bound, Part, Terms
 from verify_rates.checks._by_theorem.signs import GAMMA, PICKS, Condition, Signs, is_root, is_small
-from verify_rates.checks.base._mean_of_rounds import MEAN_OF_ROUNDS, stride_of
-from verify_rates.checks.base._stated_ranges import FAR, excludes
-from verify_rates.checks.base.ignored import LIMITS, free_names, letters_of
-from verify_rates.checks.by_worst_case.every_n import JENSEN, STARTS
-from verify_rates.checks.by_worst_case.question import STARTS_AT_ONE, initial_of
-from verify_rates.checks.by_worst_case.scope import SQUARES
-from verify_rates.solvers.kinds import check_kinds
+from verify_rates.checks._by_worst_case.every_n import JENSEN, STARTS
+from verify_rates.checks._by_worst_case.question import STARTS_AT_ONE, initial_of
+from verify_rates.checks._by_worst_case.scope import SQUARES
+from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers.method import get_method
-from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, letters_in
-from verify_rates.theory.letters._of_claims import parse, parse_condition
-from verify_rates.theory.letters._own import asks_for_whole_rounds
-from verify_rates.theory.lyapunov._prove_theorem.statement import (
+from verify_rates.theory._letters.of_claims import parse, parse_condition
+from verify_rates.theory._letters.own import asks_for_whole_rounds
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.prove_theorem.statement import (
     STEP_SIZE,
     NoProof,
     Parameter,
@@ -31,10 +31,10 @@ from verify_rates.theory.lyapunov._prove_theorem.statement import (
     substituted,
     symbol,
 )
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.symbolic._scripts.random_round import Letter
-from verify_rates.theory.symbolic.reachable.reach import period
-from verify_rates.theory.theorems._means import MEANS_AFTER_STEPS
+from verify_rates.theory._symbolic.reachable.reach import period
+from verify_rates.theory._symbolic.scripts.random_round import Letter
+from verify_rates.theory._theorems.means import MEANS_AFTER_STEPS
+from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, letters_in
 
 N, L, H = symbol("N"), symbol("L"), symbol("H")
 ERRORS = (Letter.SIGMA2, Letter.ZETA2_STAR, Letter.ZETA2_SUP, Letter.G2, Letter.DELTA2)

@@ -16,6 +16,9 @@ from typing import NamedTuple
 import sympy as sp
 from sympy.polys.polyerrors import BasePolynomialError
 
+from verify_rates.checks._attacks.points.summands import with_strict_conditions
+from verify_rates.checks._base.arithmetic import hides_a_constant
+from verify_rates.checks._base.records import Json
 from verify_rates.checks._by_theorem.assumptions import ANY, Claimed, not_implied
 from verify_rates.checks._by_theorem.parts import Bound, Part
 from verify_rates.checks._by_theorem.proposals import proposals, rounded_up
@@ -31,9 +34,6 @@ from verify_rates.checks._by_theorem.reading import (
     unit_of,
 )
 from verify_rates.checks._by_theorem.signs import GAMMA
-from verify_rates.checks.attacks.summands import with_strict_conditions
-from verify_rates.checks.base.arithmetic import hides_a_constant
-from verify_rates.checks.base.records import Json
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._checker.algebra.region import parameters_of
 from verify_rates.proofs_check._checker.check import accepted
@@ -43,12 +43,12 @@ from verify_rates.proofs_check._writers.stating import expression
 from verify_rates.proofs_check._writers.theorems import certificate_of, require_subject
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.checker import read as read_certificate
+from verify_rates.theory._formulas import work
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.prove_theorem.prover import prove
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, NoProof, Range, substituted, symbol
+from verify_rates.theory._symbolic.scripts.random_round import Letter
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.formulas import _work
-from verify_rates.theory.lyapunov._prove_theorem.prover import prove
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, NoProof, Range, substituted, symbol
-from verify_rates.theory.lyapunov.proof.rate_program import Take
-from verify_rates.theory.symbolic._scripts.random_round import Letter
 
 KEPT = Path(__file__).with_name("kept")
 MAX_HALVINGS = 5  # of a part
@@ -91,7 +91,7 @@ class Source:
     seconds: float = 0.0
 
     def __post_init__(self) -> None:
-        self._budget = _work.Budget(self.seconds)
+        self._budget = work.Budget(self.seconds)
 
     @property
     def left(self) -> float:

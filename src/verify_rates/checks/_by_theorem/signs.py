@@ -15,7 +15,7 @@ import sympy as sp
 
 from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, Scalar, is_shown
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory.lyapunov._prove_theorem.statement import STEP_SIZE, Parameter, symbol
+from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, Parameter, symbol
 
 GAMMA = symbol(STEP_SIZE)
 PICKS = (sp.Max, sp.Min)

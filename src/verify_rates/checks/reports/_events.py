@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
-from verify_rates.support._progress import doing
+from verify_rates._support.progress import doing
 
 Event: TypeAlias = dict[str, Any]  # as the argument ``progress`` of ``check`` gets it
 

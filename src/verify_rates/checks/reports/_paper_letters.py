@@ -8,9 +8,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from verify_rates.theory._letters.meanings import LETTERS
+from verify_rates.theory._letters.own import ROUNDS, OwnLetters, renamings
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.letters._meanings import LETTERS
-from verify_rates.theory.letters._own import ROUNDS, OwnLetters, renamings
 
 STEPS = "N_steps"  # our N, if a paper has no name for it and uses N for something else
 ALSO_WORDS = ("a", "sampled")  # letters that are English too

@@ -5,19 +5,19 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Sequence
 
-from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import Check, State, Verdict, _problem_in_words, kinds_in_words, shown
+from verify_rates._support.later import later
+from verify_rates._support.rounded import count_in_words, rounded
+from verify_rates.checks._base.records import Json
+from verify_rates.checks._base.verdicts import Check, State, Verdict, _problem_in_words, kinds_in_words, shown
 from verify_rates.checks.reports.result import Result
-from verify_rates.support._rounded import count_in_words, rounded
-from verify_rates.support.later import later
 from verify_rates.theory.claims import COVERS
 
 with later():
-    from verify_rates.checks.base import _control
-    from verify_rates.checks.base.arithmetic import formula
-    from verify_rates.checks.base.ignored import letters_of
-    from verify_rates.checks.by_runs.parabolas import values_of_witness
-    from verify_rates.theory.quadratic.parabolas import Parabolas
+    from verify_rates.checks._base import control
+    from verify_rates.checks._base.arithmetic import formula
+    from verify_rates.checks._base.ignored import letters_of
+    from verify_rates.checks._by_runs.parabolas import values_of_witness
+    from verify_rates.theory._quadratic.parabolas import Parabolas
 
 OF_THE_GRADIENTS = {"G2", "zeta2", "zeta2_sup", "zeta2_affine"}  # the formulas of an instance do not show them
 SHARP = 0.95  # of measured/bound
@@ -83,7 +83,7 @@ def _of_a_search(result: Result) -> Iterator[str]:
     if others := [check for check in result.checks if check.state is State.OK and check.bound is not None]:
         yield f"Also checked: {kinds_in_words(others)}{_chosen(result, others)}."
     if tested.get("notices_damage") and result.verdict is Verdict.CONSISTENT:
-        yield f"As a control, the same runs refute the bound divided by {_control.DAMAGE}."
+        yield f"As a control, the same runs refute the bound divided by {control.DAMAGE}."
     yield from _terms(result, tested["terms"])
     yield from _limits(tested.get("limits", []))
     left_out = [text for text in tested["not_tried"] if not text.startswith("functions other")]

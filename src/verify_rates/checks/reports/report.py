@@ -11,20 +11,20 @@ from functools import lru_cache
 from importlib import resources
 from pathlib import Path
 
-from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import SCHEMA_VERSION, State, Verdict, kinds_in_words
-from verify_rates.checks.reports import notes
-from verify_rates.checks.reports.keys import versions
+from verify_rates._support.later import later
+from verify_rates._support.plain import answer_first, plain
+from verify_rates._support.views import Printer
+from verify_rates.checks._base.records import Json
+from verify_rates.checks._base.verdicts import SCHEMA_VERSION, State, Verdict, kinds_in_words
+from verify_rates.checks.reports import _notes as notes
+from verify_rates.checks.reports._keys import versions
+from verify_rates.checks.reports._standing import Standing, is_ours, premises_met, standing, verdict_words
+from verify_rates.checks.reports._store import write_atomically
 from verify_rates.checks.reports.result import Result
-from verify_rates.checks.reports.standing import Standing, is_ours, premises_met, standing, verdict_words
-from verify_rates.checks.reports.store import write_atomically
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
-from verify_rates.support.plain import answer_first, plain
-from verify_rates.support.views import Printer
+from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory.claims import ORIGINS, OWN, Point, claims
 from verify_rates.theory.sources import Source
-from verify_rates.theory.symbolic.vectors.hints import Hint
 
 with later():
     from rich import box

@@ -6,17 +6,17 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from verify_rates.checks.attacks.attack_record import Attack
-from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.verdicts import PASSES, Check, State, Verdict, outcome
+from verify_rates._support.later import later
+from verify_rates._support.plain import plain
+from verify_rates._support.views import Typeset
+from verify_rates.checks._attacks.points.record import Attack
+from verify_rates.checks._base.records import Json
+from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, outcome
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.support.later import later
-from verify_rates.support.plain import plain
-from verify_rates.support.views import Typeset
 from verify_rates.theory.claims import Claim, claims
 
 with later():
-    from verify_rates.checks.attacks.orders import at_its_strictest
+    from verify_rates.checks._attacks.orders import at_its_strictest
     from verify_rates.checks.reports._counterexamples.written import in_words, script_of
     from verify_rates.checks.reports.witness import Replay, replay, stored
     from verify_rates.proofs_check.lean import library

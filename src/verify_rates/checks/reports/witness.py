@@ -9,25 +9,25 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from verify_rates.checks.base.records import Json
-from verify_rates.checks.base.trust import Broken
-from verify_rates.checks.base.verdicts import WORST_CASE, Check, Verdict, outcome
-from verify_rates.checks.by_runs.formula import check_formula
+from verify_rates._support.later import later
+from verify_rates._support.plain import plain
+from verify_rates.checks._base.records import Json
+from verify_rates.checks._base.trust import Broken
+from verify_rates.checks._base.verdicts import WORST_CASE, Check, Verdict, outcome
+from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
-from verify_rates.support.plain import plain
 from verify_rates.theory.claims import RELATIONS, Claim, Point, claims, collect
 
 with later():
-    from verify_rates.arguments.userfile import loaded_modules
-    from verify_rates.checks.attacks.attack_arenas import Formula
-    from verify_rates.checks.attacks.orders import at_its_strictest, require_large_constants
-    from verify_rates.checks.base import letters
-    from verify_rates.checks.by_runs._plane.check import check_plane
-    from verify_rates.checks.by_runs.moments import check_moments
-    from verify_rates.checks.by_runs.parabolas import check_witness
-    from verify_rates.checks.by_runs.runs import measured, recipe
-    from verify_rates.checks.by_worst_case.exact import check_worst_case, replay_instance
+    from verify_rates._arguments.userfile import loaded_modules
+    from verify_rates.checks._attacks.orders import at_its_strictest, require_large_constants
+    from verify_rates.checks._attacks.points.arenas import Formula
+    from verify_rates.checks._base import letters
+    from verify_rates.checks._by_runs.moments import check_moments
+    from verify_rates.checks._by_runs.parabolas import check_witness
+    from verify_rates.checks._by_runs.plane.check import check_plane
+    from verify_rates.checks._by_runs.runs import measured, recipe
+    from verify_rates.checks._by_worst_case.exact import check_worst_case, replay_instance
     from verify_rates.checks.reports._counterexamples.stated import claim_of, stated
 
 VERSION = 2  # of the content of a witness file

@@ -11,20 +11,20 @@ from typing import Any
 
 import click
 
-from verify_rates.cli.common.options import Value
+from verify_rates._support.later import later
+from verify_rates.cli._common.options import Value
 from verify_rates.errors import UsageError, nearest
-from verify_rates.support.later import later
 
 with later():
     import numpy as np
 
-    from verify_rates.arguments.values import hyper
-    from verify_rates.cli.common.measured import Measured
-    from verify_rates.cli.common.output import say
+    from verify_rates._arguments.values import hyper
+    from verify_rates.cli._common.measured import Measured
+    from verify_rates.cli._common.output import say
     from verify_rates.problems import get_problem
+    from verify_rates.theory._inputs.links import read_links
+    from verify_rates.theory._inputs.measured import fit
     from verify_rates.theory.claims import Claim
-    from verify_rates.theory.inputs.links import read_links
-    from verify_rates.theory.inputs.measured import fit
 
 
 def formula(path: str, parameters: Mapping[str, Any]) -> Any:

@@ -17,8 +17,8 @@ import numpy as np
 from numba.core import config
 
 from verify_rates import problems, solvers
-from verify_rates.solvers.kernels.cache import function_key, root, shared_key
-from verify_rates.solvers.kernels.kept import KEEP_DAYS, kept
+from verify_rates.solvers._kernels.cache import function_key, root, shared_key
+from verify_rates.solvers._kernels.kept import KEEP_DAYS, kept
 
 # Plain records.  The engine now keeps its world in one array and does not read them.
 CompiledWorld = namedtuple(
@@ -45,7 +45,7 @@ def package_key() -> str:
     """Hash of the sources that compiled code is made of, and of the versions of Python, NumPy and Numba."""
     digest, here = hashlib.sha256(shared_key()), pathlib.Path(solvers.__path__[0])
     for file in sorted(
-        file for folder in (here, here / "engine", pathlib.Path(problems.__path__[0])) for file in folder.glob("*.py")
+        file for folder in (here, here / "_engine", pathlib.Path(problems.__path__[0])) for file in folder.glob("*.py")
     ):
         digest.update(file.name.encode() + file.read_bytes())
     return digest.hexdigest()[:20]

@@ -10,23 +10,23 @@ from typing import Any
 
 import numpy as np
 
+from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.support.later import later
 
 with later():
     from scipy.interpolate import PchipInterpolator
     from sklearn.cluster import KMeans
 
-    from verify_rates.solvers.engine import arrays
-    from verify_rates.solvers.engine.arrays import state_of, world_of
-    from verify_rates.solvers.engine.run import make_plan, simulate
+    from verify_rates.solvers._engine import arrays
+    from verify_rates.solvers._engine.arrays import state_of, world_of
+    from verify_rates.solvers._engine.run import make_plan, simulate
     from verify_rates.solvers.topologies.switching import best_alpha
     from verify_rates.theory.papers import decoupled_diloco, deepcompile, het, matcha, poplar, topk_empirical
     from verify_rates.theory.papers.ab_training import balanced_factors, cut, mean_of, synchronised
     from verify_rates.theory.papers.deepcompile import Op
     from verify_rates.theory.papers.rar_scheduling import Schedule
     from verify_rates.theory.papers.zen import sync_seconds
-    from verify_rates.theory.protocols.cluster import (
+    from verify_rates.theory.protocols._cluster import (
         Cluster,
         Job,
         bandwidth,
@@ -35,10 +35,10 @@ with later():
         iteration_slots,
         play,
     )
+    from verify_rates.theory.protocols._lines import function
+    from verify_rates.theory.protocols._sparse import Support, union
+    from verify_rates.theory.protocols._streams import choose, positive
     from verify_rates.theory.protocols.evidence import Found
-    from verify_rates.theory.protocols.lines import function
-    from verify_rates.theory.protocols.sparse import Support, union
-    from verify_rates.theory.protocols.streams import choose, positive
 
 MEMORY = "2 + 2 + 2 + (4 + 4 + 8 + 12)/n"  # acco.10
 BYTES = "16*u + p*(16 + 4*d) + q*(16 + 4*d)"  # het.10: u keys, p rows pulled, q rows pushed, width d

@@ -13,20 +13,21 @@ from typing import Any
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates.proofs_check import chain_checker, chains
+from verify_rates.proofs_check import chain_checker
+from verify_rates.proofs_check._writers import chains
+from verify_rates.proofs_check._writers.exactly import multipliers
 from verify_rates.proofs_check.checker import Refused, Sum
-from verify_rates.proofs_check.exactly import multipliers
-from verify_rates.theory.sdp.backends import solve_conic
-from verify_rates.theory.sdp.cones import products, smat, triangle
-from verify_rates.theory.sdp.conic import Conic, in_basis
-from verify_rates.theory.sdp.facial import Vectors
-from verify_rates.theory.sdp.strategy import DEFAULT_WIDTH, MEETING_WIDTH, SHARP_MARGIN, Hints, Run, Solved, in_doubles
-from verify_rates.theory.sdp.verify import lower
-from verify_rates.theory.symbolic.assemble import Assembler
-from verify_rates.theory.symbolic.interpreters.world import PepWorld
-from verify_rates.theory.symbolic.vectors.algebra import Form
-from verify_rates.theory.worst_case.instances.factoring import record
-from verify_rates.theory.worst_case.instances.instance import Instance
+from verify_rates.theory._sdp.backends import solve_conic
+from verify_rates.theory._sdp.cones import products, smat, triangle
+from verify_rates.theory._sdp.conic import Conic, in_basis
+from verify_rates.theory._sdp.facial import Vectors
+from verify_rates.theory._sdp.strategy import DEFAULT_WIDTH, MEETING_WIDTH, SHARP_MARGIN, Hints, Run, Solved, in_doubles
+from verify_rates.theory._sdp.verify import lower
+from verify_rates.theory._symbolic.assemble import Assembler
+from verify_rates.theory._symbolic.interpreters.world import PepWorld
+from verify_rates.theory._symbolic.vectors.algebra import Form
+from verify_rates.theory._worst_case.instances.factoring import record
+from verify_rates.theory._worst_case.instances.instance import Instance
 
 LIGHT = 32  # the order of the Gram matrices up to which the ends must be within MEETING_WIDTH
 GROWS = (

@@ -21,11 +21,11 @@ import scipy.linalg
 import scipy.sparse as sp
 
 from verify_rates.compat.retired.ledger import Column, Expansion, Ledger, Side, stage_of
-from verify_rates.theory.lyapunov.proof.rate_program import Proof, RateProgram
-from verify_rates.theory.sdp.cone_program import DEFAULT_SOLVER, ConeProgram
-from verify_rates.theory.sdp.cones import triangle
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Coefficients, echelon
-from verify_rates.theory.typeset.numbers import rounded
+from verify_rates.theory._lyapunov.proof.rate_program import Proof, RateProgram
+from verify_rates.theory._sdp.cone_program import DEFAULT_SOLVER, ConeProgram
+from verify_rates.theory._sdp.cones import triangle
+from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Coefficients, echelon
+from verify_rates.theory._typeset.numbers import rounded
 
 PROGRESS_LOSS = Fraction(1, 50)  # the share of 1 - q that a short proof may give up
 FLOOR_LOSS = 0.1

@@ -10,10 +10,10 @@ from fractions import Fraction
 from functools import cached_property
 
 from verify_rates.compat.retired.ledger import Column, Ledger, Side, Term, stage_of
-from verify_rates.theory.symbolic._scripts.random_round import Condition, Products
-from verify_rates.theory.symbolic._scripts.script import combined
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
-from verify_rates.theory.typeset.numbers import rounded
+from verify_rates.theory._symbolic.scripts.random_round import Condition, Products
+from verify_rates.theory._symbolic.scripts.script import combined
+from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Vec
+from verify_rates.theory._typeset.numbers import rounded
 
 SHORT_FRACTION = 10**6  # numerators and denominators below this are printed as they are
 DIGITS = range(3, 13)  # tried in turn for squares that are not so short

@@ -12,17 +12,17 @@ from verify_rates.compat.retired.ledger import Ledger, Role, Term, stage_of
 from verify_rates.compat.retired.shorten import FLOOR_LOSS, PROGRESS_LOSS, START_LOSS, ledgers_of, shortened
 from verify_rates.compat.retired.squares import Identity
 from verify_rates.errors import Unsupported
-from verify_rates.solvers.traced.latex import NOISY_GRADIENT, PER_WORKER, symbol
-from verify_rates.theory.lyapunov.proof.rate_program import Proof, RateProgram, Take
-from verify_rates.theory.symbolic._scripts.random_round import Condition, Letter, Products
-from verify_rates.theory.symbolic._scripts.script import OWN
-from verify_rates.theory.symbolic.assumptions.statement import Statement
-from verify_rates.theory.symbolic.vectors.algebra import ONE, ZERO, Vec
-from verify_rates.theory.typeset.numbers import exactly
-from verify_rates.theory.typeset.setting import Setting, listed
-from verify_rates.theory.typeset.sums import equation, times, total
-from verify_rates.theory.typeset.text import Block, Display, Environment, NewParagraph, Paragraph
-from verify_rates.theory.typeset.theorems import Bound, rate_theorem
+from verify_rates.solvers._traced.latex import NOISY_GRADIENT, PER_WORKER, symbol
+from verify_rates.theory._lyapunov.proof.rate_program import Proof, RateProgram, Take
+from verify_rates.theory._symbolic.assumptions.statement import Statement
+from verify_rates.theory._symbolic.scripts.random_round import Condition, Letter, Products
+from verify_rates.theory._symbolic.scripts.script import OWN
+from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Vec
+from verify_rates.theory._typeset.numbers import exactly
+from verify_rates.theory._typeset.setting import Setting, listed
+from verify_rates.theory._typeset.sums import equation, times, total
+from verify_rates.theory._typeset.text import Block, Display, Environment, NewParagraph, Paragraph
+from verify_rates.theory._typeset.theorems import Bound, rate_theorem
 
 LETTERS = {
     Letter.D: "D",

@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from verify_rates.solvers._traced.measure import Measure
 from verify_rates.solvers.method import Method
-from verify_rates.solvers.traced.measure import Measure
 
 
 class ProblemText(NamedTuple):

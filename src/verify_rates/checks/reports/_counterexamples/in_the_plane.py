@@ -7,14 +7,14 @@ from functools import partial
 
 import numpy as np
 
-from verify_rates.checks.base._bowls import Plane
-from verify_rates.checks.by_runs._plane.check import letters_at, run_on
-from verify_rates.checks.by_runs.parabolas import MAX_SCHEDULE
+from verify_rates.checks._base.bowls import Plane
+from verify_rates.checks._by_runs.parabolas import MAX_SCHEDULE
+from verify_rates.checks._by_runs.plane.check import letters_at, run_on
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.words import DRAWN, defined
 from verify_rates.errors import Unsupported
+from verify_rates.theory._quadratic.parabolas import Run
 from verify_rates.theory.claims import Claim, Point
-from verify_rates.theory.quadratic.parabolas import Run
 
 NOISY_RUNS = 200
 

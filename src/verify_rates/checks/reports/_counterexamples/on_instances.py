@@ -7,17 +7,17 @@ from functools import partial
 
 import numpy as np
 
-from verify_rates.checks.by_worst_case.instances import instance_of
+from verify_rates.checks._by_worst_case.instances import instance_of
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.tape import Recorder, Tape, array_text, outcomes, taped
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._traced.graph import Hyper, State
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.solvers.traced.graph import Hyper, State
+from verify_rates.theory._quadratic.parabolas import parabola_in_words, workers_in_words
+from verify_rates.theory._worst_case.instances.instance import Instance
+from verify_rates.theory._worst_case.instances.interpolant import ENVELOPES, Interpolant
+from verify_rates.theory._worst_case.instances.unpacking import Unpacked
 from verify_rates.theory.claims import Claim, Point
-from verify_rates.theory.quadratic.parabolas import parabola_in_words, workers_in_words
-from verify_rates.theory.worst_case.instances.instance import Instance
-from verify_rates.theory.worst_case.instances.interpolant import ENVELOPES, Interpolant
-from verify_rates.theory.worst_case.instances.unpacking import Unpacked
 
 FIT_RTOL = 1e-6  # of the points, if their function is called a parabola
 MOST_SPELT_OUT = 2  # workers whose parabolas the sentence names

@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from functools import partial
 
-from verify_rates.checks.by_runs.parabolas import run_of_witness, values_of_witness
+from verify_rates.checks._by_runs.parabolas import run_of_witness, values_of_witness
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.words import DRAW_WORKERS, DRAWN, defined
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import at
+from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory.claims import Claim, Point
-from verify_rates.theory.quadratic.parabolas import Parabolas, Run
 
 LEAST_RUNS = 16
 MOST_COPIES, MOST_NUMBERS = 2048, 5e8  # of runs side by side: their number, and that times their steps and workers

@@ -8,19 +8,19 @@ from functools import partial
 
 import numpy as np
 
-from verify_rates.checks.base._mean_of_rounds import stride_of
-from verify_rates.checks.by_runs.runs import first_point, measure_from, problem_of, recipe
+from verify_rates.checks._base.mean_of_rounds import stride_of
+from verify_rates.checks._by_runs.runs import first_point, measure_from, problem_of, recipe
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.tape import Recorder, Tape, array_text, outcomes, require_small, taped
 from verify_rates.checks.reports._counterexamples.words import DRAWN, OF_RUNS, defined
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._engine.arrays import state_of, world_of
+from verify_rates.solvers._engine.plan import Plan
+from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers.compressors.common import Identity, RandK, TopK
-from verify_rates.solvers.engine.arrays import state_of, world_of
-from verify_rates.solvers.engine.plan import Plan
-from verify_rates.solvers.engine.preparation import make_plan
 from verify_rates.solvers.oracle import Oracle
+from verify_rates.theory._quadratic.parabolas import parabola_in_words, workers_in_words
 from verify_rates.theory.claims import Claim, Point
-from verify_rates.theory.quadratic.parabolas import parabola_in_words, workers_in_words
 
 MOST_RUNS, MOST_STEPS = 4000, 4e5  # of a sample: its runs, and their steps in all
 LEAST_RUNS = 16

@@ -9,13 +9,13 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from typing import NamedTuple, get_type_hints
 
-from verify_rates.checks.base.records import Json
+from verify_rates._support.plain import plain
+from verify_rates.checks._base.records import Json
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers import words
+from verify_rates.solvers._traced.graph import DECISIONS, FUNCTIONS, Hyper, State, Untraceable
+from verify_rates.solvers._traced.tracer import WORDS
 from verify_rates.solvers.method import Method, get_method, method, methods
-from verify_rates.solvers.traced.graph import DECISIONS, FUNCTIONS, Hyper, State, Untraceable
-from verify_rates.solvers.traced.tracer import WORDS
-from verify_rates.support.plain import plain
 from verify_rates.theory.claims import UNKNOWN_CONSTANTS, Claim, Setting
 
 TEXTS = ("statement", "measure", "take", "relation", "bound", "initial", "source")

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from verify_rates.solvers._layouts import ITERATIONS, QUINTIC, TINY
 from verify_rates.solvers._operators.declared import OPERATORS, BuiltIn
-from verify_rates.solvers.layouts import ITERATIONS, QUINTIC, TINY
 
 RESCALE = """\
 def rescale(v, low, high):

@@ -6,9 +6,10 @@ import textwrap
 from collections.abc import Sequence
 from contextlib import suppress
 
-from verify_rates.checks.base._mean_of_rounds import MEAN_OF_ROUNDS, stride_of
-from verify_rates.checks.base.ignored import letters_in_texts
-from verify_rates.checks.base.records import Json
+from verify_rates._support.rounded import count_in_words, rounded
+from verify_rates.checks._base.ignored import letters_in_texts
+from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
+from verify_rates.checks._base.records import Json
 from verify_rates.checks.reports._counterexamples.example import Example
 from verify_rates.checks.reports._counterexamples.in_the_plane import in_the_plane
 from verify_rates.checks.reports._counterexamples.on_instances import on_instance
@@ -17,13 +18,12 @@ from verify_rates.checks.reports._counterexamples.on_runs import on_run
 from verify_rates.checks.reports._counterexamples.source import function_text, words_in
 from verify_rates.checks.reports._counterexamples.words import COMMON, DRAW_WORKERS, defined
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers.traced.graph import Graph, Untraceable
-from verify_rates.solvers.traced.measure import all_graphs
+from verify_rates.solvers._traced.graph import Graph, Untraceable
+from verify_rates.solvers._traced.measure import all_graphs
 from verify_rates.solvers.words import Kind
-from verify_rates.support._rounded import count_in_words, rounded
+from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._letters.own import NAME, aliases_in, renamings
 from verify_rates.theory.claims import Claim
-from verify_rates.theory.letters._of_claims import parse
-from verify_rates.theory.letters._own import NAME, aliases_in, renamings
 
 MOST_STEPS, MOST_NUMBERS = 3e7, 3e9  # of a script: its steps, and these times its workers; about ten minutes
 LONG_RUN = 1e5  # steps from which a script says that it will take a while

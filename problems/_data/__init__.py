@@ -1,0 +1,1 @@
+"""Reads data sets and texts, and deals their samples to the workers."""

@@ -1,0 +1,115 @@
+"""Data by client: the clients' samples are joined, and later dealt to the workers again."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates.errors import UsageError
+from verify_rates.problems._data.formats import as_labels, as_numbers, is_table
+from verify_rates.problems._data.tables import Samples
+from verify_rates.solvers._data_paths import natural_order
+
+with later():
+    from scipy import sparse
+
+NEEDS_CLIENTS = "shards=client needs data by client: one file for each, or a table given as 'FILE(client=COLUMN)'."
+
+
+def by_client(given: object) -> dict[str, object]:
+    """The items of a list or a dict with a table or a pair (samples, targets) for each client; else nothing."""
+    if not isinstance(given, (list, tuple, dict)):
+        return {}
+    named = given if isinstance(given, dict) else dict(enumerate(given))
+    if all(is_table(item) or _is_pair(item) for item in named.values()):
+        return {f"client {name}": item for name, item in named.items()}
+    return {}
+
+
+def _is_pair(item: object) -> bool:
+    if not isinstance(item, (list, tuple)) or len(item) != 2:
+        return False
+    rows = item[0]
+    if isinstance(rows, (list, tuple)):
+        return not rows or hasattr(rows[0], "__len__")
+    return getattr(rows, "ndim", 0) > 1
+
+
+def of_pair(source: str, rows: object, targets: object) -> Samples:
+    """One client's samples.  An image becomes one flat row."""
+    A = sparse.csr_array(rows) if sparse.issparse(rows) else as_numbers(f"x of {source}", rows)
+    y, classes = as_labels(source, targets)
+    if A.shape[0] != len(y):
+        raise UsageError(f"{source} has {A.shape[0]} samples but {len(y)} labels.")
+    return Samples(A, y, classes, "as given")
+
+
+def joined(parts: Mapping[str, Samples]) -> Samples:
+    """The samples of all parts.  A part is one client, unless it names its clients itself."""
+    for source in (source for source, part in parts.items() if not len(part.y)):
+        raise UsageError(f"{source} has no samples; leave it out.")
+    first_source, first = next(iter(parts.items()))
+    rows = [_aligned(source, part, first_source, first) for source, part in parts.items()]
+    A = sparse.vstack(list(map(sparse.csr_array, rows)), "csr") if any(map(sparse.issparse, rows)) else np.vstack(rows)
+    classes = sorted({name for part in parts.values() for name in part.classes})
+    y = [np.searchsorted(classes, part.classes)[part.y] if classes else part.y for part in parts.values()]
+    clients = [
+        np.full(len(part.y), name, object) if part.clients is None else part.clients for name, part in parts.items()
+    ]
+    return first._replace(A=A, y=np.concatenate(y), classes=tuple(classes), clients=np.concatenate(clients))
+
+
+def _aligned(source: str, part: Samples, first_source: str, first: Samples) -> np.ndarray:
+    """The part's rows, with the columns in the order of the first part."""
+    if bool(part.classes) != bool(first.classes):
+        raise UsageError(f"the labels of {source} and {first_source} must both be numbers, or both be words.")
+    have_names = part.columns and first.columns
+    for name in sorted(set(part.columns) ^ set(first.columns)) if have_names else ():
+        raise UsageError(
+            f"only one of {first_source} and {source} has the column {name!r}; all need the same features."
+        )
+    if part.A.shape[1] != first.A.shape[1]:
+        raise UsageError(f"{source} has {part.A.shape[1]} features, but {first_source} has {first.A.shape[1]}.")
+    if not have_names:
+        return part.A
+    own_order, first_order = (np.argsort(one.columns, kind="stable") for one in (part, first))
+    return part.A[:, own_order[np.argsort(first_order)]]
+
+
+def numbered_clients(samples: Samples) -> np.ndarray | None:
+    """The client of every sample, from 0.  A column's clients are sorted, and others keep their order.
+
+    A column that has another value in every row only numbers the rows.
+    """
+    if samples.clients is None:
+        return None
+    names = list(dict.fromkeys(samples.clients.tolist()))
+    if samples.client_column:
+        if len(names) == len(samples.y):
+            return None
+        names.sort(key=natural_order)
+    numbers = {name: number for number, name in enumerate(names)}
+    return np.array([numbers[name] for name in samples.clients.tolist()])
+
+
+def rows_of_workers(clients: np.ndarray, count: int, n: int) -> list[np.ndarray]:
+    """The rows of n workers, for ``count`` clients.  With fewer workers than clients, each holds several whole ones."""
+    if n > count:
+        raise UsageError(f"the data have only {count} clients, so shards=client cannot make {n} workers.")
+    workers = clients * n // count
+    sizes = np.bincount(workers, minlength=n)
+    if not sizes.all():
+        raise UsageError(f"with only {len(clients)} samples, a client has none left; take more samples.")
+    return np.split(np.argsort(workers, kind="stable"), np.cumsum(sizes)[:-1])
+
+
+def held_by(sizes: Sequence[int], holder: str = "client", weighted: str = "") -> str:
+    """How many hold the samples, and what has equal weight in the objective; by default the holders."""
+    if len(sizes) == 1:
+        return f"held by one {holder}"
+    if min(sizes) == max(sizes):
+        return f"held by {len(sizes)} {holder}s with {sizes[0]} each"
+    weights = f"every {weighted or holder} has the same weight"
+    return f"held by {len(sizes)} {holder}s with {min(sizes)} to {max(sizes)} each; {weights}"

@@ -1,0 +1,330 @@
+"""Data sets: embedded ones, arrays, and files, each perhaps divided among clients."""
+
+from __future__ import annotations
+
+import hashlib
+import math
+import os
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from importlib.util import find_spec
+from typing import Any, NamedTuple, cast
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates._support.textfiles import Text, plain_text
+from verify_rates.errors import UsageError, found, nearest
+from verify_rates.problems._data.clients import by_client, joined, numbered_clients, of_pair
+from verify_rates.problems._data.files import PACKED as PACKED
+from verify_rates.problems._data.files import text_bytes, unpacked
+from verify_rates.problems._data.formats import binary_samples, is_json, is_table, leaf_users, of_table
+from verify_rates.problems._data.libsvm import libsvm_samples
+from verify_rates.problems._data.table_columns import Column
+from verify_rates.problems._data.tables import Samples, samples_in, separator_of
+from verify_rates.solvers._data_paths import files_in, without_options
+
+with later():
+    from scipy import sparse
+    from sklearn import datasets
+
+DENSE_ABOVE = 0.4  # share of nonzeros above which rows are stored dense
+LARGEST = 1e100  # squares and sums of squares stay finite
+
+_GIVEN = "the given data"
+EMBEDDED = {  # the copies in scikit-learn; no column for an intercept is added
+    "breast_cancer": (
+        "UCI Wisconsin Diagnostic, 569 x 30; features standardised, rows divided by sqrt(30); benign against malignant"
+    ),
+    "digits": "UCI handwritten digits, 1797 x 64; pixels divided by 16; odd against even digits",
+    "digits10": "UCI handwritten digits, 1797 x 64; pixels divided by 16; the label is the digit",
+    "digits_squares": (
+        "UCI handwritten digits, 1797 x 128; the pixels and their squares, centred, and scaled so that a row has the "
+        "mean squared length 1; odd against even digits"
+    ),
+}
+
+
+@dataclass(frozen=True, eq=False)
+class Dataset:
+    """Samples and targets.
+
+    Attributes
+    ----------
+    name : of the set, or the path of its file.
+    A : (N, d) samples: a dense array, or a SciPy CSR array with int32 columns where at most 40 % of
+        the entries are nonzero.
+    y : (N,) targets as given.
+    binary : is every stored entry 1 (and A sparse)?
+    how : one sentence on how features and labels were made.
+    sha256 : checksum of the file's bytes, "" where there is no file.
+    classes : the names of the labels 0, 1, ..., where a table has words for them.
+    clients : (N,) the client of every sample, numbered from 0; None if the data name no clients.
+    label, client_column : the names of these columns, where there are any.
+    """
+
+    name: str
+    A: Any
+    y: np.ndarray
+    binary: bool
+    how: str
+    sha256: str = ""
+    classes: tuple[str, ...] = ()
+    clients: np.ndarray | None = None
+    label: str = ""
+    client_column: str = ""
+
+    @property
+    def client_count(self) -> int:
+        """0 if the data name no clients."""
+        return 0 if self.clients is None else int(self.clients.max()) + 1
+
+    def one_against_rest(self, positive: str | float) -> Dataset:
+        """The same samples with the label 1 for some classes and 0 for all others.
+        ``positive`` is a label, or several as "3|8".
+        """
+        values = np.unique(self.y)
+        names = self.classes or [f"{value:.15g}" for value in values]
+        texts = positive.split("|") if isinstance(positive, str) else [f"{positive:.15g}"]
+        chosen = {values[names.index(found(text.removeprefix("+"), names, f"label of {self.name}"))] for text in texts}
+        if len(chosen) == len(values):
+            raise UsageError(f"positive names every label of {self.name}; leave out at least one.")
+        y = np.isin(self.y, list(chosen)).astype(np.float64)
+        return replace(self, y=y, classes=(), how=f"{self.how}; {positive} against the other labels")
+
+    def signs(self) -> np.ndarray:
+        """Labels as +-1: the smaller of the two values becomes -1; UsageError unless there are two."""
+        values = np.unique(self.y)
+        if len(values) != 2:
+            names = self.classes or [f"{value:g}" for value in values[:7]]
+            shown = ", ".join(names[:6]) + (", ..." if len(values) > 6 else "")
+            way_on = (
+                f"; the data 'NAME(positive={names[0]})' set one against the rest, and the problem network takes all"
+            )
+            raise UsageError(
+                f"{self.name} must have two labels, but it has {len(values)}: {shown}{way_on * (len(values) > 2)}."
+            )
+        return np.where(self.y == values[1], 1.0, -1.0)
+
+
+def dataset(name: str, A: Any, y: np.ndarray, how: str = "as given", sha256: str = "") -> Dataset:
+    """A :class:`Dataset` in the layout that suits its density; UsageError on shapes that do not fit, NaN or inf."""
+    A = sparse.csr_array(A, dtype=np.float64) if sparse.issparse(A) else _matrix(name, A)
+    y = np.asarray(y, dtype=np.float64).ravel()
+    if A.ndim != 2 or A.shape[0] != len(y):
+        raise UsageError(f"{name} must have one target a row, but has shape {A.shape} and {len(y)} targets.")
+    if A.shape[0] == 0 or A.shape[1] == 0:
+        raise UsageError(f"{name} has no samples." if A.shape[0] == 0 else f"{name} has no features.")
+    entries = A if isinstance(A, np.ndarray) else A.data
+    for row in np.flatnonzero(~np.isfinite(y)):
+        raise UsageError(f"{name} contains NaN or inf as the label in row {row + 1}; every label must be finite.")
+    if not np.all(np.isfinite(entries)):
+        raise UsageError(f"{name} contains NaN or inf; every entry and target must be finite.")
+    if max(np.abs(entries).max(initial=0.0), np.abs(y).max()) > LARGEST:
+        raise UsageError(
+            f"{name} contains a number beyond {LARGEST:g}, whose square is not safe to compute with; rescale it."
+        )
+    if np.count_nonzero(entries) > DENSE_ABOVE * A.shape[0] * A.shape[1]:
+        dense = A if isinstance(A, np.ndarray) else A.toarray()
+        return Dataset(name, np.ascontiguousarray(dense), y, False, how, sha256)
+    csr = sparse.csr_array(A)
+    csr.sum_duplicates()
+    csr.eliminate_zeros()
+    csr = sparse.csr_array((csr.data, csr.indices.astype(np.int32), csr.indptr.astype(np.int32)), shape=csr.shape)
+    return Dataset(name, csr, y, bool(np.all(csr.data == 1.0)), how, sha256)
+
+
+def _matrix(name: str, A: Any) -> np.ndarray:
+    try:
+        return np.atleast_2d(np.asarray(A, dtype=np.float64))
+    except (TypeError, ValueError):
+        raise UsageError(f"the samples of {name} must be a table of numbers with rows of one length.") from None
+
+
+class _Options(NamedTuple):
+    """How data are read."""
+
+    features: int | None = None
+    zero_based: bool | None = None
+    label: Column = None
+    client: Column = None
+    positive: str | float | None = None
+
+    def refuse_those_of_libsvm(self, source: str) -> None:
+        if self.features is not None or self.zero_based is not None:
+            raise UsageError(f"features and zero_based describe a LIBSVM file; leave them out for {source}.")
+
+    def refuse_those_of_tables(self, source: str) -> None:
+        for name in (name for name in ("label", "client") if getattr(self, name) is not None):
+            raise UsageError(f"{name} names a column of a CSV file or another table; leave out {name} for {source}.")
+
+
+def get_data(
+    data: Any,
+    features: int | None = None,
+    zero_based: bool | None = None,
+    label: Column = None,
+    client: Column = None,
+) -> Dataset:
+    """The data set of that name, of that path, or of arrays.
+
+    Parameters
+    ----------
+    data : a name in EMBEDDED; a file (LIBSVM, a table as text or Parquet, LEAF's JSON, .npy or .npz; plain or
+        compressed); a DataFrame, a :class:`Dataset`, a pair ``(A, y)``, or a dict with ``rows`` and ``y``.  A folder,
+        a pattern or a list has one file, table or pair for each client.
+        The other arguments and ``positive`` may follow a name, as in "visits.csv(label=Outcome)".
+    features, zero_based : of a LIBSVM file; see :func:`read_libsvm`.
+    label : the column of a table that holds the labels: its name, its number from 1, "first" or "last".
+    client : likewise the column that names each row's client; False: there is none.
+
+    >>> get_data("digits").A.shape
+    (1797, 64)
+    """
+    data, written = without_options(data)
+    given = _Options(features, zero_based, label, client)._asdict()
+    for key, value in written.items():
+        if key not in given:
+            raise nearest(key, given, "option of the data")
+        if given[key] not in (None, value):
+            raise UsageError(f"the data and the problem disagree on {key}; give it once.")
+    options = _Options._make((given | written).values())
+    read = _read(data, options)
+    return read if options.positive is None else read.one_against_rest(options.positive)
+
+
+def _has_clients(data: object) -> bool:
+    return data is not None and get_data(data).clients is not None
+
+
+def _read(data: object, options: _Options) -> Dataset:
+    path = os.fspath(data) if isinstance(data, (str, os.PathLike)) else None
+    if path not in EMBEDDED and (files := files_in(data) or ([] if path is None else [path])):
+        return _of_files(path or (files[0] if len(files) == 1 else f"{len(files)} files"), files, options)
+    options.refuse_those_of_libsvm("other data")
+    if is_table(data):
+        return _as_dataset(_GIVEN, _in_memory(_GIVEN, data, options))
+    if clients := by_client(data):
+        return _as_dataset(_GIVEN, joined({name: _in_memory(name, own, options) for name, own in clients.items()}))
+    options.refuse_those_of_tables("other data")
+    if isinstance(data, Dataset):
+        return data
+    if path is not None:
+        return _embedded(path)
+    if isinstance(data, dict) and set(data) == {"rows", "y"}:
+        return dataset(_GIVEN, data["rows"], data["y"])
+    if isinstance(data, (tuple, list)) and len(data) == 2:
+        return dataset(_GIVEN, data[0], data[1])
+    raise UsageError(
+        f"data must be one of {', '.join(EMBEDDED)}, a path, a pair (samples, targets), "
+        f"or a list with a path or a pair for each client, not this {type(data).__name__}."
+    )
+
+
+def _in_memory(source: str, given: object, options: _Options) -> Samples:
+    if isinstance(given, (list, tuple)):
+        options.refuse_those_of_tables("pairs of arrays")
+        return of_pair(source, *given)
+    return of_table(source, cast(np.ndarray, given), options.label, options.client)
+
+
+def _as_dataset(name: str, samples: Samples, checksum: str = "") -> Dataset:
+    return replace(
+        dataset(name, samples.A, samples.y, samples.how, checksum),
+        classes=samples.classes,
+        clients=numbered_clients(samples),
+        label=samples.label,
+        client_column=samples.client_column,
+    )
+
+
+def _digits() -> tuple[np.ndarray, np.ndarray]:
+    """Straight from scikit-learn's file if it is in its usual place, since the import takes over a second."""
+    package = find_spec("sklearn")
+    if package and package.origin:
+        file = os.path.join(os.path.dirname(package.origin), "datasets", "data", "digits.csv.gz")
+        if os.path.isfile(file):
+            table = np.loadtxt(file, delimiter=",")
+            return table[:, :-1], table[:, -1].astype(int)
+    return datasets.load_digits(return_X_y=True)
+
+
+@lru_cache(maxsize=4)
+def _embedded(name: str) -> Dataset:
+    if name == "digits10":
+        A, y = _digits()
+        return dataset(name, A / 16.0, y, EMBEDDED[name])
+    if name == "digits":
+        return dataset(name, _embedded("digits10").A, _embedded("digits10").y % 2, EMBEDDED[name])
+    if name == "digits_squares":
+        digits = _embedded("digits")
+        A = np.hstack([digits.A, digits.A**2])
+        A -= A.mean(axis=0)
+        return dataset(name, A / math.sqrt(np.mean(np.sum(A**2, axis=1))), digits.y, EMBEDDED[name])
+    A, y = datasets.load_breast_cancer(return_X_y=True)
+    A = (A - A.mean(axis=0)) / A.std(axis=0) / math.sqrt(A.shape[1])
+    return dataset(name, A, y, EMBEDDED[name])
+
+
+def _of_files(name: str, paths: list[str], options: _Options) -> Dataset:
+    """Every file is one client, unless it is the only one or names its clients itself."""
+    read: dict[str, Samples | bytes] = {}
+    checksums = []
+    for path in paths:
+        if not os.path.exists(path):
+            if os.sep in path or "." in path or len(paths) > 1:
+                raise UsageError(f"there is no file {path!r}.")
+            raise nearest(path, EMBEDDED, "data set (and there is no such file)")
+        if path in read:
+            raise UsageError(f"{path} is given twice; give each client's file once.")
+        content, checksum = unpacked(path)
+        read[path] = _of_content(path, content, options)
+        checksums.append(checksum)
+        if not isinstance(read[path], bytes):
+            options.refuse_those_of_libsvm(path)
+    texts = {path: text for path, text in read.items() if isinstance(text, bytes)}
+    parts = cast(dict[str, Samples], read | libsvm_samples(texts, options.features, options.zero_based))
+    if len(paths) == 1:
+        return _as_dataset(name, parts[paths[0]], checksums[0])
+    samples = joined(parts)
+    if numbered_clients(samples) is None:  # the client column only numbers the rows
+        samples = joined({path: part._replace(clients=None, client_column="") for path, part in parts.items()})
+    return _as_dataset(name, samples, hashlib.sha256(" ".join(checksums).encode()).hexdigest())
+
+
+def _of_content(path: str, content: bytes, options: _Options) -> Samples | bytes:
+    """The samples, or the text of a LIBSVM file, which must be read together with the others."""
+    if samples := binary_samples(path, content, options.label, options.client):
+        return samples
+    content = text_bytes(path, content)
+    if is_json(content):
+        options.refuse_those_of_tables(f"the JSON file {path}")
+        users = {f"user {user}": pair for user, pair in leaf_users(path, content.decode("utf-8", "replace")).items()}
+        if not users:
+            raise UsageError(f"{path} has no users.")
+        return joined({user: of_pair(f"{user} in {path}", *pair) for user, pair in users.items()})._replace(label="y")
+    if separator := separator_of(content[:65536].decode("utf-8", "replace")):
+        return samples_in(Text(path, "table of samples", plain_text(content)), separator, options.label, options.client)
+    options.refuse_those_of_tables(f"the LIBSVM file {path}")
+    return content
+
+
+def read_libsvm(path: str, features: int | None = None, zero_based: bool | None = None) -> Dataset:
+    """A file of lines ``label index:value index:value ...``, plain, gzip, bzip2 or xz (recognised by its bytes,
+    not its name).
+
+    A row may be empty (a label alone), blank lines and ``#`` comments are skipped, and indices may come in any order.
+
+    Parameters
+    ----------
+    features : the number of columns; None: the largest index in the file.
+    zero_based : do column numbers start at 0?  None:
+        they do if the file contains a 0, else they start at 1 (LIBSVM's convention).
+
+    Errors: UsageError that names the line of a malformed entry, a repeated or negative index, an index beyond
+    ``features``, NaN or inf; or says that the file is missing, empty or not readable.
+    """
+    content, checksum = unpacked(path)
+    return _as_dataset(
+        str(path), libsvm_samples({path: text_bytes(path, content)}, features, zero_based)[path], checksum
+    )

@@ -1,0 +1,184 @@
+"""Samples from a table: one row a sample, one column the label, and numbers in all others."""
+
+from __future__ import annotations
+
+import logging
+import math
+import re
+from collections import Counter
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates._support.textfiles import Row, Text
+from verify_rates.errors import UsageError
+from verify_rates.problems._data.table_columns import LABEL_NAMES, Column, roles_of
+
+_TITLE_ROWS = 50  # the header must be within this many rows
+_SEPARATORS = ("\t", ";", ",")
+_SPACES = r"\s+"
+_MISSING = ("?", "na", "n/a", "nan", "")
+_TOTAL = re.compile(r"(grand )?(totals?|sum|mean|average):?", re.IGNORECASE)  # a last row of this name is no client
+_MOST_INCOMPLETE = 0.5  # share of the rows that may be left out
+_GROUPED = {mark: re.compile(rf"[-+]?[1-9]\d{{0,2}}(\{mark}\d{{3}})+") for mark in ".,"}  # perhaps with thousands
+
+
+class Samples(NamedTuple):
+    """``A`` is (N, d) and ``y`` is (N,).  Labels that are words are numbered in the order of ``classes``."""
+
+    A: np.ndarray
+    y: np.ndarray
+    classes: tuple[str, ...]
+    how: str
+    label: str = ""  # the name of its column
+    columns: tuple[str, ...] = ()  # the names of the features, if they have any
+    clients: np.ndarray | None = None  # (N,) the name of each sample's client
+    client_column: str = ""
+
+
+def separator_of(text: str) -> str | None:
+    """The separator of a table; None if the text looks like LIBSVM."""
+    lines = [line.partition("#")[0] for line in text[:65536].splitlines()]
+    lines = [line for line in lines if line.strip() and not line.startswith("```")][:_TITLE_ROWS]
+    if any(re.match(r"\s*\S+\s+(qid|-?\d+) ?:", line) for line in lines):
+        return None
+
+    def mostly(pattern: str) -> bool:
+        return 2 * sum(bool(re.search(pattern, line)) for line in lines) > len(lines)
+
+    if mostly(r"^ *[-+\d.,eE?]+( +[-+]?[\d?][-+\d.,eE]*(?<!,))+ *$") and not mostly(", "):  # commas are decimal marks
+        return _SPACES
+    separator = next(filter(mostly, _SEPARATORS), None)
+    return _SPACES if separator is None and mostly(r"\d\s+[-+.]?[\d?]") and not mostly(":") else separator
+
+
+def samples_in(file: Text, separator: str, label: Column, client: Column = None) -> Samples:
+    """Read a table.  ``label`` is a column's name, its number from 1, "first" or "last";
+    None looks for a usual name.  The same holds for ``client``.
+    """
+    if separator == _SPACES:
+        rows = _between_spaces(file, label)
+    else:
+        rows = [(line, cells) for line, cells in file.rows(separator) if not cells[0].startswith("# ")]
+    names_the_label = (
+        k for k, (_, cells) in enumerate(rows[:_TITLE_ROWS]) if len(cells) > 1 and _has_label(cells, label)
+    )
+    rows = _without_empty_columns(rows[next(names_the_label, 0) :])
+    if not rows:
+        raise UsageError(f"{file.path} has no samples.")
+    first = rows[0][1]
+    words = sum(not _is_number(cell) and cell.lower() not in _MISSING for cell in first)
+    names_by_place = isinstance(client, int) or client in ("first", "last")  # then a sample may have two words
+    most_words = 1 + bool(client and names_by_place and words < len(first))
+    has_header = words > most_words or (words > 0 and _has_label(first, label))
+    names = first if has_header else [f"column {j + 1}" for j in range(len(first))]
+    rows = rows[has_header:]
+    for line, cells in rows:
+        if len(cells) != len(names):
+            raise file.fault(line, f"the row has {len(cells)} cells, but the first one has {len(names)}.")
+    target, holder, features = roles_of(str(file.path), names, label, client)
+    while holder is not None and len(rows) > 1 and _TOTAL.fullmatch(rows[-1][1][holder]):
+        rows.pop()
+    rows, left_out = _complete(file, rows, {j: names[j] for j in (*features, target)})
+    clients = None if holder is None else _clients(file, rows, holder)
+    rows = [(line, ["" if j == holder else cell for j, cell in enumerate(cells)]) for line, cells in rows]
+    mark = _decimal_mark(file, rows, separator)
+    A = np.array([[_number(file, line, names[j], cells[j], mark) for j in features] for line, cells in rows])
+    how = f"a table whose label is {names[target]!r}, features as they are{left_out}"
+    labels = [cells[target] for _, cells in rows]
+    if any(_is_number(cell) or not cell for cell in labels):
+        y = np.array([_number(file, line, names[target], cells[target], mark) for line, cells in rows])
+        classes = np.empty(0)
+    else:
+        classes, y = np.unique(labels, return_inverse=True)
+    return Samples(
+        A=A.reshape(len(rows), len(features)),
+        y=y,
+        classes=tuple(map(str, classes)),
+        how=how,
+        label=names[target],
+        columns=tuple(names[j] for j in features),
+        clients=clients,
+        client_column="" if holder is None else names[holder],
+    )
+
+
+def _clients(file: Text, rows: Sequence[Row], column: int) -> np.ndarray:
+    """The client of every row.  3 and 3.0 are the same one, and so are North and north."""
+    for line in (line for line, cells in rows if cells[column].lower() in ("", "?", "n/a", "nan")):  # NA is a region
+        raise file.fault(line, "the client is missing; name it in every row.")
+    return np.array([re.sub(r"^(\d+)[.,]00?$", r"\1", cells[column].casefold().rstrip(".")) for _, cells in rows])
+
+
+def _between_spaces(file: Text, label: str | int | None) -> list[Row]:
+    """The rows.  NumPy writes the header as a comment; R quotes words, and has no name for its first column."""
+    rows: list[Row] = []
+    for line, text in file.lines():
+        cells = [cell.strip('"') for cell in re.findall(r'"[^"]*"|\S+', text.removeprefix("#"))]
+        is_header = len(cells) > 1 and not rows and _has_label(cells, label)
+        if (is_header or not text.startswith("#")) and text.strip("-= "):
+            rows.append((line, cells))
+    if len(rows) > 1 and len(rows[0][1]) + 1 == len(rows[1][1]) and not any(map(_is_number, rows[0][1])):
+        rows[0][1].insert(0, "")
+    return rows
+
+
+def _complete(file: Text, rows: Sequence[Row], names: dict[int, str]) -> tuple[list[Row], str]:
+    """The rows without a missing value in these columns, and a clause on the others."""
+    missing = {line: [j for j in names if cells[j].lower() in _MISSING] for line, cells in rows}
+    incomplete = [line for line, columns in missing.items() if columns]
+    if not incomplete:
+        return list(rows), ""
+    if len(incomplete) > _MOST_INCOMPLETE * len(rows):
+        ((worst, count),) = Counter(j for columns in missing.values() for j in columns).most_common(1)
+        raise UsageError(
+            f"{file.path}: most rows have a missing value, and {names[worst]} is missing in {count} of {len(rows)}; "
+            "fill that column or remove it."
+        )
+    told = f"rows with a missing value are left out ({len(incomplete)} of {len(rows)}, first line {incomplete[0]})"
+    logging.getLogger("verify_rates").warning("warning: %s: %s.", file.path, told)
+    return [(line, cells) for line, cells in rows if not missing[line]], f"; {told}"
+
+
+def _has_label(cells: Sequence[str], label: str | int | None) -> bool:
+    """Whether a row is a header with the label's name.  A sample of the class y has numbers beside it."""
+    named = label in cells or any(cell.lower() in LABEL_NAMES for cell in cells)
+    return named and (not any(map(_is_number, cells)) or "y" not in map(str.lower, cells))
+
+
+def _without_empty_columns(rows: Sequence[Row]) -> list[Row]:
+    used = {j for _, cells in rows for j, cell in enumerate(cells) if cell}
+    return [
+        (line, [cell.replace("\N{MINUS SIGN}", "-") for j, cell in enumerate(cells) if j in used])
+        for line, cells in rows
+    ]
+
+
+def _is_number(cell: str) -> bool:
+    return re.fullmatch(r"[-+]?[.,]?\d[\d.,]*([eE][-+]?\d+)?", cell) is not None
+
+
+def _decimal_mark(file: Text, rows: Sequence[Row], separator: str) -> str:
+    """The first number that can be read in one way only decides."""
+    doubtful = None
+    for line, cells in rows:
+        for cell in filter(_is_number, cells):
+            for mark in {".", ","} & set(cell):
+                if not _GROUPED[mark].fullmatch(cell) or (mark == "." and separator != ";"):
+                    return mark
+                doubtful = doubtful or (line, cell)
+    if doubtful:
+        raise file.fault(
+            doubtful[0], f"{doubtful[1]!r} can be read in two ways; drop the thousands separators, or add a place."
+        )
+    return "."
+
+
+def _number(file: Text, line: int, column: str, cell: str, mark: str) -> float:
+    value = math.nan
+    if _is_number(cell) and cell.count(".") + cell.count(",") == cell.count(mark) <= 1:
+        value = float(cell.replace(",", "."))
+    if not math.isfinite(value):
+        raise file.fault(line, f"{column} is {cell[:60]!r}; it must be a finite number with the decimal mark {mark!r}.")
+    return value

@@ -1,0 +1,1 @@
+"""Sums of functions or operators as the problems of runs."""

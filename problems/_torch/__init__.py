@@ -1,0 +1,1 @@
+"""A PyTorch model with its clients' data as a problem."""

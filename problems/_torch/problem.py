@@ -1,0 +1,204 @@
+"""``vr.torch_problem``: a PyTorch model with its clients' data is a problem."""
+
+from __future__ import annotations
+
+import importlib.util
+import math
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from types import ModuleType
+from typing import ClassVar
+
+import numpy as np
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.problems._data.clients import held_by
+from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.problems._torch.data import Samples, is_array
+from verify_rates.problems._torch.model import Model
+from verify_rates.problems.base import FAMILIES, Problem, number
+from verify_rates.problems.custom import _free, _require_word
+from verify_rates.solvers._engine.arrays import to_host
+from verify_rates.solvers._tensors import Shapes
+from verify_rates.solvers.oracle import Constants, Data
+
+
+@dataclass(kw_only=True, eq=False, repr=False)
+class TorchProblem(Problem):
+    """A PyTorch model with its data; see :func:`torch_problem`."""
+
+    noises: ClassVar[tuple[str, ...]] = ("batch",)
+    runs_on_arrays: ClassVar[bool] = True
+    label: str
+    home: str  # the file that made it
+    model: Model
+    clients: list[Samples]
+    held_out: Samples | None
+    batch: int
+
+    def _check(self) -> None:
+        self.name = self.label  # type: ignore[misc]
+        self.start = self.model.start
+        self.d = len(self.start)
+        with self.model.session():
+            self.model.try_out(self.clients[0])
+
+    def __repr__(self) -> str:
+        return f"<{self.name}: {self.doc}>"
+
+    @property
+    def doc(self) -> str:
+        """The model and its data, in one sentence."""
+        return f"A PyTorch {type(self.model.module).__name__} with {self.d} trained weights, on {self.data_read}."
+
+    @property
+    def data_read(self) -> str:
+        """The numbers of samples and clients."""
+        sizes = [samples.size for samples in self.clients]
+        held_out = f"{self.held_out.size} held-out samples and " if self.held_out else ""
+        return f"{held_out}{sum(sizes)} training samples, {held_by(sizes)}"
+
+    @property
+    def tensor_shapes(self) -> Shapes:
+        """Those of the trained weights, in the order of ``module.parameters()``."""
+        return tuple(tuple(weight.shape) for weight in self.model.weights)
+
+    @property
+    def model_bits(self) -> int:
+        """The size of the trained weights, in their own format."""
+        return sum(8 * weight.element_size() * weight.numel() for weight in self.model.weights)
+
+    @property
+    def usual_dtype(self) -> str:
+        """The format in which a method computes, unless it is told otherwise."""
+        return "float64" if self.model.dtype.itemsize == 8 else "float32"
+
+    @property
+    def has_held_out(self) -> bool:
+        """Whether held-out data were given."""
+        return self.held_out is not None
+
+    def _constants(self) -> Constants:
+        return NOTHING_KNOWN
+
+    def _content(self) -> Iterator[object]:
+        """The gradient notices what the code alone does not show, such as the class weights of a loss."""
+        yield self.grads(self.start, np.random.default_rng(0).spawn(self.n))
+        with self.model.session():
+            yield from self.model.content([*self.clients, *filter(None, [self.held_out])])
+
+    def value(self, x: np.ndarray) -> float:
+        """The mean of the clients' losses on all their samples, without dropout."""
+        with self.model.session():
+            self.model.load(x)
+            return _nan_as_inf(sum(map(self.model.training_loss, self.clients)) / self.n)
+
+    def held_out_value(self, x: np.ndarray) -> float:
+        """The loss on all held-out samples, in evaluation mode."""
+        assert self.held_out is not None
+        with self.model.session():
+            self.model.load(x)
+            return _nan_as_inf(self.model.held_out_loss(self.held_out, self.clients))
+
+    def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
+        return self._sampled(x, [], xp)
+
+    def _sampled(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        points = np.atleast_2d(to_host(x))
+        out = np.empty((self.n, self.d), np.result_type(points, np.float32))
+        with self.model.session():
+            for i, samples in enumerate(self.clients):
+                if i < len(points):  # a shared point is loaded once
+                    self.model.load(points[i])
+                if gens:
+                    self.model.drawn_gradient(samples, gens[i], out[i])
+                else:
+                    self.model.full_gradient(samples, out[i])
+        return xp.asarray(out)
+
+    def compiled(self) -> tuple[Callable[..., None], Data]:
+        """There is no kernel."""
+        raise Unsupported("a compiled run of a PyTorch model; engine='numpy' runs it")
+
+    def describe(self) -> dict[str, object]:
+        """Its name: the file that makes it must be loaded to find it again."""
+        return {"name": self.name}
+
+
+def _nan_as_inf(loss: float) -> float:
+    return math.inf if math.isnan(loss) else loss
+
+
+def torch_problem(
+    module: object,
+    loss: Callable[..., object],
+    clients: Iterable[object] | Mapping[object, object],
+    *,
+    batch: int = 32,
+    held_out: object = None,
+    name: str = "model",
+) -> TorchProblem:
+    """Make a problem of a PyTorch model and its clients' data.  Every client is a worker, and all weigh the same.
+
+    Runs start at the module's present weights, and work on a copy that stays on the module's device.  Dropout, batch
+    norm, and tied or frozen weights work.  Muon, PowerSGD and DeMo act on each tensor.
+
+    Parameters
+    ----------
+    module : a ``torch.nn.Module``.  Its parameters that require a gradient are trained.
+    loss : ``loss(outputs, targets)``, the mean over a batch, such as ``torch.nn.functional.cross_entropy``.
+    clients : a list or a dict.  Each client is a pair of tensors (inputs, targets), or a ``Dataset`` of such pairs.
+    batch : the samples of one worker's gradient.  They are drawn with replacement.
+    held_out : data in the form of a client's, for the measure ``held_out_loss``.
+    name : the name under which ``--problem`` finds it.
+
+    Returns
+    -------
+    The problem, which ``simulate``, ``sweep`` and ``compare`` take as it is or by its name.
+
+    Raises
+    ------
+    UsageError for an empty client, a label that is NaN, a loss that is no mean, or a module that fails on a batch.
+
+    Examples
+    --------
+    >>> import torch
+    >>> import verify_rates as vr
+    >>> clients = [(torch.randn(50, 3), torch.randn(50, 1)) for _ in range(4)]
+    >>> problem = vr.torch_problem(torch.nn.Linear(3, 1), torch.nn.MSELoss(), clients, batch=8)
+    >>> problem.n, problem.tensor_shapes
+    (4, ((1, 3), (1,)))
+    """
+    if importlib.util.find_spec("torch") is None:
+        raise UsageError("this needs torch, of the extra 'torch'; install it with: pip install torch")
+    _require_word(name)
+    if not callable(loss) or isinstance(loss, type):
+        raise UsageError(f"the loss must be a function of (outputs, targets), such as nn.MSELoss(), not {loss!r:.60}.")
+    caller = sys._getframe(1)
+    home = "__main__" if caller.f_globals.get("__name__") == "__main__" else caller.f_code.co_filename
+    if not isinstance(FAMILIES.get(name), TorchProblem):  # many models have the default name; the latest one keeps it
+        _free(name, home)
+    model = Model(module, loss, number("batch", batch, 1, whole=True))
+    samples = [Samples(f"client {key}", given, model.dtype, model.device) for key, given in _by_name(clients).items()]
+    FAMILIES[name] = TorchProblem(
+        label=name,
+        home=home,
+        n=len(samples),
+        model=model,
+        clients=samples,
+        held_out=None if held_out is None else Samples("held_out", held_out, model.dtype, model.device),
+        batch=batch,
+    )
+    return FAMILIES[name]
+
+
+def _by_name(clients: object) -> Mapping[object, object]:
+    named: Mapping[object, object] = {}
+    if isinstance(clients, Mapping):
+        named = clients
+    elif isinstance(clients, (list, tuple, Iterator, type({}.values()))):
+        named = dict(enumerate(clients))
+    if not named or any(map(is_array, named.values())):
+        raise UsageError("clients must be a list with the data of each client, as in [(inputs, targets), ...].")
+    return named

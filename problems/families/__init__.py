@@ -1,0 +1,1 @@
+"""Each file holds one family of problems and its variants.  New files are found automatically."""

@@ -1,0 +1,514 @@
+"""Ridge regression, logistic regression and its nonconvex variant, the squared-hinge support vector machine and the
+sigmoid loss, on data dealt to workers.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import pairwise
+from types import ModuleType
+from typing import Any, ClassVar, NamedTuple
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates.problems._data.datasets import Dataset
+from verify_rates.problems._data.sharded import Sharded
+from verify_rates.problems._kernels.counts import draw_counts, poisson_tables
+from verify_rates.problems._minimise import newton
+from verify_rates.problems._rounding import U, down, gamma, gram, gram_norm, smallest_eigenvalue, up
+from verify_rates.problems.base import Kernels, host, number
+from verify_rates.solvers._engine.arrays import to_host
+from verify_rates.solvers.oracle import Constants
+
+with later():
+    from scipy import linalg
+    from scipy.optimize import minimize
+    from scipy.sparse.linalg import LinearOperator, cg
+    from scipy.special import expit
+
+    from verify_rates.problems._kernels import accumulated as _accumulated_kernels
+    from verify_rates.problems._kernels import gradients as kernels
+    from verify_rates.solvers._kernels import bit_rows, lanes
+    from verify_rates.solvers._kernels.bit_rows import packed
+
+LIBM = (
+    8 * U
+)  # relative error granted to exp, log1p and the few operations around them (their implementations stay below 2 u)
+DENSE_HESSIAN = 2000  # columns up to which Newton factorises; beyond, conjugate gradients
+NEWTON_RTOL = 1e-4  # of conjugate gradients; the next Newton step corrects the rest
+UNROLLED = range(8, 33)  # widths of binary rows that gain from a kernel of their own
+DENSE_ROWS = 2**24  # entries up to which batches are taken from dense rows: SciPy takes 60 us to pick sparse ones
+
+
+class Loss(NamedTuple):
+    """A loss of the margin ``z = a'x`` and the target y."""
+
+    code: float  # as in kernels.py
+    curvature: float  # second derivative in z is at most this
+    steepest: float  # first derivative in z is at most this (inf: unbounded)
+
+
+LOGISTIC = Loss(code=0.0, curvature=0.25, steepest=1.0)
+SQUARES = Loss(code=1.0, curvature=1.0, steepest=math.inf)
+SQUARED_HINGE = Loss(code=2.0, curvature=1.0, steepest=math.inf)
+_SIGMOID = Loss(code=3.0, curvature=up(1 / (6 * math.sqrt(3)), 4), steepest=0.25)  # its curvature has both signs
+
+
+@dataclass(kw_only=True, eq=False)
+class DataProblem(Sharded):
+    """``f_i(x) = mean over worker i's samples of loss(a'x, y) + regulariser(x)``,
+    ``f = mean_i f_i`` (every worker weighs the same).
+
+    Parameters: see :class:`~verify_rates.problems._data.sharded.Sharded`.
+    """
+
+    loss: ClassVar[Loss]
+    bounded: ClassVar[bool] = False  # the regulariser is lam sum x^2/(1+x^2) instead of lam/2 ||x||^2
+
+    def _targets(self, found: Dataset) -> np.ndarray:
+        return found.y if self.loss is SQUARES else found.signs()
+
+    # --- loss and regulariser -----------------------------------------------------------------------------------------
+
+    def _losses(self, z: np.ndarray) -> np.ndarray:
+        if self.loss is LOGISTIC:
+            return np.logaddexp(0.0, -self.y * z)
+        if self.loss is _SIGMOID:
+            return expit(-self.y * z)
+        return (np.maximum(1 - self.y * z, 0.0) if self.loss is SQUARED_HINGE else z - self.y) ** 2 / 2
+
+    def _slopes(self, z: np.ndarray, y: np.ndarray, xp: ModuleType) -> np.ndarray:
+        if self.loss is LOGISTIC:
+            return -y / (1.0 + xp.exp(xp.clip(y * z, None, 700.0)))
+        if self.loss is _SIGMOID:
+            small = xp.exp(-xp.abs(z))
+            return -y * small / (1.0 + small) ** 2
+        return -y * xp.clip(1 - y * z, 0.0, None) if self.loss is SQUARED_HINGE else z - y
+
+    def _curves(self, z: np.ndarray) -> np.ndarray:
+        s = self._slopes(z, self.y, np)
+        if self.loss is LOGISTIC:
+            return np.abs(s) * (1 - np.abs(s))
+        if self.loss is _SIGMOID:
+            return np.abs(s) * np.tanh(self.y * z / 2)
+        return (s != 0).astype(float) if self.loss is SQUARED_HINGE else np.ones_like(z)
+
+    def _penalty(self, x: np.ndarray) -> float:
+        return self.lam * float(np.sum(x**2 / (1 + x**2)) if self.bounded else x @ x / 2)
+
+    def _penalty_grad(self, x: np.ndarray) -> np.ndarray:
+        return 2 * self.lam * x / (1 + x**2) ** 2 if self.bounded else self.lam * x
+
+    def value(self, x: np.ndarray) -> float:
+        """``f(x)``."""
+        x = host(x)
+        return float(self._weights @ self._losses(self.A @ x)) + self._penalty(x)
+
+    # --- gradients ----------------------------------------------------------------------------------------------------
+
+    @cached_property
+    def _dense_rows(self) -> np.ndarray:
+        return self.A if isinstance(self.A, np.ndarray) else self.A.toarray()
+
+    def _dense(self, xp: ModuleType) -> tuple[np.ndarray, np.ndarray]:
+        """All samples and targets as dense arrays of ``xp``."""
+        return self._on(xp, "_dense_rows"), self._on(xp, "y")
+
+    @property
+    def _stays_sparse(self) -> bool:
+        """Whether the data are too large for a dense copy.  SciPy then computes the gradients on the host."""
+        return not isinstance(self.A, np.ndarray) and self.A.shape[0] * self.d > DENSE_ROWS
+
+    @cached_property
+    def _parts(self) -> list[tuple[Any, Any]]:
+        return list(self._dealt(self.A, self.y))
+
+    def _dealt(self, A: Any, y: np.ndarray) -> Iterator[tuple[Any, Any]]:
+        return ((A[first:last, :], y[first:last]) for first, last in pairwise(self.offsets.tolist()))
+
+    def _loss_grads(self, x: np.ndarray, parts: Iterable[tuple[Any, Any]], xp: ModuleType = np) -> Iterator[Any]:
+        """The gradients of the mean losses, one worker at a time.  All of them together may be larger than the data."""
+        for i, (A, y) in enumerate(parts):
+            yield (self._slopes(A @ (x if x.ndim == 1 else x[i, :]), y, xp) / y.shape[0]) @ A
+
+    def _on_host(self, x: np.ndarray, parts: Iterable[tuple[Any, Any]], xp: ModuleType) -> np.ndarray:
+        out = xp.asarray(np.fromiter(self._loss_grads(to_host(x), parts), np.dtype((float, (self.d,))), self.n))
+        out += self._penalty_grad(x)
+        return out
+
+    def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
+        if xp is np or self._stays_sparse:
+            return self._on_host(x, self._parts, xp)
+        return xp.stack(list(self._loss_grads(x, self._dealt(*self._dense(xp)), xp))) + self._penalty_grad(x)
+
+    @property
+    def _counts_samples(self) -> bool:
+        """Whether a gradient makes one pass over the samples, each weighted by how often it was drawn."""
+        return self._accumulates and self.n * (self.batch or 0) >= len(self.y)
+
+    @cached_property
+    def _count_tables(self) -> np.ndarray:
+        return poisson_tables(self.batch or 0, self._sizes)
+
+    def _counted(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        if xp is not np and self._stays_sparse:
+            return xp.asarray(self._counted(to_host(x), gens, np))
+        assert self.batch is not None
+        gradients = []
+        for i, (A, y) in enumerate(self._parts if xp is np else self._dealt(*self._dense(xp))):
+            counts = draw_counts(self._count_tables[i], self.batch, y.shape[0], gens[i])
+            slopes = self._slopes(A @ (x if x.ndim == 1 else x[i, :]), y, xp)
+            gradients.append((slopes * xp.asarray(counts / self.batch)) @ A)
+        return xp.stack(gradients) + self._penalty_grad(x)
+
+    def _sampled(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        if self._counts_samples:
+            return self._counted(x, gens, xp)
+        rows = self.offsets[:-1, None] + (
+            np.array([gen.random(self.batch) for gen in gens]) * self._sizes[:, None]
+        ).astype(np.int64)
+        if self._stays_sparse:
+            return self._on_host(x, ((self.A[own], self.y[own]) for own in rows), xp)
+        picked = xp.asarray(rows.ravel())
+        A, y = (xp.reshape(xp.take(v, picked, axis=0), (*rows.shape, -1)) for v in self._dense(xp))
+        slopes = self._slopes(A @ x[..., None], y, xp) / self.batch
+        return (xp.reshape(slopes, (self.n, 1, -1)) @ A)[:, 0, :] + self._penalty_grad(x)
+
+    def _data(self) -> dict[str, np.ndarray]:
+        shared = {
+            "y": self.y,
+            "offsets": self.offsets,
+            "params": np.array([self.loss.code, float(self.bounded), self.lam]),
+        }
+        if self._counts_samples:
+            shared["tensors"] = self._count_tables
+        if isinstance(self.A, np.ndarray):
+            return {"rows": self.A, **shared}
+        if self._as_bits and not self._counts_samples:
+            return {"cols8": packed(self.A), **shared}
+        if self._even and not self._counts_samples:
+            width = 4 * math.ceil(self._width / 4)
+            cols = np.full((len(self.y), width), self.d, np.uint8)  # the column d is a dummy: it fills short rows up
+            cols[np.arange(width) < np.diff(self.A.indptr)[:, None]] = self.A.indices
+            return {"cols8": cols.ravel(), **shared}
+        values = {} if self.binary else {"vals": self.A.data}
+        return {"indptr": self.A.indptr, "cols": self.A.indices, **values, **shared}
+
+    @cached_property
+    def _width(self) -> int:
+        """The most entries of a sparse row."""
+        return int(np.diff(self.A.indptr).max())
+
+    @cached_property
+    def _even(self) -> bool:
+        """Binary rows of few columns and nearly equal numbers of ones."""
+        return self.binary and self.d <= 255 and self._width * len(self.y) <= 1.25 * self.A.nnz
+
+    @cached_property
+    def _as_bits(self) -> bool:
+        """Binary rows of very few columns, if the processor can take many at once and the batch is
+        large enough for that.
+        """
+        return (
+            self.binary
+            and self.d <= bit_rows.COLUMNS
+            and (self.batch or bit_rows.ROWS) >= bit_rows.ROWS // 2
+            and lanes.available()
+        )
+
+    def _kernels(self) -> Kernels:
+        if self._counts_samples:
+            value = kernels.glm_dense_value if isinstance(self.A, np.ndarray) else kernels.glm_sparse_value
+            return _accumulated_kernels.counted_kernel(isinstance(self.A, np.ndarray)), value
+        if isinstance(self.A, np.ndarray):
+            return kernels.glm_dense, kernels.glm_dense_value
+        if self._as_bits:
+            return kernels.glm_bits, kernels.glm_bits_value
+        if self._even:
+            return kernels.binary_kernels(self._width if self._width in UNROLLED else 0)
+        return kernels.glm_sparse, kernels.glm_sparse_value
+
+    # --- constants ----------------------------------------------------------------------------------------------------
+
+    def _constants(self) -> Constants:
+        """Proved bounds; at the minimiser the rounding errors and the distance to it are added.
+
+        L is ``curvature * lambda_max(sum_r w_r a_r a_r')`` plus the regulariser's (lam, or 2 lam for the bounded one,
+        whose second derivative ``2 lam (1-3x^2)/(1+x^2)^3`` lies in [-lam/2, 2 lam]); mu is the regulariser's, plus for
+        squares the smallest eigenvalue.  The sigmoid loss bends down as much as it bends up.
+        """
+        own = [_normalised(A) for A, _ in self._parts]
+        norms = [gram_norm(A, w) for A, w in own]
+        L_max = self._smoothness(max(norms))
+        norm = min(max(norms), gram_norm(self.A, self._weights))
+        mu = self._convexity(self.A, self._weights, norm)
+        mu_min = min(self._convexity(A, w, own_norm) for (A, w), own_norm in zip(own, norms, strict=True))
+        constants = Constants(
+            L=self._smoothness(norm),
+            L_max=L_max,
+            mu=mu,
+            mu_min=mu_min,
+            sigma2_star=None,
+            sigma2_sup=self._noise_sup(),
+            zeta2_star=0.0 if self._alike else None,
+            zeta2_sup=self._spread_sup(norms),
+            f_star=(0.0, math.inf),
+            x_star=None,
+            convex=mu_min >= 0,
+        )
+        return self._at_minimum(constants)
+
+    @property
+    def _alike(self) -> bool:
+        """Have all workers the same function?"""
+        return self.n == 1 or self.shards == "copies"
+
+    def _smoothness(self, norm: float) -> float:
+        return up(self.loss.curvature * norm + (2 if self.bounded else 1) * self.lam) if norm or self.lam else 0.0
+
+    def _convexity(self, A: Any, weights: np.ndarray, norm: float) -> float:
+        if self.bounded:
+            return -self.lam / 2
+        if self.loss is _SIGMOID:
+            return down(self.lam - up(self.loss.curvature * norm))
+        if self.loss is not SQUARES or self.d > DENSE_HESSIAN:
+            return self.lam
+        G, error = gram(A, weights)
+        return max(self.lam, down(self.lam + max(0.0, down(smallest_eigenvalue(G) - error))))
+
+    @cached_property
+    def _row_norms2(self) -> np.ndarray:
+        square = self.A**2 if isinstance(self.A, np.ndarray) else self.A.power(2)
+        return np.asarray(square.sum(axis=1)).ravel() * (1 + gamma(self.d + 2))
+
+    def _noise_sup(self) -> float:
+        if np.all(self._sizes == 1) or self.batch is None:
+            return 0.0
+        if math.isinf(self.loss.steepest):
+            return math.inf
+        largest = max(float(self._row_norms2[self._own(i)].mean()) for i in range(self.n))
+        return up(self.loss.steepest**2 * largest * (1 + gamma(int(self._sizes.max()) + 2)) / self.batch)
+
+    def _spread_sup(self, norms: list[float]) -> float:
+        """``mean_i ||grad f_i - grad f||^2 <= mean_i ||A_i's/m_i||^2`` with the slopes s, in units of the steepest.
+
+        Each is at most ``(mean ||a||)^2``, and at most the norm of ``A_i'A_i/m_i`` because ``||s||^2 <= m_i``.
+        """
+        if self._alike:
+            return 0.0
+        if math.isinf(self.loss.steepest):
+            return math.inf
+        lengths = [float(np.sqrt(self._row_norms2[self._own(i)]).mean()) for i in range(self.n)]
+        bounds = [
+            min(length**2 * (1 + gamma(int(m) + 4)), norm)
+            for length, m, norm in zip(lengths, self._sizes, norms, strict=True)
+        ]
+        return up(self.loss.steepest**2 * math.fsum(bounds) / self.n * (1 + 4 * U))
+
+    def _at_minimum(self, c: Constants) -> Constants:
+        if c.mu <= 0:
+            x = self._descend()
+            return c._replace(f_star=(0.0, self._value_bounds(x)[1]))
+        x = self._minimiser()
+        low, high = self._value_bounds(x)
+        total, lengths, pull = np.zeros(self.d), np.empty(self.n), self._penalty_grad(x)
+        for i, g in enumerate(self._loss_grads(x, self._parts)):
+            g += pull
+            total += g
+            lengths[i] = np.sqrt(np.sum(g * g))
+        error = self._grad_errors(x, lengths.max())
+        norm = float(np.linalg.norm(total / self.n)) + float(error.mean()) * (1 + gamma(self.n + self.d))
+        norm = up(norm * (1 + gamma(self.n + self.d + 2)))
+        away = up(norm / c.mu)  # ||x - x*|| at most
+        return c._replace(
+            f_star=(max(0.0, down(low - up(norm * away / 2, 2))), high),
+            x_star=x,
+            zeta2_star=self._spread_at(lengths, error, away * c.L_max),
+            sigma2_star=self._noise_at(x, away),
+        )
+
+    def _spread_at(self, lengths: np.ndarray, error: np.ndarray, drift: float) -> float:
+        if self._alike:
+            return 0.0
+        lengths = lengths * (1 + gamma(self.d + 2)) + error + drift
+        return up(float(np.mean(lengths**2)) * (1 + gamma(self.n + 4)))
+
+    def _noise_at(self, x: np.ndarray, away: float) -> float:
+        """``mean_i Var_i / batch`` by enumeration.
+
+        Its square root moves with x by at most the root mean square of the samples' own L.
+        """
+        if self.batch is None:
+            return 0.0
+        slopes2 = self._slopes(self.A @ x, self.y, np) ** 2
+        total = 0.0
+        for i, pull in enumerate(self._loss_grads(x, self._parts)):
+            second = float(np.mean(slopes2[self._own(i)] * self._row_norms2[self._own(i)]))
+            slack = (gamma(int(self._sizes[i]) + 2 * self.d + 8) + LIBM) * 4 * second
+            total += max(0.0, second - float(pull @ pull)) + slack if self._sizes[i] > 1 else 0.0
+        moves = float(self._weights @ (self.loss.curvature * self._row_norms2) ** 2)
+        z_error = self._margin_errors(x)  # moves every slope a little, as x does
+        drift = away * math.sqrt(moves) + math.sqrt(
+            float(self._weights @ (self.loss.curvature * z_error) ** 2 * self._row_norms2.max())
+        )
+        return up((math.sqrt(total / self.n) + drift) ** 2 / self.batch * (1 + gamma(len(self.y) + 16)), 4)
+
+    # --- rounding errors of the evaluations above ---------------------------------------------------------------------
+
+    def _margin_errors(self, x: np.ndarray) -> np.ndarray:
+        return gamma(self.d + 2) * (abs(self.A) @ np.abs(x)) * (1 + gamma(self.d + 2))
+
+    def _value_bounds(self, x: np.ndarray) -> tuple[float, float]:
+        """An interval that contains the exact ``f(x)``."""
+        z = self.A @ x
+        losses = self._losses(z)
+        steep = np.minimum(self.loss.steepest, np.abs(self._slopes(z, self.y, np)) + self._margin_errors(x))
+        penalty = self._penalty(x)
+        value = math.fsum(self._weights * losses) + penalty
+        error = (
+            float(self._weights @ (steep * self._margin_errors(x) + LIBM * losses))
+            + (LIBM + gamma(self.d + 4)) * penalty
+            + 4 * U * value
+        )
+        error = up(error * (1 + gamma(len(z) + 4)))
+        return down(value - error), up(value + error)
+
+    def _grad_errors(self, x: np.ndarray, longest: float) -> np.ndarray:
+        """(n,) bounds on the errors of the computed gradients of the workers."""
+        z = self.A @ x
+        slopes = np.abs(self._slopes(z, self.y, np))
+        grown = gamma(int(self._sizes.max()) + 4) + LIBM
+        rows = (self.loss.curvature * self._margin_errors(x) + grown * slopes) * np.sqrt(self._row_norms2)
+        sums = np.array([rows[self._own(i)].mean() for i in range(self.n)])
+        return (sums + 8 * U * float(longest + 2 * self.lam * np.linalg.norm(x))) * (1 + gamma(len(z)))
+
+    # --- minimisers ---------------------------------------------------------------------------------------------------
+
+    def _mean_grad(self, x: np.ndarray) -> np.ndarray:
+        return (self._weights * self._slopes(self.A @ x, self.y, np)) @ self.A + self._penalty_grad(x)
+
+    def _minimiser(self) -> np.ndarray:
+        return newton(self.value, self._mean_grad, self._newton_step, np.zeros(self.d))
+
+    def _newton_step(self, x: np.ndarray, g: np.ndarray) -> np.ndarray:
+        weights = self._weights * self._curves(self.A @ x)
+        if self.d <= DENSE_HESSIAN:
+            return linalg.solve(gram(self.A, weights)[0] + self.lam * np.eye(self.d), g, assume_a="pos")
+        product = LinearOperator(
+            (self.d, self.d), lambda v: (weights * (self.A @ v)) @ self.A + self.lam * v, dtype=np.float64
+        )
+        return cg(product, g, rtol=NEWTON_RTOL, maxiter=5000)[0]
+
+    def _descend(self) -> np.ndarray:
+        """A good point, where no minimiser is known: it makes the upper end of f*."""
+        return minimize(
+            self.value,
+            np.zeros(self.d),
+            jac=self._mean_grad,
+            method="L-BFGS-B",
+            options={"maxiter": 2000, "gtol": 1e-9},
+        ).x
+
+
+def _normalised(A: Any) -> tuple[Any, np.ndarray]:
+    return A, np.full(A.shape[0], 1.0 / A.shape[0])
+
+
+@dataclass(kw_only=True, eq=False)
+class Ridge(DataProblem):
+    """Ridge regression, ``mean (a'x - y)^2/2 + lam/2 ||x||^2``.
+
+    mu is lam plus a proved lower bound on the smallest eigenvalue of the samples' second moments.  Suprema over x of
+    noise and heterogeneity are infinite.  Targets are used as given.
+
+    >>> f = Ridge(data=([[1.0], [3.0]], [1.0, 3.0]), n=2, lam=1.0)
+    >>> bool(abs(f.constants.L - 6.0) < 1e-12), f.constants.zeta2_sup
+    (True, inf)
+    """
+
+    name: ClassVar[str] = "ridge"
+    loss: ClassVar[Loss] = SQUARES
+
+
+@dataclass(kw_only=True, eq=False)
+class Logistic(DataProblem):
+    """Logistic regression, ``mean log(1 + exp(-y a'x)) + lam/2 ||x||^2``.
+
+    ``L <= lambda_max/4 + lam`` proved, ``mu = lam`` exactly.  With lam = 0 a minimiser need not exist: f* is then the
+    interval [0, best value found] and the constants at x* are unknown.
+    The smaller of the two labels becomes -1, the other +1.
+
+    >>> f = Logistic(data="breast_cancer", n=4, lam=0.01)
+    >>> f.constants.mu
+    0.01
+    """
+
+    name: ClassVar[str] = "logistic"
+    loss: ClassVar[Loss] = LOGISTIC
+
+
+@dataclass(kw_only=True, eq=False)
+class NonconvexLogistic(DataProblem):
+    """Logistic regression with the bounded regulariser ``lam sum_j x_j^2/(1 + x_j^2)``.
+
+    ``L <= lambda_max/4 + 2 lam`` and ``mu = -lam/2`` proved; f* is the interval [0, best value found], x* is unknown.
+
+    >>> NonconvexLogistic(data="breast_cancer", n=2, lam=0.1).constants.mu
+    -0.05
+    """
+
+    name: ClassVar[str] = "nonconvex_logistic"
+    loss: ClassVar[Loss] = LOGISTIC
+    bounded: ClassVar[bool] = True
+
+
+@dataclass(kw_only=True, eq=False)
+class SupportVectorMachine(DataProblem):
+    """The support vector machine with squared hinge loss, ``mean max(0, 1 - y a'x)^2/2 + lam/2 ||x||^2``.
+
+    ``L <= lambda_max + lam`` proved (attained at 0, where every sample is inside the margin), ``mu = lam`` exactly.
+    The gradient is Lipschitz but has kinks.  The smaller of the two labels becomes -1, the other +1.
+
+    >>> SupportVectorMachine(data=([[1.0], [-3.0]], [0, 1]), n=2, lam=0.5).constants.mu
+    0.5
+    """
+
+    name: ClassVar[str] = "svm"
+    loss: ClassVar[Loss] = SQUARED_HINGE
+
+
+@dataclass(kw_only=True, eq=False)
+class _Sigmoid(DataProblem):
+    """The sigmoid loss, ``mean 1/(1 + exp(y a'x)) + lam/2 ||x||^2``: a smooth version of the share of wrong answers.
+
+    With ``c = 1/(6 sqrt 3)``, ``L <= c lambda_max + lam`` and ``mu >= lam - c lambda_max`` are proved.  Unless that
+    mu is positive, f* is the interval [0, best value found] and x* is unknown.
+    The smaller of the two labels becomes -1, the other +1.
+
+    Parameters
+    ----------
+    margin : runs start at the shortest x with this mean of ``y a'x``.  The default is a wrong classifier, near the
+        margin at which the loss is most concave.
+
+    >>> f = _Sigmoid(data=([[1.0], [-3.0]], [1, 0]), n=2, lam=0.01)
+    >>> f.start, f.constants.convex
+    (array([-0.65]), False)
+    """
+
+    name: ClassVar[str] = "sigmoid"
+    _gradient_target: ClassVar[float] = 0.001  # of a comparison; a larger share is reached on any plateau
+    loss: ClassVar[Loss] = _SIGMOID
+    margin: float = -1.3
+
+    def _prepare(self) -> None:
+        self.margin = number("margin", self.margin)
+
+    def _start(self) -> np.ndarray:
+        pull = (self._weights * self.y) @ self.A
+        size = self._weights @ self._row_norms2
+        is_balanced = pull @ pull <= gamma(len(self.y)) ** 2 * size  # then every x has the mean margin 0
+        return np.zeros(self.d) if is_balanced else self.margin * pull / (pull @ pull)

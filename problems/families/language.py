@@ -1,0 +1,280 @@
+"""A small language model: a network with one hidden layer predicts a token from the few before it."""
+
+from __future__ import annotations
+
+import hashlib
+import math
+import os
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from itertools import pairwise
+from types import ModuleType
+from typing import ClassVar, NamedTuple
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates._support.limits import require_memory
+from verify_rates.errors import UsageError
+from verify_rates.problems._data.clients import held_by
+from verify_rates.problems._data.text import INSTALLED, TOKENS, installed_text, numbered, read_text
+from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.problems.base import Family, Kernels, choice, host, number
+from verify_rates.solvers._data_paths import files_in
+from verify_rates.solvers._tensors import Shapes, tensors_in
+from verify_rates.solvers.oracle import Constants
+
+with later():
+    from verify_rates.problems._kernels import language as _language_kernels
+    from verify_rates.solvers._kernels import signatures
+
+USUAL_SIZES = {
+    "letters": {"vocabulary": 32, "context": 4, "hidden": 64},
+    "words": {"vocabulary": 128, "context": 2, "hidden": 16},
+}
+SPLITS = {"homogeneous": "at random", "passages": "as consecutive passages", "client": "by file"}
+WORKERS = 4
+SECTIONS = 16  # of a text; the last tenth of each is held out
+MOST_HELD_OUT = 4096  # samples
+ROWS_AT_ONCE = 1024
+COPIES = 8  # of the largest arrays, which a gradient holds at once
+
+
+class _Pass(NamedTuple):
+    """The layers of a forward pass, with one row for each sample."""
+
+    inputs: np.ndarray
+    shrink: np.ndarray  # 1/sqrt(1 + z^2); its cube is the slope of the activation
+    units: np.ndarray
+    log_shares: np.ndarray
+
+
+@dataclass(kw_only=True, eq=False)
+class Language(Family):
+    """A small language model, which predicts each letter or word of a text from the few before it.
+
+    The logits are ``U a(W [E_1; ...; E_context])``, where E_k is the embedding of the k-th token and
+    ``a(z) = z/sqrt(1 + z^2)``.  The loss is the cross-entropy in nats.  The text is put into lower case and cut into 16
+    sections, and the last tenth of each is held out.  No constant is known.
+
+    Parameters
+    ----------
+    data : a text file, or several with one for each client; None: the language reference that comes with Python.
+    n : workers; None: 4, or one for each file.
+    tokens : letters or words.
+    vocabulary : number of different tokens, of which the last stands for all rare ones; None: 32 letters or 128 words.
+    context : tokens from which the next is predicted; None: 4 letters or 2 words.
+    width : numbers in the embedding of a token.
+    hidden : units; None: 64 for letters, 16 for words.
+    batch : samples a gradient, drawn with replacement from the worker's own; None: all.
+    samples : train on only that many, evenly spaced in the text; None: all.
+    shards : how workers get samples: homogeneous (shuffled), passages (consecutive text), or client (a file each);
+        None: client for several files, else homogeneous.
+    seed : of the initial weights and the shards.
+    sha256 : checksum that the text must have ("": any); filled in, so that a stored description identifies the text.
+
+    >>> Language().tensor_shapes
+    ((32, 8), (64, 32), (32, 64))
+    """
+
+    name: ClassVar[str] = "language"
+    noises: ClassVar[tuple[str, ...]] = ("none", "batch")
+    has_held_out: ClassVar[bool] = True
+    data: str | list[str] | None = None
+    n: int = None  # type: ignore[assignment]  # the data decide
+    tokens: str = "letters"
+    vocabulary: int | None = None
+    context: int | None = None
+    width: int = 8
+    hidden: int | None = None
+    batch: int | None = 256
+    samples: int | None = None
+    shards: str | None = None
+    seed: int = 0
+    sha256: str = ""
+
+    def _read(self) -> None:
+        files = files_in(self.data)
+        if files is None and self.data is not None:
+            if not isinstance(self.data, (str, os.PathLike)):
+                raise UsageError(f"data of language must be the path of a text, not a {type(self.data).__name__}.")
+            files = [os.fspath(self.data)]
+        self.data = files[0] if files and len(files) == 1 else files
+        self._sources = files or [INSTALLED]
+        clients = len(self._sources) if len(self._sources) > 1 else 0
+        self.shards = choice("shards", self.shards or ("client" if clients else "homogeneous"), tuple(SPLITS))
+        self.n = (clients or WORKERS) if self.n is None else self.n
+        if self.shards == "client" and self.n != len(self._sources):
+            raise UsageError(
+                f"language has n = {self.n} workers for {self._source}; give one file for each worker, "
+                "or deal the text anew with the option shards=homogeneous."
+            )
+
+    def _check(self) -> None:
+        self.seed = number("seed", self.seed, 0, whole=True)
+        self.width = number("width", self.width, 1, whole=True)
+        for name, usual in USUAL_SIZES[choice("tokens", self.tokens, TOKENS)].items():
+            size = usual if getattr(self, name) is None else getattr(self, name)
+            setattr(self, name, number(name, size, 2 if name == "vocabulary" else 1, whole=True))
+        assert self.vocabulary and self.context and self.hidden
+        self._window = self.context + 1
+        inputs = self.context * self.width
+        self._shapes = (self.vocabulary, self.width), (self.hidden, inputs), (self.vocabulary, self.hidden)
+        self.d = sum(map(math.prod, self._shapes))
+        layers = ROWS_AT_ONCE * (self._window * self.vocabulary + inputs + self.hidden)
+        require_memory(8 * COPIES * (self.d + layers), f"language with {self.d} weights", "make the network smaller")
+        self._deal(numbered(self._texts(), self.tokens, self.vocabulary))
+
+    def _texts(self) -> list[str]:
+        texts = [installed_text()] if self.data is None else list(map(read_text, self._sources))
+        checksum = hashlib.sha256("\n".join(texts).encode()).hexdigest()
+        if self.sha256 not in ("", checksum):
+            raise UsageError(f"{self._source} is not the text asked for: its SHA-256 is {checksum}, not {self.sha256}.")
+        self.sha256 = checksum
+        return texts
+
+    def _deal(self, texts: list[np.ndarray]) -> None:
+        """A sample is the place of its first token.  The workers' samples come first, and then the held-out ones."""
+        self._text = np.concatenate(texts)
+        ends = pairwise(np.cumsum([0, *map(len, texts)]))
+        split = [self._split(source, first, last) for source, (first, last) in zip(self._sources, ends, strict=True)]
+        training = np.concatenate([own for own, _ in split])
+        held_out = _spaced(np.concatenate([held for _, held in split]), MOST_HELD_OUT)
+        if self.samples is not None:
+            self.samples = number("samples", self.samples, 1, whole=True)
+            training = _spaced(training, self.samples)
+        if self.shards == "homogeneous":
+            training = np.random.default_rng([self.seed, 2]).permutation(training)
+        cuts = np.searchsorted(training, [own[0] for own, _ in split[1:]]) if self.shards == "client" else self.n
+        sizes = [len(part) for part in np.array_split(training, cuts)]
+        if not all(sizes):
+            raise UsageError(f"with {len(training)} samples, one of the n = {self.n} workers gets none.")
+        self.offsets = np.cumsum([0, *sizes])
+        self._places = np.concatenate([training, held_out])
+
+    def _split(self, source: str, first: int, last: int) -> tuple[np.ndarray, np.ndarray]:
+        """The training samples and the held-out samples of one text.  They have no token in common."""
+        shortest = 10 * self._window
+        if last - first < shortest:
+            raise UsageError(f"{source} has {last - first} {self.tokens}, but language needs at least {shortest}.")
+        training, held_out = [], []
+        for section in np.array_split(np.arange(first, last), min(SECTIONS, (last - first) // shortest)):
+            cut = 9 * len(section) // 10
+            training.append(section[: cut + 1 - self._window])
+            held_out.append(section[cut : 1 - self._window])
+        return np.concatenate(training), np.concatenate(held_out)
+
+    @property
+    def _source(self) -> str:
+        return self._sources[0] if len(self._sources) == 1 else f"{len(self._sources)} files"
+
+    @property
+    def data_read(self) -> str:
+        """The text, and how the workers got it."""
+        dealt = f"given to {self.n} workers {SPLITS[str(self.shards)]}"
+        if self.shards == "client":
+            dealt = held_by(np.diff(self.offsets).tolist())
+        samples = f"{len(self._held_out)} held-out samples and {self.offsets[-1]} training samples"
+        return f"{len(self._text)} {self.tokens} of {self._source} (checksum {self.sha256[:8]}): {samples}, {dealt}"
+
+    @property
+    def tensor_shapes(self) -> Shapes:
+        """Those of E, W and U."""
+        return self._shapes
+
+    def _start(self) -> np.ndarray:
+        rng = np.random.default_rng([self.seed, 21])
+        return np.concatenate([rng.normal(0, columns**-0.5, rows * columns) for rows, columns in self._shapes])
+
+    def _constants(self) -> Constants:
+        return NOTHING_KNOWN
+
+    # --- on arrays of any library -------------------------------------------------------------------------------------
+
+    def _own(self, i: int) -> np.ndarray:
+        return self._places[self.offsets[i] : self.offsets[i + 1]]
+
+    @property
+    def _held_out(self) -> np.ndarray:
+        return self._places[self.offsets[-1] :]
+
+    def _windows(self, places: np.ndarray) -> Iterator[np.ndarray]:
+        """The tokens of the samples, in blocks of the shape (rows, context + 1)."""
+        for first in range(0, len(places), ROWS_AT_ONCE):
+            yield self._text[places[first : first + ROWS_AT_ONCE, None] + np.arange(self._window)]
+
+    def _matrices(self, x: np.ndarray, xp: ModuleType) -> list[np.ndarray]:
+        return [xp.reshape(tensor.of(x), (tensor.rows, tensor.columns)) for tensor in tensors_in(self._shapes)]
+
+    def _forward(self, x: np.ndarray, tokens: np.ndarray, xp: ModuleType) -> _Pass:
+        E, W, U = self._matrices(x, xp)
+        inputs = xp.reshape(xp.take(E, xp.reshape(tokens[:, :-1], (-1,)), axis=0), (tokens.shape[0], -1))
+        z = inputs @ W.T
+        shrink = 1 / xp.sqrt(1 + z * z)
+        units = z * shrink
+        logits = units @ U.T
+        logits = logits - xp.max(logits, axis=1, keepdims=True)
+        return _Pass(inputs, shrink, units, logits - xp.log(xp.sum(xp.exp(logits), axis=1, keepdims=True)))
+
+    def _summed_gradient(self, x: np.ndarray, tokens: np.ndarray, xp: ModuleType) -> np.ndarray:
+        _, W, U = self._matrices(x, xp)
+        inputs, shrink, units, log_shares = self._forward(x, tokens, xp)
+
+        def one_hot(chosen: np.ndarray) -> np.ndarray:
+            return xp.astype(xp.reshape(chosen, (-1, 1)) == xp.arange(U.shape[0]), x.dtype)
+
+        of_logits = xp.exp(log_shares) - one_hot(tokens[:, -1])
+        of_z = (of_logits @ U) * (shrink * shrink * shrink)
+        of_inputs = xp.reshape(of_z @ W, (-1, self.width))
+        parts = one_hot(tokens[:, :-1]).T @ of_inputs, of_z.T @ inputs, of_logits.T @ units
+        return xp.concat([xp.reshape(part, (-1,)) for part in parts])
+
+    def _gradients(self, x: np.ndarray, samples: list[np.ndarray], xp: ModuleType) -> np.ndarray:
+        gradients = []
+        for i, places in enumerate(samples):
+            point = x if x.ndim == 1 else x[i, :]
+            total = sum(self._summed_gradient(point, xp.asarray(tokens), xp) for tokens in self._windows(places))
+            gradients.append(total / len(places))
+        return xp.stack(gradients)
+
+    def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
+        return self._gradients(x, [self._own(i) for i in range(self.n)], xp)
+
+    def _sampled(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        assert self.batch is not None
+        owns = map(self._own, range(self.n))
+        drawn = [own[(gen.random(self.batch) * len(own)).astype(np.int64)] for own, gen in zip(owns, gens, strict=True)]
+        return self._gradients(x, drawn, xp)
+
+    def _mean_loss(self, x: np.ndarray, places: np.ndarray) -> float:
+        total = 0.0
+        for tokens in self._windows(places):
+            total -= np.take_along_axis(self._forward(x, tokens, np).log_shares, tokens[:, -1:], axis=1).sum()
+        return float(total / len(places))
+
+    def value(self, x: np.ndarray) -> float:
+        """The loss on all training samples."""
+        return float(np.mean([self._mean_loss(host(x), self._own(i)) for i in range(self.n)]))
+
+    def held_out_value(self, x: np.ndarray) -> float:
+        """The loss on the held-out samples."""
+        return self._mean_loss(host(x), self._held_out)
+
+    # --- compiled -----------------------------------------------------------------------------------------------------
+
+    def _data(self) -> dict[str, np.ndarray]:
+        sizes = np.array([self.vocabulary, self.context, self.width, self.hidden], float)
+        return {"cols": self._text, "indptr": self._places, "offsets": self.offsets, "params": sizes}
+
+    def _kernels(self) -> Kernels:
+        return _language_kernels.language, _language_kernels.language_value
+
+    def compiled_held_out(self) -> Callable[..., float]:
+        """The kernel of the held-out loss."""
+        return signatures.ready(_language_kernels.language_held_out, signatures.VALUE)
+
+
+def _spaced(places: np.ndarray, most: int) -> np.ndarray:
+    """At most so many of them, evenly spaced."""
+    count = min(most, len(places))
+    return places[np.arange(count) * len(places) // count]

@@ -1,0 +1,44 @@
+"""What the confirmations of certificates and of chains share: both trace the method again and compare."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import wraps
+from typing import ParamSpec, cast
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.proofs_check.checker import Refused
+from verify_rates.theory._symbolic.vectors.algebra import binary_literals
+
+# What reading a file's description of a method can raise.
+UNREADABLE = (UsageError, Unsupported, ValueError, TypeError, AttributeError, ArithmeticError, LookupError)
+Arguments = ParamSpec("Arguments")
+_LATER_HYPERS = {"marina": ("warm",)}  # a release had the method without them, and took the steps of their defaults
+
+
+class OtherMethod(Refused):
+    """A certificate is valid, but it does not describe the method that it names."""
+
+
+def _named_as_in(made: Mapping[str, object], traced: Mapping[str, object]) -> dict:
+    """The fields that were traced again, without the hyper-parameters that came after the certificate was made."""
+    about, earlier = (cast(dict, fields["about"]) for fields in (traced, made))
+    later = set(_LATER_HYPERS.get(about["method"], ())).difference(earlier["hyper"])
+    hyper = {name: value for name, value in about["hyper"].items() if name not in later}
+    return {**traced, "about": about | {"hyper": hyper}}
+
+
+def also_with_binary_literals(confirm: Callable[Arguments, str]) -> Callable[Arguments, str]:
+    """Let a comparison that fails try again as the first certificates read a step.  The first error stands."""
+
+    @wraps(confirm)
+    def twice(*args: Arguments.args, **kwargs: Arguments.kwargs) -> str:
+        try:
+            return confirm(*args, **kwargs)
+        except OtherMethod:
+            with binary_literals(), suppress(Refused):
+                return confirm(*args, **kwargs)
+            raise
+
+    return twice

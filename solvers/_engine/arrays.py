@@ -1,0 +1,536 @@
+"""The array engine: it runs the step function on arrays of NumPy or of any array-API library.
+
+Annotations say ``ndarray`` for the arrays of all these libraries, and ``xp`` is the library.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from types import ModuleType
+from typing import ClassVar, NamedTuple, Protocol, cast
+
+import numpy as np
+from numpy import ndarray
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._chunks import dct_basis, in_chunks, largest_divisor
+from verify_rates.solvers._engine.named import OnSums
+from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed, Trial, _LaterTwins, generators
+from verify_rates.solvers._engine.proximal import _IN_FLOAT32, MAX_SQUARED_RESIDUAL, proximal
+from verify_rates.solvers._engine.queues import Windows
+from verify_rates.solvers._factors import OnFactors
+from verify_rates.solvers._layouts import OnArrays
+from verify_rates.solvers._losses import HasHeldOut, has_held_out
+from verify_rates.solvers._operators.built_in import ThroughOperate, on_arrays
+from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.solvers.compressors.base import FLOAT_BITS
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.oracle import Compressor, Oracle, SumOracle
+
+TOO_MANY_FLIPS = "flip(w, v, count, p) got more faulty workers than the problem has workers; lower their number."
+_KIND_BY_NDIM = {1: "shared", 2: "per-worker"}
+
+_ENTRIES_AT_ONCE = 2**16
+_WRITABLE = ("numpy", "cupy")  # the libraries whose slices can be written
+
+Tick = Callable[[int], None] | None  # it gets the number of every step
+
+
+class ArrayState(Protocol):
+    """A method's NamedTuple whose fields are arrays."""
+
+    _fields: tuple[str, ...]
+
+    def __getattr__(self, name: str) -> ndarray: ...
+
+    def __iter__(self) -> Iterator[ndarray]: ...
+
+    def __len__(self) -> int: ...
+
+    def _asdict(self) -> dict[str, ndarray]: ...
+
+    def _make(self, fields: Iterable[object]) -> ArrayState: ...
+
+
+def to_host(v: ndarray) -> ndarray:
+    """An array of any library as a NumPy array."""
+    if isinstance(v, ndarray):
+        return v
+    return v.get() if hasattr(v, "get") else np.from_dlpack(v)
+
+
+@dataclass
+class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
+    """The words on arrays: shared (d,), per-worker (n, d).
+
+    With ``exact`` the gradients are full ones, as the measures need them.
+    """
+
+    problem: Oracle
+    gens: Generators
+    shared: np.random.Generator
+    compressor: Compressor | None = None
+    W: ndarray | None = None  # (P, n, n), the mixing matrices
+    order: Sequence[int] | ndarray = (0,)  # which of them a step uses; the last for all steps beyond
+    xp: ModuleType = np
+    t: int = 0
+    exact: bool = False
+    delta: float = math.nan  # of the compressor
+    twins: Iterable[Generators] | None = None  # two lists of equal generators, which ``grad_pair`` alone draws from
+    sent: float = 0.0  # bits a worker has sent, mean over the workers
+    _: KW_ONLY
+    pushes: ndarray | None = None  # (P, n, n), the matrices of ``push`` on a directed graph
+    early: Sequence[int] | ndarray = (0,)  # see ``Plan.early``
+    sampled: int | None = None  # the size of every sample
+    taking_part: ndarray | None = None  # (n, 1) in this step
+    downlink: Compressor | None = None  # the server's compressor, if it has its own
+    windows: Windows | None = None  # for a step that only passes messages through its queues
+
+    reading = "a run"
+    keeps_queues: ClassVar[bool] = True  # the queue that ``delay`` returns is the one that its next call gets
+
+    def step(self, method: Method, s: ArrayState, h: NamedTuple) -> ArrayState:
+        """The next state.
+
+        No two fields are the same array, as in compiled code, because the next step may change one in place.
+        """
+        self.taking_part = None
+        s = method.step(s, self, h, self.t)
+        if len(set(map(id, s))) == len(s):
+            return s
+        return method.state(*(1 * field for field in s))
+
+    def value(self, measure: Measure, s: ArrayState, h: NamedTuple) -> float:
+        """One measure of a state."""
+        return float(measure(s, self, h))
+
+    def _check(self, word: str, v: ndarray, *ndims: int) -> None:
+        """Refuse a value of the wrong kind, which arrays would broadcast silently."""
+        if v.ndim not in ndims:
+            takes = " or ".join(_KIND_BY_NDIM[ndim] for ndim in ndims)
+            raise UsageError(f"{word}(w, v) takes a {takes} value, not an array of shape {tuple(v.shape)}.")
+
+    def _repeated(self, v: ndarray, shape: tuple[int, ...]) -> ndarray:
+        """NumPy's view is read-only.
+
+        CuPy's is not, and a step that changed it in place would write into v from all workers.
+        """
+        view = self.xp.broadcast_to(v, shape)
+        return view if self.xp is np else 1 * view
+
+    def _one_for_zero(self, divisor: ndarray) -> ndarray:
+        return self.xp.where(divisor == 0, self.xp.ones_like(divisor), divisor)
+
+    # --- gradients ---
+
+    def grad(self, x: ndarray) -> ndarray:
+        return self.problem.grads(x, None if self.exact else self.gens, self.xp)
+
+    def full_grad(self, x: ndarray) -> ndarray:
+        return self.problem.grads(x, None, self.xp)
+
+    def grad_pair(self, x: ndarray, y: ndarray) -> tuple[ndarray, ndarray]:
+        if self.exact:
+            return self.problem.grads(x, None, self.xp), self.problem.grads(y, None, self.xp)
+        assert self.twins is not None
+        first, second = self.twins
+        return self.problem.grads(x, first, self.xp), self.problem.grads(y, second, self.xp)
+
+    def prox(self, v: ndarray, gamma: float) -> ndarray:
+        if v.ndim == 1 and self.problem.n == 1:
+            return self._proximal(self.spread(v), gamma)[0, :]
+        if v.ndim == 1:
+            self.refuse("prox", "a run solves it at every worker's own point; write prox(w, spread(w, v), gamma)")
+        return self._proximal(v, gamma)
+
+    def _proximal(self, v: ndarray, gamma: float) -> ndarray:
+        return proximal(self, v, gamma, self._proximal_tolerance(v))
+
+    def _proximal_tolerance(self, v: ndarray) -> float:
+        is_single = self.xp.asarray(v).dtype == self.xp.float32 or getattr(self.problem, "usual_dtype", "") == "float32"
+        return _IN_FLOAT32 if is_single else MAX_SQUARED_RESIDUAL
+
+    # --- communication ---
+
+    def mean(self, v: ndarray) -> ndarray:
+        self._check("mean", v, 2)
+        return self.xp.mean(v, axis=0)
+
+    def mean_sent(self, v: ndarray) -> ndarray:
+        self._check("mean_sent", v, 2)
+        xp = self.xp
+        senders = xp.sum(xp.where(v == 0, xp.zeros_like(v), xp.ones_like(v)), axis=0)
+        return xp.sum(v, axis=0) / self._one_for_zero(senders)
+
+    def total(self, v: ndarray) -> ndarray:
+        self._check("total", v, 2)
+        return self.xp.sum(v, axis=0)
+
+    def tree_mean(self, v: ndarray) -> ndarray:
+        self._check("tree_mean", v, 2)
+        held = [v[i, :] for i in range(v.shape[0])]
+        while len(held) > 1:
+            pairs = [held[i : i + 2] for i in range(0, len(held), 2)]
+            held = [self.compress(pair[0] + pair[1]) if len(pair) == 2 else pair[0] for pair in pairs]
+        return held[0] / v.shape[0]
+
+    def spread(self, v: ndarray) -> ndarray:
+        self._check("spread", v, 1)
+        return self._repeated(v[None, :], (self.problem.n, self.problem.d))
+
+    def gathered(self, v: ndarray) -> ndarray:
+        return 1 * v  # a new array, since a step may change either one in place
+
+    def seldom(self, v: ndarray, period: int) -> ndarray:
+        return 1 * v
+
+    def gossip(self, v: ndarray) -> ndarray:
+        self._check("gossip", v, 2)
+        return self.mixing() @ v
+
+    def push(self, v: ndarray) -> ndarray:
+        self._check("push", v, 2)
+        return self.mixing(pushed=True) @ v
+
+    def mixing(self, pushed: bool = False) -> ndarray:
+        """The matrix of this step."""
+        matrices = self.pushes if pushed and self.pushes is not None else self.W
+        assert matrices is not None
+        index = self.order[min(self.t, len(self.order) - 1)]
+        return matrices[int(index), :, :]
+
+    def delay(self, q: ndarray, v: ndarray) -> tuple[ndarray, ndarray]:
+        if q.shape[0] == 0:
+            return q, 1 * v
+        late = q.shape[0] - int(self.early[min(self.t, len(self.early) - 1)])
+        if self.windows:
+            return self.windows.delay(q, v, late)
+        if late == q.shape[0]:
+            return self.xp.concat([q[1:, ...], v[None, ...]], axis=0), q[0, ...]
+        joined = (q[late, ...] + v)[None, ...]
+        items = self.xp.concat([q[:late, ...], joined, q[late + 1 :, ...], self.xp.zeros_like(joined)], axis=0)
+        return items[1:, ...], items[0, ...]
+
+    # --- compression ---
+
+    def compress(self, v: ndarray) -> ndarray:
+        assert self.compressor is not None
+        if v.ndim == 1:  # at the server: coins of the shared generator, no worker sends anything
+            return (self.downlink or self.compressor)(v[None, :], [self.shared], self.xp)[0, :]
+        messages = self.compressor(v, self.gens, self.xp)
+        self.sent += _mean_bits(self.compressor, messages)
+        return messages
+
+    def masked(self, v: ndarray) -> ndarray:
+        assert self.compressor is not None
+        mask = self.compressor(np.ones((1, self.problem.d)), [self.shared])[0] != 0
+        if v.ndim == 2:
+            self.sent += FLOAT_BITS * float(np.sum(mask))  # everybody knows the places
+        return self.xp.where(self.xp.asarray(mask), v, self.xp.zeros_like(v))
+
+    # --- coins ---
+
+    def chance(self, p: float) -> bool:
+        return bool(self.shared.random() < p)
+
+    def each(self, p: float, a: ndarray, b: ndarray) -> ndarray:
+        self._check("each", a, 2)
+        heads = np.array([[gen.random() < p] for gen in self.gens])
+        return self.xp.where(self.xp.asarray(heads), a, b)
+
+    def sample(self, v: ndarray, p: float) -> ndarray:
+        self._check("sample", v, 2)
+        if self.taking_part is None:
+            self.taking_part = self.xp.asarray(np.array(self.drawn_workers(p))[:, None])
+        return self.xp.where(self.taking_part, v, self.xp.zeros_like(v))
+
+    def drawn_workers(self, p: float) -> list[bool]:
+        """Who takes part.  A sample of a fixed size takes each worker with the share of the places that are left."""
+        if self.sampled is None:
+            return [gen.random() < p for gen in self.gens]
+        drawn: list[bool] = []
+        wanted = self.sampled
+        for left in range(self.problem.n, 0, -1):
+            drawn.append(self.shared.random() * left < wanted)
+            wanted -= drawn[-1]
+        return drawn
+
+    def flip(self, v: ndarray, count: int, p: float) -> ndarray:
+        self._check("flip", v, 2)
+        if count > v.shape[0]:
+            raise UsageError(TOO_MANY_FLIPS)
+        signs = np.ones(v.shape)
+        for i in range(count):
+            signs[i] = np.where(self.gens[i].random(v.shape[1]) < p, -1.0, 1.0)
+        return self.xp.asarray(signs) * v
+
+    # --- functions of a vector ---
+
+    def operate(self, v: ndarray, name: str, more: Sequence[ndarray], numbers: Sequence[float]) -> ndarray:
+        d = v.shape[-1]
+        operator = on_arrays(name, numbers, d, self.xp)
+        if isinstance(operator, BuiltIn) and not (operator.draws or operator.pools):
+            return operator.apply(v, *more)
+        rows = [np.array(to_host(one)).reshape(-1, d) for one in (v, *more)]
+        operator = replace(operator, xp=np)
+        if operator.draws:  # a shared vector gets the draws of the shared generator
+            gens = self.gens if v.ndim == 2 else [self.shared]
+            results = [replace(operator, rng=gens[i]).apply(*(one[i, None] for one in rows)) for i in range(len(gens))]
+            result = np.concatenate(results)
+        else:
+            result = np.broadcast_to(operator.apply(*rows), rows[0].shape)
+        return self.xp.asarray(np.array(result).reshape(v.shape))
+
+    def sqrt(self, v: ndarray) -> ndarray:
+        return self.xp.sqrt(v)
+
+    def log(self, v: ndarray) -> ndarray:
+        return self.xp.log(v)
+
+    def times(self, a: ndarray, b: ndarray) -> ndarray:
+        return a * b
+
+    def divide(self, a: ndarray, b: ndarray) -> ndarray:
+        return a / b
+
+    def outside(self, m: ndarray, v: ndarray) -> ndarray:
+        return self.xp.where(m == 0, v, self.xp.zeros_like(v))
+
+    def coordinate_mean(self, v: ndarray) -> ndarray:
+        return self._repeated(self.xp.mean(v, axis=-1, keepdims=True), v.shape)
+
+    def dct(self, v: ndarray, chunk: int) -> ndarray:
+        basis = dct_basis(largest_divisor(v.shape[-1], chunk))
+        return in_chunks(v, basis.T, self.xp)
+
+    def idct(self, v: ndarray, chunk: int) -> ndarray:
+        basis = dct_basis(largest_divisor(v.shape[-1], chunk))
+        return in_chunks(v, basis, self.xp)
+
+    # --- the words of measures ---
+
+    def optimum(self) -> ndarray:
+        x_star = self.problem.constants.x_star
+        if x_star is None:
+            others = "grad_norm or function_gap" if self._knows_f_star else "grad_norm or loss"
+            declare = ", or declare x_star" if hasattr(self.problem, "declared") else ""
+            self.refuse("optimum", f"no minimiser of {self.problem.name} is known; measure {others}{declare}")
+        return self.xp.asarray(np.array(x_star))
+
+    @property
+    def _knows_f_star(self) -> bool:
+        return math.isfinite(self.problem.constants.f_star[0])
+
+    def loss_at(self, x: ndarray, held_out: bool) -> float:
+        """The training loss or the held-out loss of the mean model."""
+        model = to_host(self.consensus(x))
+        if not held_out:
+            return self.problem.value(model)
+        if not has_held_out(self.problem):
+            raise Unsupported(f"held_out_loss: {self.problem.name} has no held-out data; measure loss instead")
+        return cast(HasHeldOut, self.problem).held_out_value(model)
+
+    def gap(self, x: ndarray) -> float:
+        self._check("gap", x, 1)
+        if not self._knows_f_star and not hasattr(self.problem, "terms"):
+            self.refuse("gap", f"f_star of {self.problem.name} is not known; measure loss instead")
+        return self.problem.value(to_host(x)) - self.problem.constants.f_star[0]
+
+    def sqnorm(self, v: ndarray) -> ndarray:
+        self._check("sqnorm", v, 1, 2)
+        workers = 1 if v.ndim == 1 else v.shape[0]
+        return self.xp.sum(v * v) / workers
+
+    def consensus(self, x: ndarray) -> ndarray:
+        return x if x.ndim == 1 else self.mean(x)
+
+
+def _mean_bits(compressor: Compressor, messages: ndarray) -> float:
+    """The bits of one worker's message, on average."""
+    bits = compressor.bits(messages.shape[1])
+    if bits is not None:
+        return bits
+    rows = to_host(messages)
+    return math.fsum(compressor.message_bits(row) for row in rows) / len(rows)
+
+
+class SumWorld(OnSums, ArrayWorld):
+    """The words on arrays, for a sum."""
+
+    problem: SumOracle
+
+
+def world_of(plan: Plan, seed: Seed, xp: ModuleType = np) -> ArrayWorld:
+    """The world of one seed."""
+    is_sum = hasattr(plan.problem, "terms")
+    if is_sum and xp is not np:
+        raise Unsupported("a run of a sum on this array library: its terms work on NumPy arrays; use engine='numpy'")
+    gens, shared = generators(plan.n, *seed)
+    matrices, order = plan.mixing(seed)
+    world = SumWorld if is_sum else ArrayWorld
+    return world(
+        problem=plan.problem,
+        gens=gens,
+        shared=shared,
+        compressor=plan.compressor,
+        downlink=plan.downlink,
+        W=xp.asarray(matrices),
+        order=order,
+        xp=xp,
+        delta=plan.delta,
+        twins=_LaterTwins(plan.n, seed),
+        pushes=xp.asarray(pushes) if (pushes := getattr(plan.topology, "pushes", None)) is not None else None,
+        early=plan.early(seed),
+        sampled=plan.sampled,
+    )
+
+
+def state_of(plan: Plan, flat: ndarray, xp: ModuleType = np) -> ArrayState:
+    """A concatenated state as the method's NamedTuple."""
+    fields = {name: xp.asarray(np.ascontiguousarray(field)) for name, field in plan.split(flat).items()}
+    return plan.method.state(**fields)
+
+
+def measure(plan: Plan, s: ArrayState, w: ArrayWorld, h: NamedTuple) -> list[float]:
+    """All measures of a state, with full gradients."""
+    w.exact = True
+    try:
+        return [w.value(function, s, h) for function in plan.measures.values()]
+    finally:
+        w.exact = False
+
+
+def run_trial(
+    plan: Plan, seed: Seed, xp: ModuleType = np, tick: Tick = None, world: Callable[..., ArrayWorld] = world_of
+) -> Trial:
+    """Run one seed on arrays of ``xp``.  ``tick`` is called with the number of every step."""
+    return Run(plan, seed, xp, world).finish(tick)
+
+
+class Run:
+    """One trial that has done ``t`` steps.  Either engine can continue it.
+
+    Until the end, ``out.final`` is the current state, ``out.means`` sums the measures, and ``total`` sums the states.
+    After a pause, step ``t`` is recorded already.
+    """
+
+    def __init__(
+        self, plan: Plan, seed: Seed, xp: ModuleType = np, world: Callable[..., ArrayWorld] = world_of
+    ) -> None:
+        self.plan = plan
+        self.world = world(plan, seed, xp)
+        self.t = 0
+        self.out = plan.empty_trial()
+        self.total = np.zeros(plan.size)
+        self.paused_at = -1
+        self.slides = self.world.keeps_queues and xp.__name__.startswith(_WRITABLE)
+
+    def advance(self, stop: int, tick: Tick = None) -> None:
+        """Record and take the steps before ``stop``.  Step T is only recorded."""
+        self._run(stop, self.plan.steps, tick)
+
+    def pause_at(self, step: int, tick: Tick = None) -> None:
+        """Take the steps before a record, and make that record."""
+        self._run(step + 1, step, tick)
+        self.t = self.paused_at = step
+
+    def end_at(self, plan: Plan) -> None:
+        """Make the last pause the end of the run, which this shorter plan describes."""
+        self.plan = plan
+        self.out = self.out.first_records(len(plan.records))
+
+    @np.errstate(all="ignore")
+    def _run(self, stop: int, end: int, tick: Tick) -> None:
+        if self.out.diverged or stop <= self.t:
+            return
+        xp = self.world.xp
+        queues = sum(kind.is_queue for kind in self.plan.method.kinds.values())
+        if self.slides and 0 < queues == len(self.plan.passing):
+            self.world.windows = Windows(queues, xp)
+        first = state_of(self.plan, self.out.final, xp)
+        total = state_of(self.plan, self.total, xp)._asdict()
+        last = self._steps(first, total, stop, end, tick)
+        self.world.windows = None
+        if xp is not np:  # NumPy's fields are views of self.total
+            self.total = _flat(total.values())
+        self.t = stop
+        final = self.out.final if last is first else _flat(last)
+        self.out = self.out._replace(final=final, diverged=not np.isfinite(final).all())
+        if self.out.diverged:
+            self.out.means[:] = math.nan
+
+    def _steps(self, s: ArrayState, total: dict[str, ndarray], stop: int, end: int, tick: Tick) -> ArrayState:
+        """The state at ``stop`` or ``end``, or the first recorded one that is not finite."""
+        plan, w, out = self.plan, self.world, self.out
+        always_measures = not plan.track.isdisjoint({"mean", "best"})
+        record = int(np.searchsorted(plan.records, self.t))
+        bits = out.bits[record]
+        for t in range(self.t, stop):
+            w.t = t
+            h = plan.hyper(t)
+            recorded = t == plan.records[record]
+            if t == self.paused_at:
+                values = out.values[record].tolist()
+            else:
+                values = measure(plan, s, w, h) if recorded or always_measures else []
+            if recorded:
+                out.bits[record] = bits = w.sent
+                if not self._recorded(record, s, values):
+                    break
+                record += 1
+            if recorded or "best" in plan.track:
+                np.fmin(out.best, values, out=out.best)
+            if tick:
+                tick(t)
+            if t == end:
+                break
+            if recorded or "mean" in plan.track:
+                out.means[:] += values
+            if recorded or "average" in plan.track:
+                for name in plan.measured:
+                    total[name] += getattr(s, name)
+            s = w.step(plan.method, s, h)
+            if w.xp is not np:  # a NumPy scalar in the step turns float32 into float64
+                s = plan.method.state(*map(w.xp.asarray, s))
+        out.bits[record:] = bits
+        return s
+
+    def _recorded(self, record: int, s: ArrayState, values: list[float]) -> bool:
+        """Make a record; False if the state is not finite."""
+        xp, out = self.world.xp, self.out
+        if not all(xp.all(xp.isfinite(field)) for field in s):
+            return False
+        out.values[record] = values
+        out.sums[record] = out.means
+        out.differences[record] = float(sum(_differences(getattr(s, name), xp) for name in self.plan.models))
+        if self.plan.keep_states:
+            out.states[record] = _flat(s)
+        return True
+
+    @np.errstate(all="ignore")
+    def finish(self, tick: Tick = None) -> Trial:
+        """Take the remaining steps on arrays."""
+        plan = self.plan
+        self.advance(plan.steps + 1, tick)
+        if self.out.diverged:
+            return self.out
+        for name in plan.measured:
+            plan.split(self.total)[name] /= plan.counted("average")
+        average = state_of(plan, self.total, self.world.xp)
+        self.out.at_average[:] = measure(plan, average, self.world, plan.hyper(plan.steps))
+        self.out.means[:] /= plan.counted("mean")
+        return self.out
+
+
+def _differences(models: ndarray, xp: ModuleType) -> ndarray | float:
+    """The sum of the squared distances from the first worker's model.  A large run has no room for them all at once."""
+    n, d = models.shape
+    rows = max(1, _ENTRIES_AT_ONCE // d)
+    blocks = (models[i : min(i + rows, n), :] - models[0, :] for i in range(0, n, rows))
+    return sum(xp.sum(block * block) for block in blocks)
+
+
+def _flat(fields: Iterable[ndarray]) -> ndarray:
+    return np.concatenate([np.ravel(to_host(field)) for field in fields])

@@ -1,0 +1,114 @@
+"""What the records of a run show: running means, the step from which it is accurate, and workers that drift apart."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from verify_rates.solvers._engine.arrays import Run
+from verify_rates.solvers._engine.history import accurate_from
+from verify_rates.solvers._engine.plan import Plan, Trial
+
+STAYS = 1.5  # a run stops at this multiple of the step from which it is accurate
+FEWEST_STEPS = 32  # of a run that stops
+HOPELESS = 1e30  # a run stops if its measure is so many times above its start and the accuracy
+SETTLED = 1.25  # a run goes on while the workers' squared differences grow by more than this in a quarter
+
+FEWEST_RECORDS = 8  # that can show a drift
+FAR_APART = 100  # the factor by which the workers' squared differences grow in a drift
+STEADY = 0.85  # least ratio of the rates of growth in the last two quarters; a power of t has 0.71
+ROUNDING = 1e-20  # smaller squared differences, relative to the squared model, are no drift
+
+
+def curves(plan: Plan, values: np.ndarray, sums: np.ndarray, measure: int) -> np.ndarray:
+    """One measure at the first records, from arrays (..., records, measures) of the trials."""
+    own = values[..., measure]
+    if list(plan.measures)[measure] not in plan.running:
+        return own
+    records = own.shape[-1]
+    counts = plan.records[1:records] if "mean" in plan.track else np.arange(1, records)
+    return np.concatenate([own[..., :1], sums[..., 1:, measure] / counts], axis=-1)
+
+
+class Stop:
+    """The steps at which a run with ``until`` pauses.  Each is the first at which it might stop."""
+
+    def __init__(self, plan: Plan) -> None:
+        self.plan = plan
+        self.record = self._first_from(FEWEST_STEPS)
+
+    @property
+    def step(self) -> int:
+        """Of the pause."""
+        return int(self.plan.records[self.record])
+
+    def _first_from(self, step: float) -> int:
+        return min(int(np.searchsorted(self.plan.records, step)), len(self.plan.records) - 1)
+
+    def pauses(self, runs: Sequence[Run]) -> Iterator[int]:
+        """The remaining pauses.  The caller takes the runs to each one before it asks for the next."""
+        yield self.step
+        while (record := self._next([run.out for run in runs])) > self.record:
+            self.record = record
+            yield self.step
+
+    @np.errstate(all="ignore")
+    def _next(self, trials: Sequence[Trial]) -> int:
+        """The first record at which trials that have reached the pause may stop."""
+        known = self.record + 1
+        each = [curves(self.plan, trial.values[:known], trial.sums[:known], 0) for trial in trials]
+        mean = np.mean(each, axis=0)
+        accuracy = self.plan.until or 0.0
+        if self.step == self.plan.steps or not mean[-1] < HOPELESS * max(abs(mean[0]), accuracy):
+            return self.record
+        record = self._first_from(STAYS * self.plan.records[accurate_from(mean, accuracy)])
+        differences = np.array([trial.differences[:known] for trial in trials])
+        if record <= self.record and _may_drift(self.plan, differences):
+            return self._first_from(STAYS * self.step)
+        return record
+
+
+def _peaks(plan: Plan, differences: np.ndarray) -> np.ndarray:
+    """(quarters, trials) the largest differences, without the growth that a rising schedule explains."""
+    steps = np.maximum(plan.records[: differences.shape[1]] - 1, 0)
+    for name in plan.moving:
+        largest = np.maximum.accumulate(np.abs(plan.table[:, plan.method.hyper._fields.index(name)]))[steps]
+        differences = differences / np.where(largest > 0, largest / largest[-1], 1) ** 2
+    quarters = np.array_split(differences, min(4, len(steps)), axis=1)
+    return np.array([quarter.max(axis=1) for quarter in quarters])
+
+
+def _grow_steadily(plan: Plan, differences: np.ndarray) -> np.ndarray:
+    """For each trial, whether its differences grow by a factor in every step.
+
+    They start at 0, and local steps let them grow by a power of t, so their size alone says nothing.
+    Heavy tails make a few trials look so by chance, so half of them must.
+    """
+    if differences.shape[1] < FEWEST_RECORDS:
+        return np.zeros(len(differences), bool)
+    peaks = _peaks(plan, differences)
+    before, last = np.log(peaks[2:] / peaks[1:3])
+    doubles = (np.minimum(before, last) > math.log(2)) & (peaks[1] > 0)
+    is_steady = last > np.minimum(STEADY * before, math.log(FAR_APART))
+    grows = doubles & is_steady & (peaks[3] > FAR_APART * peaks[0])
+    return grows & (np.mean(grows | np.isinf(peaks[3])) >= 1 / 2)
+
+
+def _may_drift(plan: Plan, differences: np.ndarray) -> bool:
+    """Whether the workers' differences still grow, and only a longer run can tell a drift."""
+    if not plan.models or _grow_steadily(plan, differences).any():
+        return False
+    before, last = np.median(_peaks(plan, differences)[-2:], axis=1)
+    return bool(last > SETTLED * before)
+
+
+@np.errstate(all="ignore")
+def drift_apart(plan: Plan, differences: np.ndarray, final: np.ndarray) -> np.ndarray:
+    """For each trial, whether its workers' differences (trials, records) grow exponentially, beyond rounding."""
+    if not plan.models or differences.shape[1] < FEWEST_RECORDS:
+        return np.zeros(len(differences), bool)
+    latest = np.array_split(differences, 4, axis=1)[-1].max(axis=1)
+    sizes = np.square(plan.split(final)[plan.models[0]][:, 0]).sum(axis=1)
+    return (_grow_steadily(plan, differences) & (latest > ROUNDING * sizes)) | np.isinf(latest)

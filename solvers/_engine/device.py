@@ -1,0 +1,165 @@
+"""The words that NumPy and compiled code compute in plain loops, on whole arrays of another library.
+
+No vector leaves the device, and only the proximal step waits for it.  They agree with the loops up to rounding.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from types import ModuleType
+from typing import NamedTuple
+
+import numpy as np
+from numpy import ndarray
+
+from verify_rates.errors import UsageError
+from verify_rates.solvers._chunks import dct_basis, largest_divisor
+from verify_rates.solvers._engine.arrays import ArrayWorld, to_host, world_of
+from verify_rates.solvers._engine.plan import Plan, Seed
+from verify_rates.solvers._engine.proximal import MAX_STEPS, NOT_SOLVED
+from verify_rates.solvers._layouts import ITERATIONS, NEGLIGIBLE, QUINTIC, TINY, irregular
+from verify_rates.solvers._operators.built_in import on_arrays
+from verify_rates.solvers._operators.declared import BuiltIn
+
+NEGLIGIBLE_IN_FLOAT32 = 1e-4  # like NEGLIGIBLE, about the root of the rounding error
+SPARE_STEPS = 8  # of a proximal step, beyond what the last one needed, before it looks whether it is done
+
+
+def world_on(plan: Plan, seed: Seed, xp: ModuleType) -> ArrayWorld:
+    """The world of one seed that suits an array library."""
+    world = world_of(plan, seed, xp)
+    return world if xp.__name__.startswith("numpy") else DeviceWorld(**vars(world))
+
+
+class _Search(NamedTuple):
+    """A proximal step under way.  All of it lies on the device."""
+
+    x: ndarray
+    residual: ndarray
+    length: ndarray
+    goes_on: ndarray
+    steps: ndarray
+
+
+@dataclass
+class DeviceWorld(ArrayWorld):
+    """The array world of a GPU."""
+
+    _proximal_steps: int = field(default=0, kw_only=True)  # that the last call needed
+    _bases: dict[int, ndarray] = field(default_factory=dict, kw_only=True)
+    _directions: dict[tuple[int, int], ndarray] = field(default_factory=dict, kw_only=True)
+
+    def _length(self, v: ndarray) -> ndarray:
+        return self.xp.sqrt(self.xp.sum(v * v, axis=-1, keepdims=True))
+
+    def operate(self, v: ndarray, name: str, more: Sequence[ndarray], numbers: Sequence[float]) -> ndarray:
+        xp, d = self.xp, v.shape[-1]
+        operator = on_arrays(name, numbers, d, xp)
+        if not isinstance(operator, BuiltIn) or not (operator.draws or operator.pools):
+            return super().operate(v, name, more, numbers)
+        rows = xp.reshape(v, (-1, d))
+        if operator.pools:
+            return self._repeated(operator.apply(rows), v.shape)
+        gens = self.gens if v.ndim == 2 else [self.shared]
+        results = [replace(operator, rng=gen).apply(rows[i : i + 1, :]) for i, gen in enumerate(gens)]
+        return xp.reshape(xp.concat(results, axis=0), v.shape)
+
+    def part(self, v: ndarray, k: int, count: int) -> ndarray:
+        xp, d = self.xp, v.shape[-1]
+        places = xp.arange(d)
+        inside = (places >= int(k) * d // int(count)) & (places < (int(k) + 1) * d // int(count))
+        return xp.where(inside, v, xp.zeros_like(v))
+
+    def group_mean(self, v: ndarray, size: int) -> ndarray:
+        xp, n = self.xp, v.shape[0]
+        groups = [v[first : min(first + int(size), n), :] for first in range(0, n, int(size))]
+        return xp.concat([xp.broadcast_to(xp.mean(group, axis=0), group.shape) for group in groups], axis=0)
+
+    def uneven_grad(self, x: ndarray, count: int, weight: float) -> ndarray:
+        g = self.grad(x)
+        return self.xp.where(self.xp.arange(g.shape[0])[:, None] < int(count), weight * g, g)
+
+    def dct(self, v: ndarray, chunk: int) -> ndarray:
+        return self._in_pieces(v, self._basis(largest_divisor(v.shape[-1], chunk)).T)
+
+    def idct(self, v: ndarray, chunk: int) -> ndarray:
+        return self._in_pieces(v, self._basis(largest_divisor(v.shape[-1], chunk)))
+
+    def _basis(self, size: int) -> ndarray:
+        if size not in self._bases:
+            self._bases[size] = self.xp.asarray(np.array(dct_basis(size)))
+        return self._bases[size]
+
+    def _in_pieces(self, v: ndarray, matrix: ndarray) -> ndarray:
+        return self.xp.reshape(self.xp.reshape(v, (-1, matrix.shape[0])) @ matrix, v.shape)
+
+    def newton_schulz(self, v: ndarray, rows: int) -> ndarray:
+        d, (a, b, c) = v.shape[-1], QUINTIC
+        height = largest_divisor(d, int(rows))
+        X = self.xp.reshape(v / (self._length(v) + TINY), (-1, height, d // height))
+        for _ in range(ITERATIONS):
+            A = X @ self.xp.permute_dims(X, (0, 2, 1))
+            X = a * X + (b * A + c * (A @ A)) @ X
+        return self.xp.reshape(X, v.shape)
+
+    def low_rank_mean(self, v: ndarray, q: ndarray, rank: int, rows: int) -> tuple[ndarray, ndarray]:
+        xp, d = self.xp, v.shape[-1]
+        M = xp.reshape(self.mean(v), (largest_divisor(d, int(rows)), -1))
+        shape = min(int(rank), *M.shape), M.shape[1]
+        if shape not in self._directions:
+            self._directions[shape] = xp.asarray(np.reshape([irregular(k) for k in range(math.prod(shape))], shape))
+        Q = xp.reshape(q, M.shape)[: shape[0], :]
+        P = self._orthonormal(xp.where(self._length(Q) == 0, self._directions[shape], Q) @ M.T)
+        Q = P @ M
+        kept = xp.concat([Q, xp.zeros_like(M)], axis=0)[: M.shape[0], :]
+        return xp.reshape(P.T @ Q, (d,)), xp.reshape(kept, (d,))
+
+    def _orthonormal(self, P: ndarray) -> ndarray:
+        xp = self.xp
+        done: list[ndarray] = []
+        for k in range(P.shape[0]):
+            p = P[k, :]
+            for earlier in done:
+                p = p - xp.sum(earlier * p) * earlier
+            length = self._length(p)
+            is_new = length > (NEGLIGIBLE if p.dtype == xp.float64 else NEGLIGIBLE_IN_FLOAT32) * self._length(P[k, :])
+            done.append(xp.where(is_new, p / self._one_for_zero(length), xp.zeros_like(p)))
+        return xp.stack(done)
+
+    def _proximal(self, v: ndarray, gamma: float) -> ndarray:
+        """The steps of :func:`proximal`, with its tests on the device.  Steps after the last one change nothing."""
+        xp = self.xp
+        residual = gamma * self.full_grad(v)
+        size = self.sqnorm(v) + self.sqnorm(residual)
+        one = xp.ones_like(size)
+        search = _Search(1.0 * v, residual, one, one > 0, xp.zeros_like(one))
+        taken, goes_on, is_unsolved = 0, True, False
+        while goes_on and taken < MAX_STEPS:
+            count = max(self._proximal_steps - taken, taken // 2) + SPARE_STEPS
+            for _ in range(count):
+                search = self._proximal_step(search, v, gamma)
+            taken += count
+            flags = (search.goes_on, self.sqnorm(search.residual) > self._proximal_tolerance(v) * size)
+            report = xp.stack([*(xp.where(flag, one, 0 * one) for flag in flags), search.steps])
+            goes_on, is_unsolved, steps = to_host(report).tolist()
+        if is_unsolved:
+            raise UsageError(NOT_SOLVED)
+        self._proximal_steps = int(steps)
+        return search.x
+
+    def _proximal_step(self, search: _Search, v: ndarray, gamma: float) -> _Search:
+        xp = self.xp
+        x, residual, length, goes_on, steps = search
+        y = x - length * residual
+        goes_on = goes_on & (self.sqnorm(y - x) > 0) & (length * MAX_STEPS >= 1)
+        new_residual = y - v + gamma * self.full_grad(y)
+        falls = self.sqnorm(new_residual) + self.sqnorm(new_residual - residual) / 2 < self.sqnorm(residual)
+        return _Search(
+            xp.where(goes_on & falls, y, x),
+            xp.where(goes_on & falls, new_residual, residual),
+            xp.where(falls, length, length / 2),
+            goes_on,
+            xp.where(goes_on, steps + 1, steps),
+        )

@@ -1,0 +1,237 @@
+"""The result of a run."""
+
+from __future__ import annotations
+
+import html
+import importlib
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from verify_rates._support import views
+from verify_rates._support.plain import Plain
+from verify_rates.errors import found
+from verify_rates.solvers._kept import Kept
+from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.oracle import Compressor, Oracle, Topology
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+FAR = 10  # a measure must exceed its start by this factor before the run is called diverged
+
+
+def accurate_from(curve: np.ndarray, accuracy: float) -> int:
+    """The index from which a curve stays at most at the accuracy; its length if it ends above."""
+    (above,) = np.nonzero(~(curve <= accuracy))
+    return int(above[-1]) + 1 if above.size else 0
+
+
+@dataclass(frozen=True, eq=False)
+class Setup:
+    """The objects of a run.  With them it can be repeated, and its constants can be read.
+
+    ``options`` are the seeds, the engine and the type of numbers.  ``standard`` names the recorded measures that are
+    the package's own.
+    """
+
+    method: Method
+    hyper: dict[str, float | list[float]]
+    problem: Oracle
+    compressor: Compressor | TwoWay[Compressor] | None
+    topology: Topology | None
+    x0: np.ndarray
+    options: dict[str, object]
+    standard: frozenset[str]
+
+    def __post_init__(self) -> None:
+        vars(self)["_kept"] = Kept.of_values(self.method, self.hyper)
+
+    def as_it_ran(self) -> Setup:
+        """The same with the step of that time, whatever has changed since."""
+        return replace(self, method=vars(self)["_kept"].method())
+
+    def __deepcopy__(self, memo: object) -> Setup:
+        return self
+
+
+@dataclass(frozen=True, repr=False)
+class History(Plain):
+    """Measures of one method along its steps, for several seeds.
+
+    Attributes
+    ----------
+    steps : (R,) recorded step numbers, ascending; step 0 is the start, the last is T.
+    values : per measure name an array (seeds, R), in the measure's own unit.
+    means : per measure name (seeds,), the mean of the measure over steps 0..T-1.
+    best : per measure name (seeds,), its minimum over steps 0..T.
+    at_average : per measure name (seeds,), the measure at the average iterate over steps 0..T-1 (fields averaged).
+    bits : (seeds, R) bits a worker has sent up to that step (mean over the workers), index bits included; what a server
+        sends back is not counted.  ``vr.simulate`` counts as ``vr.traffic`` does;
+        ``settings["bits"]`` says what was counted.
+    rounds : (R,) communication rounds finished up to that step.
+    final : the last state of every seed: per field an array (seeds, ...).
+    states : per field (seeds, R, ...) if asked for, else None.
+    diverged : (seeds,) whether the state left the finite numbers;
+        values are NaN from there on, and means and at_average are NaN.
+    settings : what was run: method, hyper, problem, compressor, topology, seeds, engine, dtype, versions, seconds,
+        whether the code came from the cache, and ``track``: which of mean, best and average saw every step; the others
+        saw the recorded steps alone.
+    setup : what ``vr.simulate`` has run.  It is neither stored nor pickled.
+    apart : (seeds,) whether the differences of the workers' models grow by a factor in every step.
+    """
+
+    steps: np.ndarray
+    values: dict[str, np.ndarray]
+    means: dict[str, np.ndarray]
+    best: dict[str, np.ndarray]
+    at_average: dict[str, np.ndarray]
+    bits: np.ndarray
+    rounds: np.ndarray
+    final: dict[str, np.ndarray]
+    states: dict[str, np.ndarray] | None = None
+    diverged: np.ndarray = field(default_factory=lambda: np.zeros(0, bool))
+    settings: dict[str, Any] = field(default_factory=dict)
+    setup: Setup | None = field(default=None, compare=False)
+    apart: np.ndarray | None = None
+
+    def __getstate__(self) -> dict[str, object]:
+        return vars(self) | {"setup": None}  # it may hold large data, and functions that cannot be pickled
+
+    @property
+    def growing(self) -> np.ndarray:
+        """(seeds,) whether a run diverges: it left the finite numbers, its workers drift apart,
+        or a measure is far above its start and keeps doubling.
+        """
+        growing = self.diverged.copy() if self.apart is None else self.diverged | self.apart
+        for v in self.values.values():
+            growing |= np.isinf(v[:, -1])
+            if len(self.steps) >= 4:
+                peaks = np.array([quarter.max(axis=1) for quarter in np.array_split(v, 4, axis=1)])
+                growing |= (v[:, 0] > 0) & (peaks[3] / FAR > v[:, 0]) & (peaks[2:] / 2 > peaks[1:3]).all(axis=0)
+        return growing
+
+    @property
+    def drifts(self) -> bool:
+        """Whether the workers of some run drift apart while all its numbers are finite."""
+        return self.apart is not None and bool((self.apart & ~self.diverged).any())
+
+    def reached(self, accuracy: float, measure: str = "") -> int | None:
+        """The recorded step from which the seeds' mean of a measure stays at most at the accuracy, or None.
+
+        By default it is the first measure.
+        """
+        curves = self.values[found(measure or next(iter(self.values), ""), self.values, "recorded measure")]
+        record = accurate_from(curves.mean(axis=0), accuracy)
+        return int(self.steps[record]) if record < len(self.steps) else None
+
+    def assumptions(self, points: int = 8, seconds: float = 0) -> views._Table:
+        """Measure L, sigma2, zeta2 and the compressor's delta along the first seed's run, which is repeated for this.
+
+        The result prints as a table beside the conditions of the method's theorem for nonconvex functions.  It has
+        ``columns`` and ``plot()``.  These are estimates along one path, so they give no bound and no verdict.
+
+        Parameters
+        ----------
+        points : the number of evenly spaced steps at which it measures.
+        seconds : if no theorem is stored for the method, search so long for one.
+        """
+        return views._assumptions(self, points, seconds)
+
+    def to_dict(self) -> dict[str, object]:
+        """The fields and ``growing`` as plain data."""
+        data = Plain.to_dict(replace(self, setup=None))
+        del data["setup"], data["apart"]
+        return data | {"growing": self.growing.tolist()}
+
+    def to_frame(self) -> Any:
+        """:meth:`to_records` as a DataFrame; without pandas, the structured array itself."""
+        try:
+            pandas = importlib.import_module("pandas")
+        except ImportError:
+            return self.to_records()
+        return pandas.DataFrame(self.to_records())
+
+    def to_records(self) -> np.ndarray:
+        """One row per trial and recorded step, as a structured array.
+
+        Columns: ``trial``, ``step``, ``round``, ``bits``, then one per measure.
+        """
+        seeds, R = self.bits.shape
+        columns = {
+            "trial": np.repeat(self.settings.get("trials", np.arange(seeds)), R),
+            "step": np.tile(self.steps, seeds),
+            "round": np.tile(self.rounds, seeds),
+            "bits": self.bits.ravel(),
+            **{name: v.ravel() for name, v in self.values.items()},
+        }
+        return np.rec.fromarrays(list(columns.values()), names=list(columns))  # type: ignore[call-overload]  # the stubs know no lists
+
+    def plot(
+        self,
+        ax: Axes | Figure | None = None,
+        *,
+        guarantee: bool = False,
+        x: str = "steps",
+        network: object = None,
+        claim: object = None,
+        worst_cases: Sequence[int] = (),
+    ) -> Figure | Axes:
+        """Draw every measure: the median of the trials, and the range of all.
+
+        Returns the figure, which also has the methods of its axes.  If ``ax`` is given, it draws there and returns it.
+
+        Parameters
+        ----------
+        guarantee : draw the mean of the trials under the rate that is proved at the problem's own constants.
+            If an assumption fails, the picture says which, and has no bound.  See :func:`verify_rates.guarantee`.
+        x : "steps", "rounds", "bits" or "seconds".
+        network : for seconds, a time line, or the ``compute``, ``latency`` and ``bandwidth`` of one as a dict.
+        claim : also draw the bound of this claim, or of the claim with this id.
+        worst_cases : also draw the exact worst case after these numbers of steps.
+        """
+        figure = views.figure(self, ax, guarantee=guarantee, x=x, network=network, claim=claim, worst_cases=worst_cases)
+        return figure if ax is None else ax
+
+    @property
+    def title(self) -> str:
+        """The method, and what it ran on."""
+        parts = [self.settings.get(key) for key in ("problem", "compressor", "topology")]
+        return " on ".join(filter(None, [self.settings.get("method", "run"), ", ".join(filter(None, parts))]))
+
+    @property
+    def summary(self) -> str:
+        """What became of the first measure, in one short line."""
+        method = self.settings.get("method", "run")
+        seeds = len(self.bits)
+        if self.growing.any():
+            cause = "; the workers drift apart" if self.drifts else ""
+            return f"{method}: {self.growing.sum()} of {seeds} runs diverged within {self.steps[-1]} steps{cause}"
+        median = f" (median of {seeds})" if seeds > 1 else ""
+        changes = [f"{name} goes from {first} to {last} in " for name, first, last in self._rows()]
+        return f"{method}: {''.join(changes[:1])}{self.steps[-1]} steps{median}{self._accuracy()}"
+
+    def _accuracy(self) -> str:
+        if "until" not in self.settings:
+            return ""
+        until = self.settings["until"]
+        step = self.reached(until)
+        return f"; it ends above {until:g}" if step is None else f"; it is at most {until:g} from step {step} on"
+
+    def _rows(self) -> list[tuple[str, str, str]]:
+        return [(name, f"{np.median(v[:, 0]):.4g}", f"{np.median(v[:, -1]):.4g}") for name, v in self.values.items()]
+
+    def __repr__(self) -> str:
+        seeds, R = self.bits.shape
+        changes = "; ".join(f"{name} {first} to {last}" for name, first, last in self._rows())
+        bad = f", {int(self.growing.sum())} diverged" if self.growing.any() else ""
+        return f"<History {self.title}: {self.steps[-1]} steps, {seeds} seeds{bad}, {R} records; median {changes}>"
+
+    def _repr_html_(self) -> str:
+        cells = "".join(f"<tr><td>{html.escape(name)}</td><td>{a}</td><td>{b}</td></tr>" for name, a, b in self._rows())
+        head = f"<tr><th>median of {len(self.bits)} seeds</th><th>step 0</th><th>step {self.steps[-1]}</th></tr>"
+        return f"<table><caption>{html.escape(self.title)}</caption>{head}{cells}</table>"

@@ -1,0 +1,265 @@
+"""A checked job in plain arrays.  Every engine gets the same one."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import NamedTuple, cast, get_type_hints
+
+import numpy as np
+
+from verify_rates.solvers._losses import LOSSES
+from verify_rates.solvers._traced.measure import graphs_of
+from verify_rates.solvers._traced.messages import passing_queues
+from verify_rates.solvers._traced.tracer import Untraceable
+from verify_rates.solvers.measures import MEASURES
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.oracle import Compressor, Oracle, Topology
+from verify_rates.solvers.words import Kind
+
+LINE = 8  # floats in a cache line
+SHORTEST_RING = 16  # items of a shorter queue are moved in every step, which takes less than to look at the method
+_DELAY_DRAWS = 13  # a third number in the seed keeps the delays independent of all other draws
+
+Seed = tuple[int, int]  # the number that all trials share, and the trial's own
+Generators = list[np.random.Generator]  # one for each worker
+Measure = Callable[..., float]  # measure(s, w, h)
+Progress = Callable[[float], None] | None  # it gets the finished share of the work
+
+
+class Trial(NamedTuple):
+    """The result of one seed.  A state is the concatenation of its fields, (size,)."""
+
+    values: np.ndarray  # (R, M) measures at the recorded steps; NaN once the state has left the finite numbers
+    means: np.ndarray  # (M,)
+    best: np.ndarray  # (M,)
+    at_average: np.ndarray  # (M,)
+    bits: np.ndarray  # (R,) bits a worker has sent, mean over the workers
+    final: np.ndarray  # (size,)
+    states: np.ndarray  # (R, size), or (0, size) where not asked for
+    diverged: bool
+    sums: np.ndarray = np.zeros((0, 0))  # (R, M) what ``means`` had added up before each record
+    differences: np.ndarray = np.zeros(0)  # (R,) the squared distances of the workers' models from the first worker's
+
+    def first_records(self, count: int) -> Trial:
+        """The trial without its later records."""
+        return self._replace(**{name: getattr(self, name)[:count] for name in _BY_RECORD})
+
+
+_BY_RECORD = ("values", "bits", "states", "sums", "differences")
+
+
+@dataclass(frozen=True)
+class Plan:
+    """One method on one problem for T steps; an engine turns it and a seed into a :class:`Trial`."""
+
+    method: Method
+    problem: Oracle
+    compressor: Compressor | None
+    topology: Topology | None
+    table: np.ndarray  # (T or 1, k) hyper-parameters, one row a step where one is a schedule
+    tau: int
+    x0: np.ndarray  # (d,)
+    steps: int
+    records: np.ndarray  # (R,) int64, ascending, from 0 to T
+    measures: dict[str, Measure]
+    track: frozenset[str]  # of mean, best, average: those that see every step, not the recorded ones alone
+    keep_states: bool
+    downlink: Compressor | None = None  # the server's compressor, if it has its own
+    sampled: int | None = None  # the size of every sample; None: each worker tosses its own coin
+    delays: np.ndarray | str | None = None  # of the message of every step; "any": drawn; None: always tau
+    until: float | None = None  # the accuracy at which the run stops
+    running: frozenset[str] = frozenset()  # the measures whose curves are running means
+
+    @property
+    def n(self) -> int:
+        return self.problem.n
+
+    @property
+    def d(self) -> int:
+        return self.problem.d
+
+    @cached_property
+    def delta(self) -> float:
+        """The compressor's contraction constant, which some Lyapunov functions contain; NaN where there is none."""
+        if self.compressor is None:
+            return math.nan
+        return float(self.compressor.constants(self.d).get("delta", math.nan))
+
+    @cached_property
+    def whole(self) -> tuple[bool, ...]:
+        """Which hyper-parameters are whole numbers."""
+        hints = get_type_hints(self.method.hyper)
+        return tuple(hints[name] is int for name in self.method.hyper._fields)
+
+    @cached_property
+    def measured(self) -> tuple[str, ...]:
+        """The fields that a measure may read.  Only these are averaged."""
+        read = set().union(*map(self._fields_read_by, self.measures.values()))
+        return tuple(name for name in self.shapes if name in read)
+
+    def _fields_read_by(self, measure: Measure) -> set[str]:
+        if measure in LOSSES.values():
+            return {"x"}
+        if measure not in MEASURES.values():  # a user's measure may treat arrays in its own way
+            return set(self.shapes)
+        try:
+            graphs = graphs_of(measure, self.method.state, self.hyper(0), self.delta, self.moving)
+        except Untraceable:
+            return set(self.shapes)
+        operands = [graph.nodes[k] for graph in graphs for node in graph.nodes for k in node.args]
+        return {node.value for node in operands if node.op == "field"}
+
+    @cached_property
+    def models(self) -> tuple[str, ...]:
+        """The fields in which every worker has its own copy of the model."""
+        kinds = self.method.kinds
+        return tuple(name for name in self.method.start if kinds.get(name) is Kind.PER_WORKER and self.n > 1)
+
+    @cached_property
+    def passing(self) -> tuple[str, ...]:
+        """The queues that only ``delay`` reads.  An engine need not move their items."""
+        if self.tau < SHORTEST_RING or self.keep_states:
+            return ()
+        try:
+            graphs = self.method.program.every(self.hyper(0), self.moving)
+        except Exception:  # the user's code may fail in any way on a path that no run takes
+            return ()
+        return tuple(name for name in passing_queues(graphs, self.method.kinds) if name not in self.measured)
+
+    def ended_at(self, step: int) -> Plan:
+        """The same job up to one of its records."""
+        return replace(
+            self,
+            steps=step,
+            records=self.records[self.records <= step],
+            table=self.table[:step],
+            delays=self.delays[:step] if isinstance(self.delays, np.ndarray) else self.delays,
+        )
+
+    @cached_property
+    def moving(self) -> tuple[str, ...]:
+        """The hyper-parameters that change during the run."""
+        changes = (self.table != self.table[0]).any(axis=0)
+        return tuple(itertools.compress(self.method.hyper._fields, changes))
+
+    def mixing(self, seed: Seed) -> tuple[np.ndarray, np.ndarray]:
+        """The mixing matrices, (P, n, n), and the index of each step's matrix.  Later steps repeat the last index."""
+        always_first = np.zeros(1, np.int64)
+        if self.topology is None:
+            return np.zeros((0, 0, 0)), always_first
+        if hasattr(self.topology, "members") and hasattr(self.topology, "order"):
+            return self.topology.members, self.topology.order(self.steps, seed)
+        return self.topology.W[None], always_first
+
+    def early(self, seed: Seed) -> np.ndarray:
+        """By how many steps the message of each step arrives sooner than after tau.  Later steps repeat the last."""
+        if self.delays is None:
+            return np.zeros(1, np.int64)
+        if isinstance(self.delays, np.ndarray):
+            return self.tau - self.delays
+        draws = np.random.default_rng(np.random.SeedSequence((*seed, _DELAY_DRAWS)))
+        return draws.integers(self.tau + 1, size=self.steps, dtype=np.int64)
+
+    def hyper(self, t: int) -> NamedTuple:
+        """The hyper-parameters of step t as Python numbers."""
+        if t >= len(self.table) - 1:
+            return self._last_hyper
+        return self._hyper_in(self.table[t])
+
+    @cached_property
+    def _last_hyper(self) -> NamedTuple:
+        """Without a schedule, it serves every step."""
+        return self._hyper_in(self.table[-1])
+
+    def _hyper_in(self, row: np.ndarray) -> NamedTuple:
+        values = [int(value) if whole else float(value) for value, whole in zip(row, self.whole, strict=True)]
+        return self.method.hyper(*values)
+
+    @cached_property
+    def shapes(self) -> dict[str, tuple[int, ...]]:
+        return {name: kind.shape(self.n, self.d, self.tau) for name, kind in self.method.kinds.items()}
+
+    @cached_property
+    def size(self) -> int:
+        return sum(map(math.prod, self.shapes.values()))
+
+    def split(self, flat: np.ndarray) -> dict[str, np.ndarray]:
+        """The fields of concatenated states, (..., size)."""
+        ends = itertools.accumulate(map(math.prod, self.shapes.values()))
+        parts = np.split(flat, list(ends)[:-1], axis=-1)
+        return {
+            name: part.reshape(flat.shape[:-1] + shape)
+            for (name, shape), part in zip(self.shapes.items(), parts, strict=True)
+        }
+
+    def start(self) -> np.ndarray:
+        """The first state, concatenated.  The largest field begins at a cache line, which makes its loops faster."""
+        memory = np.zeros(self.size + LINE)
+        largest = max(self.split(memory[: self.size]).values(), key=np.size)
+        shift = floats_to_next_line(largest)
+        flat = memory[shift : shift + self.size]
+        for name, field in self.split(flat).items():
+            if name in self.method.start:
+                field[...] = self.x0
+        return flat
+
+    def empty_trial(self) -> Trial:
+        """A trial in which nothing was recorded yet."""
+        records = len(self.records)
+        measures = len(self.measures)
+        return Trial(
+            values=np.full((records, measures), math.nan),
+            means=np.zeros(measures),
+            best=np.full(measures, math.inf),
+            at_average=np.full(measures, math.nan),
+            bits=np.zeros(records),
+            final=self.start(),
+            states=np.full((records if self.keep_states else 0, self.size), math.nan),
+            diverged=False,
+            sums=np.full((records, measures), math.nan),
+            differences=np.full(records, math.nan),
+        )
+
+    def counted(self, track: str) -> int:
+        """How many steps enter the "mean" or the "average"."""
+        return self.steps if track in self.track else len(self.records) - 1
+
+
+def floats_to_next_line(array: np.ndarray) -> int:
+    """How many floats lie between the start of an array and the next start of a cache line."""
+    return -array.ctypes.data // array.itemsize % LINE
+
+
+def generators(n: int, seed: int, trial: int) -> tuple[Generators, np.random.Generator]:
+    """One generator for each worker, and a shared one."""
+    *workers, shared = np.random.SeedSequence((seed, trial)).spawn(n + 1)
+    return [np.random.default_rng(sequence) for sequence in workers], np.random.default_rng(shared)
+
+
+def twins(gens: Generators) -> tuple[Generators, Generators]:
+    """Two lists of equal generators for ``grad_pair``.  They are independent of the workers' own draws."""
+    return _jumped(gens), _jumped(gens)
+
+
+class _LaterTwins:
+    """The twins of a trial's generators.  Few methods need them, so they are made when they are first unpacked."""
+
+    def __init__(self, n: int, seed: Seed) -> None:
+        self._n = n
+        self._seed = seed
+        self._twins: tuple[Generators, Generators] | None = None
+
+    def __iter__(self) -> Iterator[Generators]:
+        if self._twins is None:
+            unused, _ = generators(self._n, *self._seed)
+            self._twins = twins(unused)
+        return iter(self._twins)
+
+
+def _jumped(gens: Generators) -> Generators:
+    sources = [cast(np.random.PCG64, gen.bit_generator) for gen in gens]  # those of default_rng, which can jump
+    return [np.random.Generator(source.jumped()) for source in sources]

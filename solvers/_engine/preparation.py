@@ -1,0 +1,394 @@
+"""Checks what a run is given, and makes its plan."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from numbers import Real
+from typing import NamedTuple, cast, get_args, get_type_hints
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from verify_rates._support.later import later
+from verify_rates._support.limits import require_memory
+from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
+from verify_rates.solvers._engine.arrays import measure, state_of, world_of
+from verify_rates.solvers._engine.by_tensor import world_for
+from verify_rates.solvers._engine.named import WORDS_OF_SUMS
+from verify_rates.solvers._engine.plan import Measure, Plan, generators
+from verify_rates.solvers._engine.streamed import MIN_TOTAL_ENTRIES, streamed_world, streams
+from verify_rates.solvers._kinds import check_kinds, every_word, require_downlink, words_at
+from verify_rates.solvers._losses import LOSSES, usual_measure
+from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers._own import is_own, repeats
+from verify_rates.solvers._sampling import sample_size, with_sampled_means
+from verify_rates.solvers._sums import require_names
+from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers.measures import MEASURES, get_measure
+from verify_rates.solvers.method import DEGREE, Method, get_method
+from verify_rates.solvers.oracle import Compressor, Oracle, Topology
+from verify_rates.solvers.words import OF_WORST_CASES
+
+with later():
+    from verify_rates.problems import get_problem
+    from verify_rates.solvers._models import compressors_on, method_on
+    from verify_rates.solvers.compressors import _of_each_link, get_compressor
+    from verify_rates.solvers.topologies import get_topology
+
+TRACKS = ("mean", "best", "average")
+RUNNING_MEAN = re.compile(r"running_mean\((.+)\)")
+QUEUE_STEPS = 128  # steps in which indices into a queue are checked; compiled code does not check them
+MAX_RECORDS = 200  # recorded steps, unless ``every`` says otherwise
+_RECORDS_OF_A_MODEL = 17  # one of its losses costs as much as many steps
+_HALF_BITS = 16  # of float16 and bfloat16
+_BYTES_A_WORKER = 1000  # its generator of random numbers; a trial takes as much
+_BYTES_A_LISTED_NUMBER = 40
+_BYTES_AN_ENTRY = 2 * 8  # a float and its copy
+
+HyperValues = Mapping[str, object] | tuple[object, ...] | None  # by name, or as the method's NamedTuple
+Measures = str | Measure | Iterable[str | Measure]
+
+
+def make_plan(
+    method: str | Method,
+    problem: object,
+    hyper: HyperValues,
+    steps: int,
+    compressor: object = None,
+    topology: object = None,
+    x0: ArrayLike | None = None,
+    measures: Measures | None = (),
+    every: int | None = None,
+    track: Iterable[str] = (),
+    keep_states: bool = False,
+    sampled: int | None = None,
+    delays: str | Sequence[int] | None = None,
+    until: float | None = None,
+) -> Plan:
+    """Check everything that :func:`simulate` is given and put it in plain arrays."""
+    method = get_method(method)
+    problem, _, _ = objects(problem, None, None)
+    shapes = shapes_of(problem)
+    compressor = compressors_on(shapes, compressor, problem.d)
+    links = _of_each_link(compressor, problem.d)
+    problem, compressor, topology = objects(problem, links.uplink if links else compressor, topology)
+    h = method.hypers(**_by_name(hyper))
+    steps = whole(steps, "steps", 1)
+    if method.origin:
+        method.origin.require_workers(problem.n)
+    _require_room_for_state(method, h, problem, steps, every)
+    table = _table(method, h, steps)
+    words = _words_used(method, h, steps)
+    problem = _with_names(method, words, problem)
+    method = method_on(shapes, method, h)
+    if method.shapes and hasattr(problem, "terms"):
+        raise Unsupported(f"a run of {method.name} on each tensor of a sum; put the other terms into the model's loss")
+    _require_parts(method, words, problem, compressor, topology)
+    if "gossip" in words and topology is not None:
+        _require_degree(method, h, topology)
+    size = None if sampled is None else sample_size(sampled, problem.n)
+    if size:
+        method = with_sampled_means(method, h, size, problem.n, each_too=True)
+    if links:
+        require_downlink(method, h)
+        links.downlink.constants(problem.d)  # refuses parameters that do not fit the dimension
+    functions = _by_function_name(usual_measure(problem) if measures is None else measures)
+    plan = Plan(
+        method=method,
+        problem=problem,
+        compressor=compressor,
+        topology=topology,
+        table=table,
+        tau=_delay(h),
+        track=_tracks(track),
+        records=_records(steps, every, _RECORDS_OF_A_MODEL if shapes else MAX_RECORDS),
+        x0=_start(x0, problem),
+        steps=steps,
+        measures=functions,
+        keep_states=keep_states,
+        downlink=links.downlink if links else None,
+        sampled=size,
+        delays=None if delays is None else _varying_delays(delays, method, h, steps),
+        until=None if until is None else _accuracy(until, functions),
+        running=frozenset(filter(RUNNING_MEAN.fullmatch, functions)),
+    )
+    _try_own(plan)
+    _try_measures(plan)
+    return plan
+
+
+def objects(problem: object, compressor: object, topology: object) -> tuple[Oracle, Compressor | None, Topology | None]:
+    """Turn those that are given as text into objects, and likewise a graph or a mixing matrix."""
+    if isinstance(problem, (str, dict)):
+        problem = get_problem(problem)
+    oracle = cast(Oracle, problem)
+    if isinstance(compressor, str):
+        compressor = get_compressor(compressor)
+    if topology is not None and not hasattr(topology, "members") and not hasattr(topology, "W"):
+        topology = get_topology(topology, oracle.n)
+    return oracle, cast(Compressor | None, compressor), cast(Topology | None, topology)
+
+
+# --- memory ---
+
+
+def _require_room_for_state(method: Method, h: NamedTuple, problem: Oracle, steps: int, every: int | None) -> None:
+    tau = _delay(h)
+    entries = sum(math.prod(kind.shape(problem.n, problem.d, tau)) for kind in method.kinds.values())
+    job = f"the state of {method.name} with n = {problem.n} and d = {problem.d}"
+    if tau:
+        job += f" and tau = {tau}"
+    require_memory(_BYTES_AN_ENTRY * entries + _BYTES_A_WORKER * problem.n, job, "make one of them smaller")
+    if any(callable(value) for value in h):
+        table_bytes = _BYTES_A_LISTED_NUMBER * len(h) * steps
+        require_memory(table_bytes, f"a schedule of {steps} steps", "take fewer steps, or a number")
+    if every is not None:
+        records = steps // whole(every, "every", 1)
+        require_memory(_BYTES_A_LISTED_NUMBER * records, f"a run with {records} records", "record less often")
+
+
+def require_room_for_results(plan: Plan, trials: int) -> None:
+    """Refuse a job whose records cannot fit into memory."""
+    entries_a_record = 2 * len(plan.measures) + 2
+    if plan.keep_states:
+        entries_a_record += plan.n * plan.d
+    records = len(plan.records)
+    bytes_a_trial = _BYTES_A_WORKER + _BYTES_AN_ENTRY * entries_a_record * records
+    job = f"a run with {trials} seeds and {records} records"
+    require_memory(trials * bytes_a_trial, job, "take fewer seeds, or record less often")
+
+
+# --- what the step needs ---
+
+
+def _words_used(method: Method, h: NamedTuple, steps: int) -> list[str]:
+    has_queue = any(kind.is_queue for kind in method.kinds.values())
+    steps_to_read = min(steps, QUEUE_STEPS) if has_queue else 1
+    return [*check_kinds(method, h, steps_to_read), *words_at(method, h, steps - 1)]
+
+
+def _with_names(method: Method, words: Sequence[str], problem: Oracle) -> Oracle:
+    """The problem, as a sum where the method needs one."""
+    if WORDS_OF_SUMS.isdisjoint(words):
+        return problem
+    require_names(method, getattr(problem, "terms", ()), "the problem")
+    return problem if hasattr(problem, "terms") else get_problem({"f": problem})
+
+
+def _require_parts(
+    method: Method, words: Sequence[str], problem: Oracle, compressor: Compressor | None, topology: Topology | None
+) -> None:
+    for word in set(words) & set(OF_WORST_CASES):
+        raise Unsupported(f"the run of {word!r}: this operation works only in worst cases; leave it out of the step")
+    if "prox" in words and (getattr(problem, "model_bits", None) or math.inf) <= _HALF_BITS * problem.d:
+        raise UsageError(f"{method.name} solves a proximal step exactly, which needs a model in float32 or float64.")
+    if not {"compress", "masked", "tree_mean"}.isdisjoint(words):
+        if compressor is None:
+            raise UsageError(f"{method.name} compresses; give a compressor, for example compressor='topk(k=10)'.")
+        compressor.constants(problem.d)  # refuses parameters that do not fit the dimension
+    if "gossip" in words:
+        if topology is None:
+            raise UsageError(f"{method.name} mixes with neighbours; give a topology, for example topology='ring'.")
+        if topology.n != problem.n:
+            raise UsageError(
+                f"the topology {topology.name} has {topology.n} workers but the problem {problem.name} has {problem.n}."
+            )
+
+
+def _require_degree(method: Method, h: NamedTuple, topology: Topology) -> None:
+    """A step that turns gossip into a sum over the neighbours needs the weight 1/(degree + 1) for each."""
+    hints = get_type_hints(method.hyper, include_extras=True)
+    for name in (name for name, hint in hints.items() if DEGREE in get_args(hint)):
+        weights = np.asarray(getattr(topology, "members", [topology.W]))
+        is_heard = weights != 0
+        degree = int(is_heard[0, 0].sum()) - 1
+        hears_itself = is_heard.diagonal(axis1=1, axis2=2).all()
+        if not (hears_itself and np.allclose(weights, is_heard / (degree + 1))):
+            raise UsageError(
+                f"{method.name} needs a regular graph on which a node weighs itself and its neighbours alike, such as "
+                f"ring or complete; the topology {topology.name} is not one."
+            )
+        if getattr(h, name) != degree:
+            raise UsageError(
+                f"{name} of {method.name} is {getattr(h, name)}, but in the topology {topology.name} a node has "
+                f"{degree} neighbours; give {name}={degree}."
+            )
+
+
+# --- the arguments, one by one ---
+
+
+def _by_name(hyper: HyperValues) -> dict[str, object]:
+    if hasattr(hyper, "_asdict"):
+        return cast(NamedTuple, hyper)._asdict()
+    return dict(cast(Mapping[str, object], hyper or {}))
+
+
+def _delay(h: NamedTuple) -> int:
+    return int(getattr(h, "tau", 0))
+
+
+def _varying_delays(delays: str | Sequence[int], method: Method, h: NamedTuple, steps: int) -> np.ndarray | str:
+    if "delay" not in every_word(method, h):
+        raise UsageError(f"delays needs a step that calls delay; here {method.name} does not.")
+    if isinstance(delays, str) and delays == "any":
+        require_memory(_BYTES_AN_ENTRY * steps, f"the delays of {steps} steps", "take fewer steps")
+        return delays
+    if isinstance(delays, str) or not isinstance(delays, (Sequence, np.ndarray)) or np.ndim(delays) != 1:
+        raise UsageError("delays is 'any', a list with the delay of every step, or a time line.")
+    if len(delays) < steps:
+        raise UsageError(f"delays has {len(delays)} values but the run has {steps} steps.")
+    listed = [whole(delay, "every delay", 0) for delay in delays[:steps]]
+    if max(listed) > _delay(h):
+        raise UsageError(f"a delay of {max(listed)} steps exceeds tau = {_delay(h)}; make tau as large.")
+    return np.array(listed, np.int64)
+
+
+def _table(method: Method, h: NamedTuple, steps: int) -> np.ndarray:
+    """The hyper-parameters: one row, or a row for each step if one of them is a schedule."""
+    columns = [_column(method, h, name, steps) for name in h._fields]
+    table = np.empty((max(map(len, columns), default=1), len(columns)))
+    for j, column in enumerate(columns):
+        table[:, j] = column
+    return table
+
+
+def _column(method: Method, h: NamedTuple, name: str, steps: int) -> list[float]:
+    value = getattr(h, name)
+    if callable(value) and hasattr(value, "first"):
+        values = value.first(steps)
+    elif callable(value):
+        values = [float(value(t)) for t in range(steps)]
+    elif isinstance(value, list):
+        values = [float(item) for item in value[:steps]]
+    else:
+        return [float(value)]
+    if len(values) < steps:
+        raise UsageError(f"{name} of {method.name} has {len(values)} values but the run has {steps} steps.")
+    fractional = next((item for item in values if item % 1), values[0])
+    suspects = [float(np.min(values)), float(np.max(values)), fractional]
+    harmless = {other: 0 if other == "tau" else 1 for other in h._fields}
+    method.hypers(**(harmless | {name: suspects}))  # if any value is not allowed, one of the suspects is not
+    return values
+
+
+def _tracks(track: Iterable[str]) -> frozenset[str]:
+    names = frozenset([track] if isinstance(track, str) else track)
+    for name in names - set(TRACKS):
+        raise nearest(str(name), TRACKS, "track")
+    return names
+
+
+def _records(steps: int, every: int | None, most: int = MAX_RECORDS) -> np.ndarray:
+    distance = math.ceil(steps / (most - 1)) if every is None else whole(every, "every", 1)
+    return np.append(np.arange(0, steps, distance), steps).astype(np.int64)
+
+
+def _start(x0: ArrayLike | None, problem: Oracle) -> np.ndarray:
+    d = problem.d
+    try:
+        start = np.array(getattr(problem, "start", np.zeros(d))) if x0 is None else np.array(x0, dtype=float)
+    except (TypeError, ValueError):
+        raise UsageError(f"x0 must be a vector of {d} numbers.") from None
+    if start.shape != (d,):
+        raise UsageError(f"x0 must have shape ({d},), not {start.shape}.")
+    if not np.isfinite(start).all():
+        raise UsageError("x0 must be finite.")
+    return start
+
+
+def _by_function_name(measures: Measures) -> dict[str, Measure]:
+    listed = [measures] if isinstance(measures, str) or callable(measures) else list(measures)
+    named = [_named(item) for item in listed]
+    names = [name for name, _ in named]
+    if len(set(names)) < len(names):
+        raise UsageError(f"two measures have the same name; the names are {', '.join(names)}.")
+    return dict(named)
+
+
+def _named(measure: str | Measure) -> tuple[str, Measure]:
+    if isinstance(measure, str) and (running := RUNNING_MEAN.fullmatch(measure)):
+        function = _measure_called(running[1])
+        return f"running_mean({function.__name__})", function
+    function = getattr(measure, "source", measure) if callable(measure) else _measure_called(measure)
+    return function.__name__, function
+
+
+def _measure_called(name: str) -> Measure:
+    if size_of(name):
+        return get_measure(name)
+    known = MEASURES | LOSSES
+    return known[found(name, known, "measure")]
+
+
+def _accuracy(until: object, measures: Mapping[str, Measure]) -> float:
+    if isinstance(until, bool) or not isinstance(until, Real) or not 0 < float(until) < math.inf:
+        raise UsageError(f"until must be a positive number, the accuracy at which the run stops, not {until!r}.")
+    if not measures:
+        raise UsageError("until is an accuracy of the first measure; give a measure.")
+    return float(until)
+
+
+# --- a try before the run ---
+
+
+def _try_own(plan: Plan) -> None:
+    """Call the user's functions twice before the run.
+
+    This finds errors, and random draws that bypass the given generator.
+    """
+    if is_own(plan.problem):
+        repeats(f"the gradient of {plan.problem.name}", _first_gradients(plan), _first_gradients(plan))
+    for compressor in (plan.compressor, plan.downlink):
+        if compressor is not None and is_own(compressor):
+            messages = [_some_messages(plan, compressor) for _ in range(2)]
+            repeats(f"compressor {compressor.name}", *messages)
+    if not plan.method.step.__module__.startswith("verify_rates."):
+        for name, first, second in zip(plan.method.state._fields, _first_step(plan), _first_step(plan), strict=True):
+            repeats(f"{name} of {plan.method.name}", first, second)
+
+
+def _first_gradients(plan: Plan) -> np.ndarray:
+    gens, _ = generators(plan.n, 0, 0)
+    return plan.problem.grads(plan.x0, gens)
+
+
+def _some_messages(plan: Plan, compressor: Compressor) -> np.ndarray:
+    n = max(1, min(plan.n, MIN_TOTAL_ENTRIES // plan.d))
+    gens, _ = generators(n, 0, 0)
+    return compressor(np.linspace(-1.0, 2.0, n * plan.d).reshape(n, plan.d), gens)
+
+
+def _first_step(plan: Plan) -> Iterable[np.ndarray]:
+    """The fields after one step; of a large job only their sums over the workers."""
+    s = state_of(plan, plan.start())
+    if streams(plan):
+        s = streamed_world(plan, (0, 0)).step(plan.method, s, plan.hyper(0))
+        return [field.reshape(-1, plan.d).sum(axis=0) for field in s]
+    for field in s:
+        field.setflags(write=False)  # the analyses of a step would not see a change in place
+    return world_for(plan, (0, 0)).step(plan.method, s, plan.hyper(0))
+
+
+def _try_measures(plan: Plan) -> None:
+    """Evaluate every measure once, so that a missing field or minimiser gives a clear message."""
+    s = state_of(plan, plan.start())
+    w = streamed_world(plan, (0, 0)) if streams(plan) else world_of(plan, (0, 0))
+    for name, function in plan.measures.items():
+        for field in s:  # a measure that writes into the state would change the run
+            field.setflags(write=function in MEASURES.values())
+        try:
+            (value,) = measure(replace(plan, measures={name: function}), s, w, plan.hyper(0))
+        except (AttributeError, UsageError) as error:
+            if getattr(error, "name", None) == "x":
+                raise plan.method.lacks("x") from None
+            fields = ", ".join(plan.method.state._fields)
+            reason = str(error).rstrip(".")
+            raise UsageError(f"{name} does not fit {plan.method.name} with the fields {fields}: {reason}.") from error
+        if math.isinf(value):
+            raise UsageError(
+                f"{name} is infinite at the start x0; choose a start of moderate size that meets every constraint."
+            )

@@ -1,0 +1,152 @@
+"""``simulate``: run a method on a problem for several seeds, with any engine."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Sequence
+from types import ModuleType
+
+import numpy as np
+from numpy.typing import ArrayLike, DTypeLike
+
+from verify_rates._support.progress import doing, has_bar
+from verify_rates._support.threads import one_thread
+from verify_rates.errors import UsageError, whole
+from verify_rates.solvers._engine.choice import ENGINES as ENGINES
+from verify_rates.solvers._engine.choice import run_on
+from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.plan import Progress
+from verify_rates.solvers._engine.preparation import HyperValues, Measures, require_room_for_results
+from verify_rates.solvers._engine.preparation import make_plan as make_plan
+from verify_rates.solvers._engine.preparation import objects as objects
+from verify_rates.solvers._engine.summary import history_of
+from verify_rates.solvers._own import blamed
+from verify_rates.solvers.method import Method
+
+
+@one_thread()
+def simulate(
+    method: str | Method,
+    problem: object,
+    hyper: HyperValues = None,
+    *,
+    steps: int,
+    seeds: int | Sequence[int] = 1,
+    seed: int = 0,
+    compressor: object = None,
+    topology: object = None,
+    x0: ArrayLike | None = None,
+    measures: Measures | None = None,
+    every: int | None = None,
+    track: Iterable[str] = (),
+    keep_states: bool = False,
+    engine: str | ModuleType = "numba",
+    dtype: DTypeLike | None = None,
+    jobs: int | None = None,
+    progress: Progress = None,
+    sampled: int | None = None,
+    delays: str | Sequence[int] | None = None,
+    until: float | None = None,
+) -> History:
+    """Run a method on a problem, once per seed, and return what it measured on the way.
+
+    The step function runs on arrays (``engine="numpy"``, ``"cupy"`` or an array-API namespace) or as compiled code
+    (``"numba"``).
+    All engines draw the same random numbers and agree up to rounding.
+    A trial's draws depend only on ``(seed, trial)``.
+
+    ``"auto"`` is the default of ``vr.simulate``.  It starts on NumPy.  In a long job, compiled code takes over at a
+    step that depends only on the job, so the same call always gives the same bits.
+    For many short runs ``"numba"`` is faster.
+
+    Parameters
+    ----------
+    method : a method or its name.
+    problem, compressor, topology : objects by the protocols of ``solvers/oracle.py``, or their names.
+    hyper : dict or NamedTuple of hyper-parameters;
+        a value may be a schedule ``t -> number`` or a sequence indexed by t.
+    steps : T, number of steps.
+    seeds : number of trials, or the numbers of the trials to run.
+    seed : number that all trials share.
+    x0 : (d,) start; the problem's own (0, or beside 0 where that is a saddle) if not given.
+    measures : names or functions ``measure(s, w, h) -> number``, evaluated with full gradients.
+        By default "held_out_loss" if there are held-out data, else "function_gap", or "loss" if f* is not known.
+        ``"running_mean(grad_norm)"`` records a measure's mean over the earlier steps, which nonconvex theorems bound.
+        It sees the steps that ``means`` sees; ``means``, ``best`` and ``at_average`` are those of the measure itself.
+    every : steps between two records; by default as few as give at most 200 records, or 17 for a model with tensors.
+        Steps 0 and T are always recorded.
+    track : of ``"mean"``, ``"best"``, ``"average"``: those of the history's ``means``, ``best`` and ``at_average`` that
+        must see every step; the others see the recorded steps (a measure at every step can cost more than the run).
+    keep_states : also keep every recorded state.
+    dtype : "float64", or "float32" on the array engines.  ``settings["dtype"]`` records it.
+        By default it is float64, except for a PyTorch model in a shorter format.
+    jobs : threads of the compiled engine, one trial each; by default all processors.
+    progress : called with the finished share of the work, from 0 to 1; it is 0 while code is compiled.
+    sampled : every step draws so many workers.  ``sample`` and ``each`` see them, or else ``mean`` does.
+    delays : by default every message arrives after tau steps.  "any" draws each step's delay uniformly from 0 to tau.
+        A list gives it for every step; ``timeline(...).delays`` is such a list.
+    until : stop before T once the seeds' mean of the first measure has stayed at most this large for the last third of
+        the steps, or has grown by a factor of 1e30.  ``history.reached(until)`` is the step from which it stays there.
+    engine : "auto", "numpy", "numba", "cupy" or an array-API namespace, as described above.
+
+    Returns
+    -------
+    A ``History``.  ``values[name]`` has one row for each seed and one column for each of the recorded ``steps``.  It
+    also has the ``bits`` that were sent, ``plot()`` and ``to_frame()``.
+
+    Raises
+    ------
+    UsageError : bad input, in one sentence.
+    Unsupported : a measure or an operation without a meaning here, with the reason.
+
+    A trial that overflows is not an error:
+    ``history.diverged`` marks it and its values are NaN from there on.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> run = vr.simulate("gd", "quadratic(L=1, mu=1)", {"gamma": 0.5}, steps=3, measures=["distance"])
+    >>> run.steps, run.values["distance"].round(4)
+    (array([0, 1, 2, 3]), array([[1.    , 0.25  , 0.0625, 0.0156]]))
+    """
+    with blamed():
+        plan = make_plan(
+            method,
+            problem,
+            hyper,
+            steps,
+            compressor,
+            topology,
+            x0,
+            measures,
+            every,
+            track,
+            keep_states,
+            sampled,
+            delays,
+            until,
+        )
+    trial_count = len(seeds) if isinstance(seeds, (Sequence, np.ndarray)) else whole(seeds, "seeds", 1)
+    require_room_for_results(plan, trial_count)
+    trial_numbers = _trial_numbers(seeds)
+    shared_seed = whole(seed, "seed", 0)
+    pairs = [(shared_seed, number) for number in trial_numbers]
+    jobs = None if jobs is None else whole(jobs, "jobs", 1)
+    began = time.perf_counter()
+    with blamed():
+        trials, notes = run_on(engine, dtype, plan, pairs, jobs, progress or (_on_the_bar if has_bar() else None))
+    notes |= {"seconds": time.perf_counter() - began, "seed": seed, "trials": trial_numbers}
+    return history_of(plan, trials, notes)
+
+
+def _on_the_bar(share: float) -> None:
+    doing(f"{share:.0%} of the steps are done" if share else "compiling or loading machine code", share)
+
+
+def _trial_numbers(seeds: int | Sequence[int]) -> list[int]:
+    if not isinstance(seeds, (Sequence, np.ndarray)):
+        return list(range(whole(seeds, "seeds", 1)))
+    numbers = [whole(number, "every trial's number", 0) for number in seeds]
+    if not numbers or len(set(numbers)) < len(numbers):
+        raise UsageError("seeds must be a number of trials or different trial numbers, at least one.")
+    return numbers

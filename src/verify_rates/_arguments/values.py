@@ -1,0 +1,557 @@
+"""Read texts as values.  Python and the command line use this one reader, so a text means the same in both."""
+
+from __future__ import annotations
+
+import logging
+import math
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import lru_cache, wraps
+from inspect import Parameter, Signature, signature
+from typing import TYPE_CHECKING, Any
+
+from verify_rates._arguments.read_code import asked
+from verify_rates._support.docstrings import with_parameters
+from verify_rates._support.ignored import Default
+from verify_rates._support.later import later
+from verify_rates._support.progress import shown
+from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
+from verify_rates.solvers._specs import comma_parts, option
+from verify_rates.solvers._sums import SMOOTH_CONVEX, objective_of, require_names
+from verify_rates.solvers.method import get_method
+from verify_rates.theory._symbolic.assumptions.table import TABLE, Written
+
+if TYPE_CHECKING:
+    from sympy import Expr
+
+with later():
+    from verify_rates._arguments.ignored import warn_of_constants, warn_of_parts_of_a_run
+    from verify_rates.problems import get_problem
+    from verify_rates.solvers._models import compressors_on
+    from verify_rates.solvers._tensors import shapes_of
+    from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.solvers.compressors._two_way import two_way
+    from verify_rates.theory import _sums as sums
+    from verify_rates.theory._letters import schedules
+    from verify_rates.theory._letters.numbers import number as evaluated
+    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._sums import as_arguments, classes_of, letters_in_sum, with_numbers
+
+CLASSES = ("delta", "Delta2", "omega")  # constants of a compressor, each of which names its class
+NUMBERS = ("L", "mu", "sigma2", "zeta2_star", "initial_value")  # of a class of problems
+WRITTEN = {row.name: row.written for row in TABLE if row.takers} | {"initial_value": Written.NUMBER}
+_SPELLINGS = {  # what the arguments mean that the reading of texts adds
+    "workers": "the number of workers; another name for ``n``.",
+    "delta": "the compressor is contractive: ``E||C(v) - v||^2 <= (1 - delta) ||v||^2``.",
+    "Delta2": "the compressor has an absolute error: ``E||C(v) - v||^2 <= Delta2``.",
+    "omega": "the compressor is unbiased, with ``E||C(v) - v||^2 <= omega ||v||^2``.",
+    "n": "the number of workers, for a problem that is given by its name.",
+    "d": "the dimension of such a problem.",
+    "data": "a data set, a file, or a list with each client's.  Without a problem, it is logistic regression on them.",
+    "functions": "in place of a problem, a class of functions or a sum of classes.  The run takes random members.",
+    "L": "the smoothness constant of the problem or the class.",
+    "mu": "its constant of strong convexity.",
+    "objective": "for a sum, the names of the terms that x* minimises; by default all.",
+    "zeta2_star": "the heterogeneity of the problem, ``mean_i ||grad f_i(x*)||^2``.",
+    "sigma2": "the variance ``E||noise||^2`` of each worker's gradient.",
+}
+OF_THE_PROBLEM = (
+    "n",
+    "d",
+    "data",
+    "functions",
+    "L",
+    "mu",
+    "objective",
+    "zeta2_star",
+    "sigma2",
+)  # arguments of a run that describe it
+OVER_L = re.compile(r"((?:0|[1-9][0-9]{0,8})(?:\.[0-9]{1,15})?)/L")
+PROBLEM = ("L", "L_max", "mu", "mu_min", "n")  # letters of a problem that is run on
+
+
+def number(text: str, known: Mapping[str, float] | None = None, what: str = "a value") -> float:
+    """A number, or an expression in the standard letters whose values are ``known``; text is parsed, never evaluated.
+
+    >>> number("1e-3"), number("2/(L+mu)", {"L": 3.0, "mu": 1.0})
+    (0.001, 0.5)
+    >>> number("nan")
+    Traceback (most recent call last):
+    ...
+    verify_rates.errors.UsageError: a value must be a finite number, not 'nan'.
+    """
+    try:
+        value = float(text)
+    except ValueError:
+        try:
+            return evaluated(text, known or {})
+        except UsageError as e:
+            raise UsageError(f"{what} cannot be read: {e}") from None
+    if not math.isfinite(value) or "_" in text:
+        raise UsageError(f"{what} must be a finite number, not {text!r}.")
+    return value
+
+
+@dataclass(frozen=True)
+class Schedule:
+    """A hyper-parameter that a formula gives for every iteration ``t``.
+
+    >>> Schedule("1/(L*(t + 1))", (("L", 2.0),))(1)
+    0.25
+    """
+
+    text: str
+    known: tuple[tuple[str, float], ...] = ()
+    what: str = "a value"
+
+    def __call__(self, t: int) -> float:
+        return _at(self, int(t))
+
+    def first(self, steps: int) -> list[float]:
+        """The values of the first steps.  This is much faster than one call for each step."""
+        try:
+            return schedules.schedule(parse(self.text), dict(self.known), steps)
+        except UsageError as e:
+            raise UsageError(f"{self.what} cannot be read: {e}") from None
+
+    @property
+    def _expression(self) -> Expr:
+        """The formula in t alone, with the exact values of the other letters."""
+        return schedules.in_time(parse(self.text), dict(self.known))
+
+    def __str__(self) -> str:
+        return self.text
+
+
+@lru_cache(maxsize=200_000)
+def _at(schedule: Schedule, t: int) -> float:
+    return number(schedule.text, {**dict(schedule.known), "t": t}, schedule.what)
+
+
+def value(text: str, known: Mapping[str, float] | None = None, what: str = "a value") -> Any:
+    """The text of a hyper-parameter: a number, ``[a, b, ...]`` as a number for every step, or a formula in ``t``.
+
+    >>> value("[0.1, 1/L]", {"L": 5})
+    [0.1, 0.2]
+    >>> value("1/(t + 1)")(3)
+    0.25
+    """
+    inside = text.strip()
+    if inside.startswith("[") and inside.endswith("]"):
+        return [number(part, known, what) for part in comma_parts(inside[1:-1])]
+    if len(parts := comma_parts(inside)) > 1 and "(" not in inside:
+        point = f"{'.'.join(parts)} for a number, or " if len(parts) == 2 else ""
+        raise UsageError(
+            f"{what} cannot be read: {text!r} has a comma; write {point}[{', '.join(parts)}] for one number a step."
+        )
+    over_L = OVER_L.fullmatch(inside)
+    if over_L and (known or {}).get("L") == 1:  # the usual step size needs no SymPy
+        return float(over_L[1])
+    try:
+        float(inside)
+    except ValueError:
+        try:
+            letters = {s.name for s in parse(inside).free_symbols}
+        except UsageError as e:
+            raise UsageError(f"{what} cannot be read: {e}") from None
+        if "t" in letters and "t" not in (known or {}):
+            made = Schedule(inside, tuple((k, v) for k, v in (known or {}).items() if k in letters), what)
+            made(0)  # letters without a value are told at once
+            return made
+    return number(text, known, what)
+
+
+def split(pairs: Iterable[str]) -> dict[str, str]:
+    """Texts ``key=value`` as a dict; UsageError for one that is malformed or given twice.
+
+    >>> split(["gamma=0.1", "tau=2"])
+    {'gamma': '0.1', 'tau': '2'}
+    """
+    found: dict[str, str] = {}
+    for pair in pairs:
+        key, sign, text = (part.strip() for part in pair.partition("="))
+        if not (sign and text and key.isidentifier()):
+            raise UsageError(f"{pair!r} is not of the form key=value, as in gamma=0.1.")
+        if key in found:
+            raise UsageError(f"{key} is given twice; give every key once.")
+        found[key] = text
+    return found
+
+
+class _Letter(str):
+    """A hyper-parameter that stays a letter."""
+
+    __slots__ = ()
+
+
+def hyper(pairs: Iterable[str] | Mapping[str, Any], known: Mapping[str, Any] | None = None) -> dict[str, Any]:
+    """Hyper-parameters from ``key=value`` texts, or from a dict whose values may be texts.
+
+    A text may use the known constants and the keys before it.
+
+    >>> hyper(["gamma=1/L", "beta=gamma/2"], {"L": 4})
+    {'gamma': 0.25, 'beta': 0.125}
+    >>> hyper({"gamma": "1/L", "H": 2}, {"L": 4})
+    {'gamma': 0.25, 'H': 2}
+    """
+    letters = {k: v for k, v in (known or {}).items() if _is_number(v)}
+    found: dict[str, Any] = {}
+    for key, text in (pairs if isinstance(pairs, Mapping) else split(pairs)).items():
+        if isinstance(text, (list, tuple)):
+            text = [number(v, letters, key) if isinstance(v, str) else v for v in text]
+        found[key] = value(text, letters, key) if isinstance(text, str) and not isinstance(text, _Letter) else text
+        if _is_number(found[key]):
+            letters[key] = found[key]
+    return found
+
+
+def _is_number(thing: Any) -> bool:
+    try:
+        return not isinstance(thing, str) and math.isfinite(thing)
+    except TypeError:
+        return False
+
+
+# --- the functions that people call -----------------------------------------------------------------------------------
+
+
+def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict[str, Any]]) -> Callable[..., Any]:
+    """The same function, which also takes its arguments as the texts that the command line takes.
+
+    ``letters`` reads the other arguments in place, and gives the letters that hyper-parameters may use.
+    """
+    parameters = signature(function).parameters
+    positional = [name for name, p in parameters.items() if p.kind is Parameter.POSITIONAL_OR_KEYWORD]
+    takes_any = any(p.kind is Parameter.VAR_KEYWORD for p in parameters.values())
+
+    @wraps(function)
+    def read(*args: Any, **given: Any) -> Any:
+        if len(args) > len(positional) or set(positional[: len(args)]) & set(given):
+            return function(*args, **given)  # Python says what is wrong
+        given = dict(zip(positional, args, strict=False)) | given
+        if "workers" in given and "workers" not in parameters:
+            if "n" in given:
+                raise UsageError("workers and n say the same thing; give one of them.")
+            given["n"] = given.pop("workers")
+        as_typed = given
+        given = {name: float(value) if isinstance(value, Default) else value for name, value in given.items()}
+        known = letters(given)
+        for name in () if takes_any else sorted(given.keys() - parameters.keys()):
+            raise UnknownArgument(str(nearest(name, signature(read).parameters, f"argument of {function.__name__}")))
+        if isinstance(given.get("hyper"), Mapping):
+            given["hyper"] = hyper(
+                given["hyper"], _together(_fixed(given, "over" in parameters), known, given["hyper"])
+            )
+        try:
+            with shown(function.__name__):
+                answer = asked(function, given) if letters is over_a_class else function(**given)
+        except Nonlinear as error:
+            if letters is over_a_class:
+                error.args = (
+                    f"{error}; simulate, timeline, traffic, figures and claims about runs still accept this operation.",
+                )
+            raise
+        if letters in (over_a_class, on_a_problem):
+            warn_of_constants(as_typed)
+        if letters is on_a_problem:
+            warn_of_parts_of_a_run(given, answer.setup.method, answer.setup.hyper)
+        return answer
+
+    vars(read)["__signature__"] = _with_spellings(signature(function), letters)
+    added = [name for name in signature(read).parameters if name not in parameters]
+    read.__doc__ = with_parameters(function.__doc__, {name: _SPELLINGS[name] for name in added})
+    read.__module__ = "verify_rates"  # where it is found again, as by pickle
+    return read
+
+
+def _with_spellings(own: Signature, letters: object) -> Signature:
+    """The signature with the further arguments that the reading of texts takes."""
+    parameters = list(own.parameters.values())
+    rest = [p for p in parameters if p.kind is Parameter.VAR_KEYWORD]
+    names = ["workers"] if rest or "n" in own.parameters or letters is on_a_problem else []
+    names += CLASSES if letters is over_a_class else OF_THE_PROBLEM if letters is on_a_problem else ()
+    more = [Parameter(name, Parameter.KEYWORD_ONLY, default=None) for name in names if name not in own.parameters]
+    return own.replace(parameters=[*parameters[: len(parameters) - len(rest)], *more, *rest])
+
+
+def _together(own: dict[str, Any], known: dict[str, Any], texts: Mapping[str, Any]) -> dict[str, Any]:
+    """The letters of the method and of the problem.
+
+    The method's N and T replace the step count; other clashes give a warning.
+    """
+    letters = own | known | {k: own[k] for k in ("N", "T") if _is_number(own.get(k))}
+    hidden = {k for k, v in own.items() if _is_number(v) and _is_number(letters[k]) and v != letters[k]}
+    for key, text in texts.items():
+        hidden.discard(key)  # later formulas see the method's value
+        for k in sorted(hidden.intersection(re.findall(r"\w+", text))) if isinstance(text, str) else ():
+            told = (
+                f"{k} in {key}={text} is the problem's {float(letters[k]):g}; "
+                f"for the method's {own[k]}, give {k} before {key}."
+            )
+            logging.getLogger("verify_rates").warning("warning: %s", told)
+    return letters
+
+
+def _fixed(given: Mapping[str, Any], tunes: bool) -> dict[str, Any]:
+    """The hyper-parameters that every formula may use: plain numbers and defaults, unless they are tuned."""
+    defaults = get_method(given["method"]).hyper._field_defaults if "method" in given else {}
+    tuned = (given.get("over") or "gamma") if tunes else ()
+    tuned = (tuned,) if isinstance(tuned, str) else tuned
+    return {
+        k: option(v) if isinstance(v, str) else v
+        for k, v in {**defaults, **given["hyper"]}.items()
+        if k not in (*tuned, "t")
+    }
+
+
+def over_a_class(given: dict[str, Any]) -> dict[str, Any]:
+    """Read the arguments of a worst case.
+
+    ``delta=0.5`` is a class of compressors, and ``zeta2_star="any"`` is no bound.
+    """
+    if (
+        "method" in given
+        and (method := get_method(given["method"])).start == ("x",)
+        and "x" not in method.state._fields
+    ):
+        raise method.lacks("x")
+    if isinstance(given.get("mixing"), str):
+        given["mixing"] = mixing(given["mixing"])
+    if isinstance(given.get("groups"), (list, tuple)):
+        given["groups"] = [group(g) if isinstance(g, str) else g for g in given["groups"]]
+    for name, written in WRITTEN.items():
+        if isinstance(given.get(name), str):
+            given[name] = _assumed(given[name], written, name)
+    constants = {k: given.pop(k) for k in CLASSES if k in given}
+    constants = {k: v for k, v in constants.items() if v is not None}
+    if constants:
+        if given.get("compressor") is not None:
+            raise UsageError(f"the compressor and {next(iter(constants))} say the same thing; give one of them.")
+        given["compressor"] = constants
+    if given.get("compressor") is not None and (links := two_way(given["compressor"], exact=None)):
+        given["compressor"] = {link: _compressor(one, given.get("d")) for link, one in vars(links).items()}
+    elif "compressor" in given:
+        given["compressor"] = _compressor(given["compressor"], given.get("d"))
+    groups, n = given.get("groups"), given.get("n", "any")
+    known = (
+        {"L_max": max(g.get("L", 1.0) for g in groups)}
+        if groups
+        else {"L": given.get("L", 1.0), "mu": given.get("mu", 0.0)}
+    )
+    known |= _read_sum(given)
+    known |= {"n": n} | (dict.fromkeys(("N", "T"), given["steps"]) if "steps" in given else {})
+    known |= _constants(given.get("compressor"), given.get("d"), given.get("hyper"))
+    if isinstance(given.get("over"), Mapping):
+        given["over"] = {name: _range(ends, known, name) for name, ends in given["over"].items()}
+    return known
+
+
+def _compressor(spec: object, d: int | None) -> object:
+    """A compressor without percentages, or the constants of a class, which a text gives as ``omega=1,delta=1/2``."""
+    if isinstance(spec, str) and spec.partition("=")[0].strip() in CLASSES:
+        spec = split(comma_parts(spec))
+    if isinstance(spec, Mapping):
+        return {name: number(c, {}, name) if isinstance(c, str) else c for name, c in spec.items()}
+    return str(get_compressor(spec, d)) if isinstance(spec, str) and "%" in spec else spec
+
+
+def _assumed(text: str, written: Written, name: str) -> object:
+    """The value of an assumption.  What is no number stays text."""
+    if written in (Written.TEXT, Written.TEXTS, Written.FLAG) or (written is Written.COUNT_OR_ANY and text == "any"):
+        return text
+    if written is Written.NUMBER_OR_ANY and text == "any":
+        return None
+    parts = comma_parts(text) if written is Written.NUMBERS else [text]
+    values = [number(part, {}, name) for part in parts]
+    if written in (Written.COUNT, Written.COUNT_OR_ANY, Written.NUMBERS):
+        values = [int(value) if value == int(value) else value for value in values]
+    return values[0] if len(values) == 1 else tuple(values)
+
+
+def _classes(given: Mapping[str, Any]) -> tuple[dict[str, tuple[str, Any, Any]], dict[str, Any]]:
+    """The classes of ``functions`` with numbers, and the letters L and mu.
+
+    A letter that no term uses is the first term's constant.
+    """
+    letters = {k: given.get(k, usual) for k, usual in sums.USUAL.items()}
+    classes = with_numbers(
+        given["functions"], lambda text: letters[text] if text in letters else number(text, letters, "a constant")
+    )
+    name, (kind, *constants) = next(iter(classes.items()))
+    for key, own in zip(sums.USUAL, constants, strict=True):
+        if key in letters_in_sum(given["functions"]):
+            continue
+        if letters[key] in (sums.USUAL[key], own):
+            letters[key] = own
+        elif isinstance(given["functions"], str) or isinstance(given["functions"][name], str):
+            if key in classes_of(given["functions"])[0].options:
+                raise UsageError(
+                    f"the class of {name} has its own {key} = {own}; "
+                    f"leave out {key}, or write the class as {kind} alone."
+                )
+            raise UsageError(f"the class {kind!r} has no {key}; leave it out, or write {key}={key} in a term.")
+    return classes, letters
+
+
+def _read_sum(given: dict[str, Any]) -> dict[str, Any]:
+    """Replace the text of a sum by its classes and numbers, and return the letters."""
+    functions, letters = given.get("functions", ""), dict[str, Any]()
+    if (
+        functions == SMOOTH_CONVEX
+        or isinstance(functions, Mapping)
+        or (isinstance(functions, str) and re.search("[(:+]", functions))
+    ):
+        classes, letters = _classes(given)
+        given |= as_arguments(classes)
+    if given.get("objective") is not None:
+        given["objective"] = objective_of(given["objective"])
+    if "method" in given:
+        require_names(
+            get_method(given["method"]),
+            given["functions"] if isinstance(given.get("functions"), Mapping) else (),
+            "functions",
+        )
+    return letters
+
+
+def mixing(text: str) -> Any:
+    """A bound on absolute eigenvalues, the two ends of a spectrum, or the name of a topology.
+
+    >>> mixing("1/2"), mixing("0,0.5"), mixing("ring")
+    (0.5, (0.0, 0.5), 'ring')
+    """
+    if text[:1].isalpha():
+        return text
+    ends = tuple(number(end, what="mixing") for end in text.split(","))
+    return ends[0] if len(ends) == 1 else ends
+
+
+def group(text: str) -> dict[str, Any]:
+    """A group of equal workers.
+
+    >>> group("n=3,L=2")
+    {'n': 3, 'L': 2.0}
+    """
+    return {k: int(v) if k == "n" and _is_number(v) and v == int(v) else v for k, v in hyper(text.split(",")).items()}
+
+
+def _range(ends: Any, known: Mapping[str, Any], name: str) -> Any:
+    """``LOW:HIGH`` as two numbers.  An empty text means the usual range."""
+    if not isinstance(ends, str):
+        return ends
+    letters = {k: v for k, v in known.items() if _is_number(v)}
+    return tuple(number(end, letters, f"the range of {name}") for end in ends.split(":")) if ends else None
+
+
+def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
+    """Read the arguments of a run.
+
+    A text names a problem or a sum.  ``functions`` stands for random members of its classes.
+    """
+    problem = given.get("problem")
+    no_hyper = "method" in given and not isinstance(given.get("hyper"), (Mapping, tuple))
+    if (
+        no_hyper
+        and isinstance(problem, Mapping)
+        and problem
+        and set(problem) <= set(get_method(given["method"]).hyper._fields)
+    ):
+        raise UsageError(
+            "the problem comes before the hyper-parameters; write simulate(method, problem, hyper, steps=...)."
+        )
+    options = {k: given.pop(k) for k in OF_THE_PROBLEM if k in given}
+    options = {k: v for k, v in options.items() if v is not None or k == "zeta2_star"}
+    options |= {"zeta2_star": None} if options.get("zeta2_star") == "any" else {}
+    letters: dict[str, Any] = {}
+    if "functions" in options:
+        if given.get("problem") is not None:
+            raise UsageError("the problem and functions say the same thing; give one of them.")
+        classes, letters = _classes({k: options.pop(k) for k in ("functions", "L", "mu") if k in options})
+        given["problem"] = _members(classes)
+    elif given.get("problem") is None:
+        given["problem"] = "logistic" if "data" in options else "quadratic"
+    if isinstance(given["problem"], (str, Mapping)) or options:
+        given["problem"] = get_problem(given.get("problem"), **options)
+    if not _texts(given.get("hyper")):
+        return {}
+    made: Any = given.get("problem")
+    known = made.constants._asdict() | {"n": made.n} | letters
+    _require_known(given, [name for name in PROBLEM if not _is_number(known[name])])
+    steps = dict.fromkeys(("N", "T"), given.get("steps"))
+    return (
+        {k: v for k, v in known.items() if k in PROBLEM}
+        | steps
+        | _constants(compressors_on(shapes_of(made), given.get("compressor"), made.d), made.d, given["hyper"])
+    )
+
+
+def _require_known(given: Mapping[str, Any], missing: Iterable[str]) -> None:
+    """Refuse a formula that needs one of the problem's missing constants."""
+    of_the_method = get_method(given["method"]).hyper._fields if "method" in given else ()
+    for key, text in given["hyper"].items():
+        letters = re.findall(r"[A-Za-z]\w*", text) if isinstance(text, str) else []
+        for name in sorted(set(missing).intersection(letters).difference(of_the_method)):
+            raise UsageError(
+                f"{key}={text} needs {name}, but no finite {name} of {given['problem'].name} is known; give a number."
+            )
+
+
+def _members(classes: Mapping[str, Any]) -> str:
+    """The classes as the text of a problem.  Each term has only the constants of its class."""
+    terms = classes_of(classes)
+    return " + ".join(
+        str(t._replace(options={k: float(v) if isinstance(v, Fraction) else v for k, v in t.options.items()}))
+        for t in terms
+    )
+
+
+def without_a_problem(given: dict[str, Any]) -> dict[str, Any]:
+    """Read the arguments of a question without constants such as L: a comparison with real code, or a network's."""
+    return {}
+
+
+def on_a_network(given: dict[str, Any]) -> dict[str, Any]:
+    """Read the arguments of a time line.  It does not depend on the step size, so ``gamma=1/L`` is left out."""
+    if isinstance(given.get("hyper"), Mapping):
+        given["hyper"] = without_constants(given["hyper"])
+    return {}
+
+
+def _with_letters(given: dict[str, Any]) -> dict[str, Any]:
+    """The same for ``timeline`` itself, where ``H=H`` and ``tau=tau`` stay letters."""
+    if isinstance(given.get("hyper"), Mapping):
+        letters = [name for name in ("H", "tau") if str(given["hyper"].get(name)) == name]
+        given["hyper"] = {**given["hyper"], **{name: _Letter(name) for name in letters}}
+    return on_a_network(given)
+
+
+def without_constants(given: Mapping[str, Any]) -> dict[str, Any]:
+    """The hyper-parameters without a step size that needs constants of a problem.
+
+    >>> without_constants({"gamma": "1/L", "H": "2"})
+    {'H': '2'}
+    """
+    return {
+        k: v
+        for k, v in given.items()
+        if not (k == "gamma" and isinstance(v, str) and set(re.findall(r"\w+", v)) & set(PROBLEM))
+    }
+
+
+def _texts(given: Any) -> bool:
+    """Whether some hyper-parameter is a text, and so may name a letter."""
+    return isinstance(given, Mapping) and any(isinstance(v, (str, list, tuple)) for v in given.values())
+
+
+def _constants(compressor: Any, d: Any, given: Any) -> dict[str, Any]:
+    """The letters of a compressor's class, where a text may need them."""
+    if compressor is None or not _texts(given):
+        return {}
+    if links := two_way(compressor, exact=None):  # a letter that both links have would be ambiguous
+        up, down = (_constants(one, d, given) for one in (links.uplink, links.downlink))
+        return {name: (up | down)[name] for name in up.keys() ^ down.keys()}
+    if not isinstance(compressor, Mapping):
+        compressor = get_compressor(compressor, d).constants(d) if d is not None else {}
+    return dict(compressor) | ({"eps": 1 - compressor["delta"]} if "delta" in compressor else {})

@@ -1,0 +1,117 @@
+"""The experiment as a part of its paper's page, in Markdown."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.words import duration, settings_in_words, short, value_in_words
+from verify_rates._pages.experiment.bounds import about_the_bounds
+from verify_rates._pages.experiment.calls import LINK, calls_of
+from verify_rates._pages.experiment.gains import Gain, Raced, Time, value_shown
+from verify_rates._pages.experiment.stored import Stored
+from verify_rates._pages.words import folded, prose
+from verify_rates.theory._experiment import Experiment, Race
+
+GAIN = (
+    "A gain is the rival's time divided by that of the paper's method, with its interval over fresh seeds. "
+    "[The overview](../papers.md#how-to-read-a-gain) explains how it is measured. "
+    "These tasks are small, so a missing gain refutes no paper."
+)
+NO_HINDSIGHT = "No setting was changed after a look at these results."
+
+
+def figure_name(slug: str) -> str:
+    return f"{slug}.seconds.png"
+
+
+def section(slug: str, experiment: Experiment) -> str:
+    stored = Stored(slug)
+    races = [Raced(race, stored) for race in experiment.races]
+    commands = "\n".join(calls_of(experiment))
+    numbers = [*map(_numbers, races), "The experiment consists of these calls:", f"```text\n{commands}\n```"]
+    hindsight = experiment.hindsight and f"**Chosen after a look at results.** {prose(experiment.hindsight)}"
+    parts = [
+        "## Does it pay?",
+        f"**The paper's claim.** {prose(experiment.headline)} This needs {prose(experiment.needs)}.",
+        *map(_answers, races),
+        GAIN,
+        prose(experiment.finding),
+        f"![{slug}: seconds to the target as the condition varies]({figure_name(slug)})",
+        about_the_bounds(experiment, stored),
+        f"**The setting.** {prose(experiment.setting)}",
+        hindsight or NO_HINDSIGHT,
+        f"In a clone, `python website/comparisons.py {slug} --again` repeats the experiment.",
+        folded("All numbers, and the calls behind them", "\n\n".join(numbers)),
+    ]
+    return "\n\n".join(filter(None, parts))
+
+
+def condition(race: Race) -> str:
+    """That of the answers, as "the latency is 1 s"."""
+    return f"the {race.varied.label or race.varied.name} is {value_shown(race.varied, race.varied.at)}"
+
+
+def _answers(raced: Raced) -> str:
+    race = raced.race
+    rows = [_row(f"{race.baseline.title}, at the given batch", raced.given_batch)]
+    remarks = [race.why_one_batch]
+    if gain := raced.best_batch:
+        rows.append(_row(f"{race.baseline.title}, when both get their best batch", gain))
+        remarks = list(_on_batches(gain))
+    if gain := raced.own_idea:
+        rows.append(_row(f"itself with its idea switched off ({gain.rival.title})", gain))
+    head = f"On {race.task}, when {condition(race)}:"
+    table = _table([f"{race.method.title} against", "gain", "its time", "the rival's"], rows)
+    return "\n\n".join(filter(None, [prose(head), table, prose(" ".join(remarks))]))
+
+
+def _row(against: str, gain: Gain) -> list[str]:
+    return [against, str(gain), seconds_shown(gain.own), seconds_shown(gain.rival)]
+
+
+def seconds_shown(time: Time) -> str:
+    return "not reached" if math.isnan(time.point.tuned) else duration(time.point.tuned)
+
+
+def _on_batches(gain: Gain) -> Iterator[str]:
+    for time in (gain.own, gain.rival):
+        if time.wants_more_batches:
+            batches = time.point.tuned_batches
+            yield f"{time.title} does best with {batches} batches, the most that were tried, so more may be faster."
+
+
+def _numbers(raced: Raced) -> str:
+    race, varied = raced.race, raced.race.varied
+    times = [pair for one in race.contenders for pair in zip(varied.values, raced.times(one), strict=True)]
+    if best := raced.best_batch:
+        times += [(varied.at, one._replace(title=f"{one.title}, best batch")) for one in (best.own, best.rival)]
+    rows = [[time.title, value_shown(varied, value), *_measurement(time)] for value, time in times]
+    head = ["method", varied.label or varied.name, "seconds", "predicted", "steps", "tuned values"]
+    notes = dict.fromkeys(note for _, time in times for note in time.study.remarks)
+    parts = [prose(_task(raced)), _table(head, rows), "\n".join(f"- {prose(note)}." for note in notes)]
+    return "\n\n".join(filter(None, parts))
+
+
+def _task(raced: Raced) -> str:
+    race, own = raced.race, raced.given_batch.own
+    link = own.comparison.fixed | {own.comparison.axis: own.point.value}
+    network = " and ".join(f"a {name} of {value_in_words(name, link[name])}" for name in LINK)
+    return (
+        f"On {race.task}, when {condition(race)}, the methods run until {own.study.accuracy}. "
+        f"The link has {network}, and the times are for {own.comparison.network}."
+    )
+
+
+def _measurement(time: Time) -> list[str]:
+    point = time.point
+    if not time.arrives:
+        return [seconds_shown(time), short(point.predicted), "-", time.study.shortfall]
+    values = {"gamma": point.tuned_gamma, **point.tuned_settings, "B": point.tuned_batches}
+    seconds = f"{short(point.tuned)} ({short(point.tuned_low)} to {short(point.tuned_high)})"
+    return [seconds, short(point.predicted), f"{point.tuned_steps:,.0f}", settings_in_words(values)]
+
+
+def _table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    first, *others = (f"| {' | '.join(map(prose, cells))} |" for cells in (head, *rows))
+    return "\n".join([first, "|" + " --- |" * len(head), *others])

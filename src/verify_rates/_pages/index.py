@@ -1,0 +1,124 @@
+"""The index over all pages, as Markdown: the methods side by side, every paper, and what is false or repaired."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from verify_rates._browse.listing import paper_methods
+from verify_rates._pages import evidence as evidence
+from verify_rates._pages.experiment.overview import overview
+from verify_rates._pages.text import Results, context, counts, link, origin
+from verify_rates._pages.words import folded, prose
+from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.checks.reports._standing import Standing, amounts_to, standing
+from verify_rates.theory.claims import Claim, collect
+
+_WHAT = {
+    Standing.PUBLISHED: "We read the paper's own text, and the witness meets every premise.",
+    Standing.SUBMITTED: "We read the submission, and the witness meets every premise. We have not read the final text.",
+    Standing.BESIDE: "These say nothing against the paper itself.",
+    Standing.UNCONFIRMED: "The version that was read, or a check of the premises, is missing.",
+    Standing.RECALLED: "We state these from memory. They are no errata: the papers may well say something else.",
+    Standing.OWN: "We asked or derived these ourselves. They show which conditions are needed.",
+}
+
+
+def index_page(
+    papers: Mapping[str, Any], rows: Sequence[tuple[str, str]], results: Results, folder: str, beside: Sequence[str]
+) -> str:
+    """The index over all pages.
+
+    Parameters
+    ----------
+    papers : the modules of claims by slug.
+    rows : ``(row of the list, slug)`` of the papers to list.  Each is shown once, in the order of the titles.
+    results : of all claims.
+    folder : path from the index to the pages.
+    beside : lines about further documents.
+    """
+    about = {slug: list(collect(module)) for slug, module in papers.items()}
+    every = [c for claims in about.values() for c in claims]
+    home = {c.id: f"{folder}{slug}.md" for slug, claims in about.items() for c in claims}
+    slugs = sorted({slug for _, slug in rows}, key=lambda slug: papers[slug].PAPER.title.casefold())
+    distributed = [slug for slug in slugs if papers[slug].PAPER.distributed]
+    others = [slug for slug in slugs if slug not in distributed]
+    parts = [
+        "# Papers and errata",
+        "Each paper has a page that says what its method does, how it compares with its baseline, "
+        "and which of its claims hold.",
+        overview(papers, folder),
+        "## All papers",
+        f"The claims on these {len(papers)} pages have the following verdicts: {counts(every, results)}. "
+        "A verdict covers the parameter values that its claim lists. "
+        "[Published statements that are false](#published-statements-that-are-false) and "
+        "[their repairs](#repaired-statements) follow below." + "".join(f" {line}" for line in beside),
+        _rows(papers, distributed, about, results, folder),
+        "### Papers without a distributed optimisation method",
+        "These papers are about schedules, costs or other fields. "
+        "Their claims are checked by counting or by event simulation.",
+        _rows(papers, others, about, results, folder),
+        *_false(every, results, home, ours=False),
+        _mended(every, results, home),
+        *_guesses(_false(every, results, home, ours=True)),
+    ]
+    return "\n\n".join(filter(None, parts)) + "\n"
+
+
+def _false(every: Sequence[Claim], results: Results, home: Mapping[str, str], ours: bool) -> list[str]:
+    """The refuted claims of others, or our own, grouped by who is wrong.  The important ones come first."""
+    refuted = sorted((c for c in every if results[c.id].verdict is Verdict.REFUTED), key=_lightness)
+    known, parts = {c.id: c for c in every}, []
+    for kind in (kind for kind in _WHAT if kind.is_ours == ours):
+        lines = "\n".join(_headline(c, results, home, known) for c in refuted if standing(results[c.id]) is kind)
+        if lines or kind is Standing.PUBLISHED:
+            parts += [f"**{kind.value}.** {_WHAT[kind]}"] if ours else [f"## {kind.value}", _WHAT[kind]]
+            parts.append(lines)
+    return parts
+
+
+def _guesses(parts: Sequence[str]) -> list[str]:
+    summary = "They say nothing against any paper."
+    return ["## Guesses of our own that failed", folded(summary, "\n\n".join(parts))] if parts else []
+
+
+def _lightness(c: Claim) -> tuple[bool, ...]:
+    """Theorems come before corollaries and lemmas, rates before other statements, and numbers in tables last."""
+    return (
+        *(word not in f"{c.source} {c.statement[:12]}" for word in ("Theorem", "Corollary", "Lemma")),
+        not c.bound,
+        c.kind == "table",
+    )
+
+
+def _headline(c: Claim, results: Results, home: Mapping[str, str], known: Mapping[str, Claim]) -> str:
+    said = f"{prose(c.statement)}{context(c, known)}"
+    meaning = f" {prose(amounts_to(results[c.id]))}" if c.erratum else ""
+    return f"- {link(c, home[c.id])} ({origin(c)}): *{said}* **But:** {evidence.witness(results[c.id])}{meaning}"
+
+
+def _mended(every: Sequence[Claim], results: Results, home: Mapping[str, str]) -> str:
+    stems = {c.id.removesuffix(".repaired") for c in every if c.id.endswith(".repaired")}
+    failing = [f"{c.id}." for c in every if c.expect == "fails"]
+    needed = {f"{stem}.repaired" for stem in stems if any(name.startswith(f"{stem}.") for name in failing)}
+    mended = [c for c in every if c.id in needed]
+    lines = "\n".join(f"- {link(c, home[c.id])} ({results[c.id].verdict.value}): {prose(c.statement)}" for c in mended)
+    return "\n\n".join(
+        ["## Repaired statements", folded(f"{len(mended)} repairs, checked like any other claim", lines)]
+    )
+
+
+def _rows(
+    papers: Mapping[str, Any],
+    slugs: Sequence[str],
+    about: Mapping[str, list[Claim]],
+    results: Results,
+    folder: str,
+) -> str:
+    lines = ["| paper | methods | verdicts on its claims |", "| --- | --- | --- |"]
+    for slug in slugs:
+        paper = papers[slug].PAPER
+        named = ", ".join(f"`{m}`" for m in paper_methods(slug, about[slug]))
+        found = counts(about[slug], results) if about[slug] else prose(f"nothing to verify: {paper.reason}")
+        lines.append(f"| [{prose(paper.title)}]({folder}{slug}.md) | {named} | {found} |")
+    return "\n".join(lines)

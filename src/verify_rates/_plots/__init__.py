@@ -1,0 +1,25 @@
+"""Figures: their data, the drawing of them, and the files.
+
+Each table leads from the class of a result to the file and the function that show it; ``views.py`` reads them.
+"""
+
+FIGURES = {
+    "CollectiveTable": "collectives.table_figure",
+    "CollectiveTime": "collectives.transfers_figure",
+    "Comparison": "compare.draw",
+    "Decision": "decision.decision_figure",
+    "Fit": "links.fit_figure",
+    "Guarantee": "history.guarantee_figure",
+    "History": "history.on_axes",
+    "Instance": "instance.picture",
+    "MeasuredAssumptions": "assumptions.assumptions_figure",
+    "Plan": "plans.plan_figure",
+    "Sensitivity": "plans.sensitivity_figure",
+    "SharedTimeLine": "gantt.figure_of_shared",
+    "TimeLine": "gantt.figure_of",
+    "Trace": "links.trace_figure",
+}
+PAGES = {
+    "AlongTrace": "gantt.page_of_run",
+    "TimeLine": "gantt.page_of",
+}

@@ -1,0 +1,48 @@
+"""The constants that were measured along a run, and its step size beside the theorem's limit."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import numpy as np
+from matplotlib.figure import Figure
+
+from verify_rates._plots import canvas, figures
+from verify_rates._plots.history import check_format
+from verify_rates._support.plain import no_formula
+
+if TYPE_CHECKING:
+    from verify_rates._guaranteed.measured import MeasuredAssumptions
+
+PANELS = {  # with the columns that each shows, and their labels
+    "step size": {"gamma": "the run's", "limit": "theorem's limit"},
+    "curvature": {"L": "$L$"},
+    "variances": {"sigma2": r"noise $\sigma^2$", "zeta2": r"workers $\zeta^2$"},
+    "compressor": {"delta": r"$\delta$", "omega": r"$\omega$"},
+}
+WIDE_RANGE = 30  # an axis is logarithmic if its values differ by more than this factor
+
+
+def assumptions_figure(measured: MeasuredAssumptions, path: str | Path | None = None) -> Figure:
+    """One panel for each kind of constant."""
+    check_format(path)
+    columns = measured.columns
+    titles = [title for title, labels in PANELS.items() if labels.keys() & columns.keys()]
+    with figures.context(figures.style()):
+        figure = canvas.new_figure(1.9 * len(titles), 2.3)
+        for axes, title in zip(figure.subplots(1, len(titles)), titles, strict=True):
+            names = [name for name in PANELS[title] if name in columns]
+            for name, style in zip(names, ("o-", "s--"), strict=False):
+                axes.plot(columns["step"], columns[name], style, markersize=3, label=PANELS[title][name])
+            values = np.array([columns[name] for name in names])
+            positive = values[values > 0]
+            if positive.size and positive.max() > WIDE_RANGE * positive.min():
+                axes.set_yscale("log", nonpositive="mask")
+            else:
+                axes.update_datalim([(0, 0)])
+            axes.set(title=title, xlabel="steps")
+            axes.legend()
+        figure.suptitle(no_formula(f"Estimates along one run of {measured.title}"))
+        canvas.save(figure, path, measured.to_dict())
+    return figure

@@ -1,0 +1,395 @@
+"""Figures from their data: every ``fig_*`` is a pure function of a
+:class:`~verify_rates._plots.data.Frame` and a venue's style.
+"""
+
+from __future__ import annotations
+
+import inspect
+import itertools
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from typing import Any, cast
+
+import matplotlib as mpl
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.ticker import EngFormatter
+from tueplots import bundles
+from tueplots.constants.color import palettes
+
+from verify_rates._plots.data import Frame
+from verify_rates.errors import UsageError, nearest
+
+# Paul Tol's vibrant colours, which people with colour vision deficiencies tell apart.
+BLUE, CYAN, TEAL, ORANGE, RED, MAGENTA, GREY = (f"#{c}" for c in palettes.paultol_vibrant)
+BLACK = "#222222"
+_COLOURS = ("#444444", TEAL, ORANGE, BLUE, MAGENTA, CYAN, "#997700", "#663399")  # of methods, in their order
+_DASHES = ("-", (0, (5, 2.5)), (0, (1.5, 2)), (0, (6, 1.5, 1.5, 1.5))) * 2  # so that lines that coincide all show
+LIGHT = "#dddddd"
+RING: dict[str, Any] = {"marker": "o", "markersize": 6, "markeredgewidth": 0.7, "linestyle": ""}
+LONG_NUMBER = 1e4  # larger ticks get a prefix, as in 20k
+PAST_TARGET = 3  # a linear axis ends at this multiple of what the slowest method needs for the target
+PAST_USUAL_END = 2  # if some miss the target, a linear axis ends at this multiple of the median curve's end
+STRETCHES = 60  # of an axis; a random curve has one point in each
+BAND_ALPHA = 0.15  # several bands may lie over each other
+DIRECTIONS = {"up": "sent", "down": "received", "both": "sent and received"}
+NARROW = 4.0  # inches; a narrower figure gets a legend with fewer columns
+
+# What every figure shares beside the venue's sizes.  The fonts ship with matplotlib, so that a figure is the same
+# everywhere; LaTeX is never run; Type 3 fonts, which venues refuse, are not written.
+_HOUSE = {
+    "text.usetex": False,
+    "font.family": "STIXGeneral",
+    "mathtext.fontset": "stix",
+    "pdf.fonttype": 42,
+    "svg.hashsalt": "verify-rates",
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "axes.linewidth": 0.6,
+    "axes.grid": True,
+    "axes.axisbelow": True,
+    "grid.color": LIGHT,
+    "grid.linewidth": 0.4,
+    "xtick.major.width": 0.6,
+    "ytick.major.width": 0.6,
+    "xtick.minor.width": 0.4,
+    "ytick.minor.width": 0.4,
+    "lines.linewidth": 1.2,
+    "lines.markersize": 3.5,
+    "legend.frameon": False,
+    "legend.handlelength": 2.2,
+}
+
+
+def venues() -> dict[str, str]:
+    """Venues by name, each with the name of the latest bundle of tueplots for it.
+
+    >>> "neurips" in venues() and "icml" in venues()
+    True
+    """
+    found = (re.fullmatch(r"([a-z]+)(\d{4})", name) for name in sorted(dir(bundles)))
+    return {m[1]: m[0] for m in found if m}
+
+
+def style(venue: str = "neurips", wide: bool = False, height: float = 0.62) -> dict[str, Any]:
+    """The settings of a venue's column (``wide``: of the page where the venue has two columns);
+    ``height`` is a share of the width.
+
+    Errors: UsageError for an unknown venue, with the nearest known one.
+
+    >>> style("icml")["figure.figsize"][0], style("icml", wide=True)["figure.figsize"][0]
+    (3.25, 6.75)
+    """
+    known = venues()
+    if venue not in known:
+        raise nearest(venue, known, "venue")
+    bundle = getattr(bundles, known[venue])
+    options = inspect.signature(bundle).parameters
+    columns = {"column": "full" if wide else "half"} if "column" in options else {}
+    settings = bundle(**columns, **({"usetex": False} if "usetex" in options else {}))
+    width = settings["figure.figsize"][0]
+    return {**settings, **_HOUSE, "figure.figsize": (width, width * height), "figure.constrained_layout.use": True}
+
+
+def context(settings: Mapping[str, object]) -> AbstractContextManager[None]:
+    """Apply a style temporarily, on top of matplotlib's defaults instead of the user's settings."""
+    everything: dict[Any, Any] = {**mpl.rcParamsDefault, "backend": mpl.rcParams["backend"]}
+    return mpl.rc_context(everything | dict(settings))
+
+
+def check_label(label: str) -> None:
+    """UsageError if matplotlib cannot draw the formula between the dollar signs of a label."""
+    figure = Figure()
+    figure.text(0, 0, label, usetex=False)
+    try:
+        figure.draw_without_rendering()
+    except ValueError:
+        raise UsageError(
+            f"the formula in the label {label!r} cannot be drawn; correct it, or write \\$ for a dollar sign."
+        ) from None
+
+
+def label_ends(axes: Axes, ends: Sequence[tuple[float, float, str, str]]) -> None:
+    """Label the curves at their last points ``(x, y, text, colour)``, without overlap.
+
+    Call this after all other drawing.
+    """
+    size = mpl.rcParams["legend.fontsize"]
+    notes = [
+        axes.annotate(
+            text,
+            (1.015, 0.5),
+            xycoords="axes fraction",
+            color=colour,
+            fontsize=size,
+            va="center",
+            annotation_clip=False,
+        )
+        for *_, text, colour in ends
+    ]
+    cast(Figure, axes.figure).draw_without_rendering()  # the positions depend on the final layout
+    line = 1.2 * size / 72 * axes.figure.dpi / axes.get_window_extent().height
+    places = [axes.transAxes.inverted().transform(axes.transData.transform((x, y)))[1] for x, y, *_ in ends]
+    order = np.argsort(places)
+    for below, above in itertools.pairwise(order):
+        places[above] = max(places[above], places[below] + line)
+    for note, place in zip(notes, places, strict=True):
+        note.set_position((1.015, place))
+        note.xy = (1.015, place)
+
+
+def _label_level(axes: Axes, height: float, text: str, side: str) -> None:
+    """Write under a grey horizontal line what it marks."""
+    axes.annotate(
+        text,
+        ({"left": 0.02, "right": 0.98}[side], height),
+        xycoords=("axes fraction", "data"),
+        xytext=(0, -2),
+        textcoords="offset points",
+        color="#777777",
+        fontsize=mpl.rcParams["legend.fontsize"],
+        ha=side,
+        va="top",
+    )
+
+
+# --- bound, worst case and runs of error feedback ---------------------------------------------------------------------
+
+
+def fig_error_feedback(frame: Frame, settings: Mapping[str, object]) -> Figure:
+    """Bound (line), exact worst case (dots), worst instance run (rings) and runs on real data,
+    against the number of steps.
+    """
+    c, p = frame.columns, frame.parameters
+    with context(settings):
+        figure = Figure(layout="constrained")
+        axes = figure.subplots()
+        axes.set_yscale("log")
+        ends = []
+        for k, colour in zip(range(len(p["kept"])), (BLUE, ORANGE, TEAL, MAGENTA), strict=False):
+            axes.plot(c["steps"], c["bound"][k], color=colour, linewidth=1.6)
+            axes.plot(c["solved"], c["upper"][k], "o", color=colour, markersize=3)
+            axes.plot(c["solved"], c["replayed"][k], color=colour, markerfacecolor="none", **RING)
+            axes.plot(c["steps"], c["topk"][k], "--", color=colour)
+            axes.plot(c["steps"], c["randk"][k], ":", color=colour)
+            axes.fill_between(c["steps"], c["randk_low"][k], c["randk_high"][k], color=colour, alpha=0.2, linewidth=0)
+            number = p["kept"][k]
+            named = {
+                "bound": rf"bound, $\delta={p['letters'][k]['delta']:.2g}$",
+                "topk": f"top-{number}",
+                "randk": f"rand-{number}",
+            }
+            ends += [(c["steps"][-1], c[name][k][-1], text, colour) for name, text in named.items()]
+        axes.set(xlabel="steps $N$", ylabel=r"Lyapunov function $V_N/V_0$", xlim=(0, c["steps"][-1]))
+        axes.set_ylim(top=1.4)
+        marks = [
+            Line2D([], [], color=BLACK, linewidth=1.6, label="published bound"),
+            Line2D([], [], color=BLACK, marker="o", markersize=3, linestyle="", label="exact worst case"),
+            Line2D([], [], color=BLACK, markerfacecolor="none", label="its instance, run", **RING),
+            Line2D([], [], color=BLACK, linestyle="--", label="run on real data, top-$k$"),
+            Line2D([], [], color=BLACK, linestyle=":", label="run on real data, rand-$k$"),
+        ]
+        figure.legend(handles=marks, loc="outside upper center", ncols=2 if figure.get_size_inches()[0] < NARROW else 3)
+        label_ends(axes, ends)
+    return figure
+
+
+# --- time per iteration -----------------------------------------------------------------------------------------------
+
+
+def fig_time_per_step(frame: Frame, settings: Mapping[str, object]) -> Figure:
+    """Seconds per step against latency (left) and bandwidth (right); dots are event simulations."""
+    c, p = frame.columns, frame.parameters
+    looks = ((BLACK, "-"), (CYAN, "--"), (MAGENTA, "-."), (ORANGE, "--"), (BLUE, "-"))
+    titles = {
+        "latency": f"at {EngFormatter('bit/s')(p['bandwidth'])}",
+        "bandwidth": f"at a latency of {EngFormatter('s')(p['latency'])}",
+    }
+    with context(settings):
+        figure = Figure(layout="constrained")
+        for axes, (axis, unit) in zip(
+            figure.subplots(1, 2, sharey=True), (("latency", "s"), ("bandwidth", "bit/s")), strict=True
+        ):
+            for k, (entry, (colour, dash)) in enumerate(zip(p["methods"], looks, strict=True)):
+                axes.plot(c[axis], c[f"by_{axis}"][k], dash, color=colour, label=entry["label"])
+                axes.plot(c[f"simulated_{axis}"], c[f"simulated_by_{axis}"][k], "o", color=colour, markersize=2.2)
+            axes.axhline(p["compute"], color=GREY, linewidth=0.8, zorder=0)
+            axes.set(
+                xscale="log",
+                yscale="log",
+                xlabel=f"{axis} ({unit})",
+                title=titles[axis],
+                xlim=(c[axis][0], c[axis][-1]),
+            )
+            _label_level(axes, p["compute"], "compute alone", side="right")
+        figure.axes[0].set_ylabel("time per step (s)")
+        figure.axes[0].set_ylim(bottom=0.35 * p["compute"])
+        handles, _ = figure.axes[0].get_legend_handles_labels()
+        handles.append(Line2D([], [], color=BLACK, marker="o", markersize=2.2, linestyle="", label="event simulation"))
+        figure.legend(handles=handles, loc="outside upper center", ncols=3)
+        figure.draw_without_rendering()  # makes the ticks, which read the settings when they are made
+    return figure
+
+
+# --- time to accuracy -------------------------------------------------------------------------------------------------
+
+
+def fig_time_to_accuracy(frame: Frame, settings: Mapping[str, object]) -> Figure:
+    """Seconds to accuracy in colour over delta and tau, relative to the optimum, which is marked with a star."""
+    c, p = frame.columns, frame.parameters
+    tau, delta, seconds = c["tau"], c["delta"], c["seconds"]
+    best = np.nanmin(np.where(np.isfinite(seconds), seconds, np.nan))
+    at = (c["optimum"][1], c["optimum"][0])
+    small = settings["legend.fontsize"]
+    with context({**settings, "axes.grid": False}):
+        figure = Figure(layout="constrained")
+        axes = figure.subplots()
+        levels = np.array([1, 1.1, 1.25, 1.5, 2, 3, 5, 10, 30, 100, 1000])
+        norm = mpl.colors.BoundaryNorm(levels, 256, extend="max")
+        shown = axes.pcolormesh(
+            delta, tau, seconds / best, norm=norm, cmap="viridis_r", shading="nearest", rasterized=True
+        )
+        hidden = c["seconds_per_step"] <= p["compute"] * (1 + 1e-9)
+        _outline(axes, delta, tau, hidden)
+        if hidden.any():
+            axes.annotate(
+                "hidden\nbehind\ncompute",
+                (0.025, 0.97),
+                xycoords="axes fraction",
+                color="white",
+                va="top",
+                fontsize=small,
+            )
+        axes.plot(
+            1.0,
+            0.0,
+            marker="s",
+            markersize=4,
+            color="white",
+            markeredgecolor=BLACK,
+            markeredgewidth=0.6,
+            clip_on=False,
+            linestyle="",
+        )
+        axes.plot(*at, marker="*", markersize=9, color="white", markeredgecolor=BLACK, markeredgewidth=0.6)
+        axes.set(xscale="log", xlabel=r"contraction $\delta=k/d$ of top-$k$", ylabel=r"staleness $\tau$ (steps)")
+        axes.yaxis.set_major_locator(mpl.ticker.MaxNLocator(integer=True))
+        bar = figure.colorbar(shown, ax=axes, ticks=levels, pad=0.02)
+        bar.ax.set_yticklabels([f"{v:g}" for v in levels])
+        bar.set_label("time to accuracy / optimum")
+        bar.ax.minorticks_off()
+        ratio = c["synchronous"][0] / best
+        axes.set_title(
+            rf"$\bigstar$ optimum $\tau={at[1]:g}$, $\delta={at[0]:.2g}$: {_duration(best)};"
+            rf" $\blacksquare$ synchronous SGD: {ratio:.3g} times as long",
+            fontsize=small,
+        )
+        figure.draw_without_rendering()  # makes the ticks, which read the settings when they are made
+    return figure
+
+
+def _outline(axes: Axes, x: np.ndarray, y: np.ndarray, inside: np.ndarray) -> None:
+    """The edge of the cells where ``inside`` (y, x) holds, on a grid that is even in log x and in y."""
+    left = x * np.sqrt(x[0] / x[1])
+    edges = np.append(left, x[-1] * np.sqrt(x[-1] / x[-2]))
+    rows = np.append(y - 0.5, y[-1] + 0.5)
+    for i, j in np.argwhere(inside):
+        for di, dj, line in (
+            (-1, 0, ([edges[j], edges[j + 1]], [rows[i]] * 2)),
+            (1, 0, ([edges[j], edges[j + 1]], [rows[i + 1]] * 2)),
+            (0, -1, ([edges[j]] * 2, [rows[i], rows[i + 1]])),
+            (0, 1, ([edges[j + 1]] * 2, [rows[i], rows[i + 1]])),
+        ):
+            a, b = i + di, j + dj
+            if 0 <= a < len(y) and 0 <= b < len(x) and not inside[a, b]:
+                axes.plot(*line, color="white", linewidth=1.2)
+
+
+def _duration(seconds: float) -> str:
+    for unit, size in (("d", 86400.0), ("h", 3600.0), ("min", 60.0)):
+        if seconds >= 2 * size:
+            return f"{seconds / size:.3g} {unit}"
+    return f"{seconds:.3g} s"
+
+
+# --- methods compared -------------------------------------------------------------------------------------------------
+
+
+def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
+    """Function gap against communication rounds, bits sent by a worker, and seconds."""
+    c, p = frame.columns, frame.parameters
+    bits = f"bits {DIRECTIONS[p.get('bits', 'up')]} by a worker"
+    axes_of = (("rounds", "communication rounds"), ("bits", bits), ("seconds", "time (s)"))
+    with context(settings):
+        figure = Figure(layout="constrained")
+        for axes, (axis, label) in zip(figure.subplots(1, 3, sharey=True), axes_of, strict=True):
+            scale = p.get("xscale", "log")
+            ends = float(c[axis].min()), _right_end(frame, axis)
+            for k, entry in enumerate(p["methods"][: len(_COLOURS)]):
+                curves = np.array([c[name][k] for name in (axis, "gap", "gap_low", "gap_high")])
+                is_random = (c["gap_high"][k] > c["gap_low"][k]).any()
+                _curve(axes, k, _smoothed(curves, ends, scale) if is_random else curves, entry["label"])
+            if "target_gap" in p:
+                axes.axhline(p["target_gap"], color=GREY, linewidth=0.6, zorder=1)
+            axes.set(yscale="log", xlabel=label)
+            if 0 < ends[0] < ends[1]:
+                axes.set_xlim(*ends)
+            _scale_x(axes, scale)
+        if "target_gap" in p:
+            _label_level(figure.axes[0], p["target_gap"], "target", side="left")
+        figure.axes[0].set_ylabel(p.get("error", r"$f(x)-f^\star$"))
+        labels = [entry["label"] for entry in p["methods"]]
+        figure.legend(figure.axes[0].lines[: len(labels)], labels, loc="outside upper center", ncols=4)
+        figure.draw_without_rendering()  # makes the ticks, which read the settings when they are made
+    return figure
+
+
+def _curve(axes: Axes, method: int, curves: np.ndarray, label: str = "") -> None:
+    """The line of the method with this number, in the range of its seeds."""
+    x, middle, low, high = curves
+    axes.plot(x, middle, linestyle=_DASHES[method], color=_COLOURS[method], label=label)
+    if (high > low).any():
+        axes.fill_between(x, low, high, color=_COLOURS[method], alpha=BAND_ALPHA, linewidth=0)
+
+
+def _right_end(frame: Frame, axis: str) -> float:
+    """Where the curves end.  A linear axis cuts the longest ones short, so that they do not squeeze the others."""
+    c = frame.columns
+    lasts = np.where(np.isfinite(c["gap"]), c[axis], c[axis][:, :1]).max(axis=1)
+    if frame.parameters.get("xscale") != "linear":
+        return float(lasts.max())
+    to_target = np.array([np.interp(*one) for one in zip(c["rounds_to_target"], c["rounds"], c[axis], strict=True)])
+    if np.isfinite(to_target).all():
+        return float(min(PAST_TARGET * to_target.max() or np.inf, lasts.max()))
+    usual = np.sort(lasts)[(len(lasts) - 1) // 2]
+    return float(min(lasts.max(), max(PAST_USUAL_END * usual, *np.nan_to_num(to_target))))
+
+
+def _smoothed(curves: np.ndarray, ends: tuple[float, float], scale: str) -> np.ndarray:
+    """Geometric means over equal stretches of an axis.  The first row has the places; the first point stays."""
+    if not 0 < ends[0] < ends[1] or not (curves[0] > 0).all():
+        return curves
+    curves = curves[:, np.isfinite(curves).all(axis=0)]
+    warp = np.log if scale == "log" else np.asarray
+    stretch = np.ceil(STRETCHES * (warp(curves[0]) - warp(ends[0])) / (warp(ends[1]) - warp(ends[0])))
+    stretch[:1] = -1
+    _, members, counts = np.unique(stretch, return_inverse=True, return_counts=True)
+    return np.exp([np.bincount(members, np.log(row), len(counts)) / counts for row in curves])
+
+
+def _scale_x(axes: Axes, scale: str) -> None:
+    axes.set_xscale(scale)
+    if scale == "linear":
+        axes.set_xlim(left=0)
+        axes.xaxis.set_major_locator(mpl.ticker.MaxNLocator(4, steps=(1, 2, 5, 10)))
+        if axes.get_xlim()[1] >= LONG_NUMBER:
+            axes.xaxis.set_major_formatter(EngFormatter(sep=""))
+        return
+    axes.xaxis.set_major_locator(mpl.ticker.LogLocator(numticks=7))
+    axes.xaxis.set_minor_formatter(mpl.ticker.NullFormatter())  # these labels would overlap
+    low, high = np.log10(axes.get_xlim())
+    if np.floor(high) <= np.ceil(low):  # a scale needs two labels
+        axes.set_xlim(10 ** np.floor(low), 10 ** np.ceil(high))

@@ -1,0 +1,230 @@
+"""The figure of a run, alone or under its guarantee."""
+
+from __future__ import annotations
+
+import logging
+import textwrap
+from collections.abc import Mapping, Sequence
+from decimal import ROUND_CEILING, Context
+from pathlib import Path
+from typing import TYPE_CHECKING, cast
+
+from verify_rates._support.later import later
+from verify_rates._support.plain import no_formula
+from verify_rates.errors import UsageError, found
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+    from verify_rates._guaranteed.curves import Guarantee
+    from verify_rates.solvers._engine.history import History
+    from verify_rates.theory.claims import Claim
+
+with later():  # the command line imports this file for ``check_format``
+    import numpy as np
+    from matplotlib import pyplot, ticker
+
+    from verify_rates._guaranteed import curves
+    from verify_rates._plots import canvas, figures
+    from verify_rates._plots.one_axes import FigureOfOneAxes
+    from verify_rates.theory._lyapunov.schedules import answer as scheduled
+    from verify_rates.theory._timeline.line import timeline
+
+FORMATS = ("png", "pdf", "svg")
+X_LABELS = {"steps": "step", "rounds": "communication round", "bits": "bits sent by a worker", "seconds": "seconds"}
+QUANTITIES = {
+    "distance": r"\|x_t - x^\star\|^2",
+    "function_gap": r"f(x_t) - f^\star",
+    "grad_norm": r"\|\nabla f(x_t)\|^2",
+}
+BYTES_A_NUMBER = 4
+SPREAD = (0.05, 0.95)  # quantiles of the band under a guarantee
+MIN_RUNS_FOR_QUANTILES = 20  # fewer runs show their whole range
+ENDS_MEET_RTOL = 1e-3  # closer ends of a worst case look like one point
+NOTE_WIDTH = 70  # characters
+
+
+def check_format(path: str | Path | None) -> None:
+    """UsageError unless the file's ending names a format that is written."""
+    if path is not None and Path(path).suffix.lstrip(".").lower() not in FORMATS:
+        raise UsageError(f"cannot draw {str(path)!r}; the name must end in {', '.join('.' + f for f in FORMATS)}.")
+
+
+def positions(history: History, x: str, network: object = None) -> np.ndarray:
+    """The recorded steps in the unit of the x axis.  Seconds count every step at the steady pace of its time line."""
+    x = found(x, X_LABELS, "axis")
+    if x != "seconds" and network is not None:
+        raise UsageError(f"a network has no effect on an axis of {x}; choose seconds, or leave the network out.")
+    if x == "seconds":
+        return history.steps * _seconds_per_step(history, network)
+    return {"steps": history.steps, "rounds": history.rounds, "bits": history.bits.mean(axis=0)}[x]
+
+
+def _seconds_per_step(history: History, network: object) -> float:
+    if hasattr(network, "seconds_per_step"):
+        return network.seconds_per_step
+    setup = history.setup
+    if not isinstance(network, Mapping) or setup is None:
+        raise UsageError("an axis of seconds needs a network: the time of a gradient, the latency and the bandwidth.")
+    of_run = {"size": BYTES_A_NUMBER * setup.problem.d, "compressor": setup.compressor, "topology": setup.topology}
+    hyper = {name: value for name, value in setup.hyper.items() if name != "gamma"}
+    method = setup.as_it_ran().method
+    return timeline(method, hyper, **{"n": setup.problem.n, **of_run, **network}).seconds_per_step
+
+
+def on_axes(
+    history: History,
+    axes: Axes | Figure | None,
+    *,
+    guarantee: bool,
+    x: str,
+    network: object,
+    claim: str | Claim | None,
+    worst_cases: Sequence[int],
+) -> Figure:
+    """What :meth:`History.plot` draws.  Without axes it makes a figure of pyplot."""
+    positions(history, x, network)  # a wrong axis is refused before the search
+    wanted = guarantee or claim is not None or worst_cases != ()
+    proved = curves.guarantee(history, claim=claim, worst_cases=worst_cases) if wanted else None
+    if axes is None:
+        _, axes = pyplot.subplots(layout="constrained", FigureClass=FigureOfOneAxes)
+    elif isinstance(axes, pyplot.Figure):
+        axes = axes.axes[0]
+    if proved is None:
+        _draw_runs(axes, history, x, network)
+    else:
+        _draw_guarantee(axes, proved, x, network)
+        for remark in proved.notes if proved.ok else [f"no guarantee: {proved.why}"]:
+            logging.getLogger("verify_rates").warning("%s.", remark)
+    return cast("Figure", axes.figure)
+
+
+def history_figure(history: History, x: str = "steps", network: object = None) -> Figure:
+    """Measures against steps: the median over the seeds as a line, their range as a band."""
+    with pyplot.rc_context({"font.size": 8, "text.usetex": False}):
+        figure = canvas.new_figure(3.4, 2.4)
+        axes = figure.subplots()
+        _draw_runs(axes, history, x, network)
+        axes.set_title(no_formula(history.settings["method"]))
+        if any((values <= 0).any() for values in history.values.values()):
+            axes.set_yscale("linear")
+    return figure
+
+
+def draw_history(history: History, path: str | Path, x: str = "steps", network: object = None) -> None:
+    """Write the figure; the settings of the run are in its metadata."""
+    check_format(path)
+    canvas.save(history_figure(history, x, network), path, history.settings)
+
+
+def guarantee_figure(
+    proved: Guarantee, path: str | Path | None = None, *, x: str = "steps", network: object = None
+) -> Figure:
+    """The runs under their guarantee, in the style of a paper.  The file's metadata hold the run and the rate."""
+    check_format(path)
+    with figures.context(figures.style()):
+        figure = canvas.new_figure(5.5, 3.4)
+        _draw_guarantee(figure.subplots(), proved, x, network)
+        rate = {"rate": proved.rate.to_dict(), "start": proved.start} if proved.rate else {"no guarantee": proved.why}
+        canvas.save(figure, path, proved.history.settings | rate)
+    return figure
+
+
+def _label_x(axes: Axes, x: str) -> None:
+    axes.set_xlabel(X_LABELS[found(x, X_LABELS, "axis")])
+    if x == "bits" and axes.get_xscale() == "linear":
+        axes.xaxis.set_major_formatter(ticker.EngFormatter(sep=""))
+
+
+def _draw_runs(axes: Axes, history: History, x: str, network: object) -> None:
+    places = positions(history, x, network)
+    for name, values in history.values.items():
+        (line,) = axes.plot(places, np.median(values, axis=0), label=no_formula(name))
+        axes.fill_between(places, values.min(axis=0), values.max(axis=0), color=line.get_color(), alpha=0.2, lw=0)
+    axes.set(yscale="log", title=no_formula(history.title))
+    axes.margins(x=0)
+    _label_x(axes, x)
+    axes.legend()
+
+
+def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> None:
+    history = proved.history
+    if proved.rate is None:
+        _draw_runs(axes, history, x, network)
+        note = textwrap.fill(f"No guarantee: {proved.why}.", NOTE_WIDTH)
+        axes.set_xlabel(f"{axes.get_xlabel()}\n\n{no_formula(note)}")
+        return
+    recorded = positions(history, x, network)
+    places = np.interp(proved.steps, history.steps, recorded)
+    bound = "proved bound" if x == "steps" else "proved bound after $t$ steps"
+    axes.plot(places, proved.bound, color=figures.ORANGE, lw=1.8, label=f"{bound}: {_formula(proved)}")
+    if proved.rate.floor:
+        source = "noise floor" if set(proved.rate.floor_parts) == {"sigma2"} else "floor"
+        axes.axhline(proved.rate.floor, color=figures.ORANGE, lw=0.9, ls=":", label=f"its {source}")
+    if proved.claimed is not None:
+        label = no_formula(f"claim {proved.claim}")
+        axes.plot(places, proved.claimed, color=figures.TEAL, ls="--", marker=".", markevery=[-1], label=label)
+    _draw_worst_cases(axes, proved, recorded)
+    _draw_spread(axes, places, proved.runs)
+    quantity = f"${QUANTITIES[proved.measure]}$"
+    axes.set_ylabel(f"mean of {quantity} over the steps so far" if proved.running_mean else quantity)
+    axes.set_yscale("log")
+    if proved.running_mean and places[0] > 0:  # a rate of order 1/k is then a straight line
+        axes.set_xscale("log")
+    axes.margins(x=0.01)
+    axes.set_title(no_formula(history.title))
+    _label_x(axes, x)
+    axes.legend()
+
+
+def _draw_spread(axes: Axes, places: np.ndarray, runs: np.ndarray) -> None:
+    if (runs == runs[0]).all():
+        axes.plot(places, runs[0], color=figures.BLUE, label="run")
+        return
+    many = len(runs) >= MIN_RUNS_FOR_QUANTILES
+    low, high = np.quantile(runs, SPREAD if many else (0, 1), axis=0)
+    band = f"{SPREAD[1] - SPREAD[0]:.0%} of the runs" if many else "range of the runs"
+    axes.plot(places, runs.mean(axis=0), color=figures.BLUE, label=f"mean of {len(runs)} runs")
+    axes.fill_between(places, low, high, color=figures.BLUE, alpha=0.2, lw=0, label=band)
+
+
+def _draw_worst_cases(axes: Axes, proved: Guarantee, recorded: np.ndarray) -> None:
+    if not proved.worst_cases:
+        return
+    steps, lower, upper = np.array(proved.worst_cases).T
+    places = np.interp(steps, proved.history.steps, recorded)
+    exact = np.allclose(lower, upper, rtol=ENDS_MEET_RTOL, atol=0)
+    label = "exact worst case" if exact else "worst case, upper bound"
+    axes.plot(places, upper, "o", color=figures.BLACK, markersize=3, zorder=4, label=label)
+
+
+def _formula(proved: Guarantee) -> str:
+    """The bound in the step t, with numbers that are rounded up."""
+    assert proved.rate is not None
+    rate = proved.rate
+    period = rate.steps_per_round
+    if isinstance(rate, scheduled.ScheduledRate):
+        return _falling_formula(rate, proved.start)
+    start = rate.constant * proved.start + rate.offset
+    floor = f" + {_rounded_up(rate.floor)}" if rate.floor else ""
+    if proved.running_mean:
+        return f"${_rounded_up(start * period)}/t{floor}$"
+    nines = int(-np.log10(1 - rate.factor)) if rate.factor < 1 else 0
+    exponent = "t" if period == 1 else f"t/{period}"
+    return rf"${_rounded_up(start)} \cdot {_rounded_up(rate.factor, 3 + nines)}^{{\,{exponent}}}{floor}$"
+
+
+def _falling_formula(rate: scheduled.ScheduledRate, D: float) -> str:
+    """The same for a step that changes with t."""
+    rounds = "t" if rate.steps_per_round == 1 else f"t/{rate.steps_per_round}"
+    base = f"/({rounds} + {rate.shift:g})"
+    terms = [(rate.power, rate.constant * D), *enumerate(rate.terms)]
+    written = (_rounded_up(c) + {0: "", 1: base}.get(power, f"{base}^{power}") for power, c in terms if c)
+    return f"${' + '.join(written) or 0}$"
+
+
+def _rounded_up(value: float, digits: int = 3) -> str:
+    rounded = float(Context(digits, ROUND_CEILING).create_decimal(repr(float(value))))
+    mantissa, _, exponent = f"{rounded:.{digits}g}".partition("e")
+    return rf"({mantissa} \cdot 10^{{{int(exponent)}}})" if exponent else mantissa

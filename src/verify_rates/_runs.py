@@ -1,0 +1,216 @@
+"""``vr.simulate``: a run on the engine that suits its length, with the bits that ``traffic`` counts."""
+
+from __future__ import annotations
+
+import inspect
+from dataclasses import replace
+from functools import cached_property, update_wrapper
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine import run
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._engine.plan import SHORTEST_RING
+from verify_rates.solvers._inferred import LONGEST, period_of
+from verify_rates.solvers._models import compressors_on, method_on
+from verify_rates.solvers._sampling import with_sampled_means
+from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.solvers._traced.messages import passing_queues
+from verify_rates.solvers.compressors import _of_each_link, get_compressor
+from verify_rates.solvers.compressors.base import FLOAT_BITS
+from verify_rates.solvers.measures import MEASURES
+from verify_rates.solvers.method import Method, at, get_method
+from verify_rates.solvers.oracle import Compressor, Oracle
+from verify_rates.solvers.words import Kind
+from verify_rates.theory._timeline.tasks.periods import Unsteady, constants, costs_at, words_used
+from verify_rates.theory._timeline.tasks.rounds import periodic_tasks
+from verify_rates.theory._timeline.traffic import message_of, sent_by, traffic
+from verify_rates.theory._timeline.warm_up import messages_by_step
+
+with later():
+    from verify_rates.problems._data import datasets as data
+    from verify_rates.problems._data.sharded import Sharded
+    from verify_rates.problems._known import unknown
+
+REPEATED = ("seeds", "seed", "dtype", "jobs", "sampled", "delays")  # arguments that a repeated run keeps
+
+
+def simulate(
+    method: str | Method, problem: Any, hyper: Any = None, *, steps: int, engine: Any = "auto", **options: Any
+) -> History:
+    problem, _, topology = run.objects(problem, None, options.pop("topology", None))
+    compressor: Any = compressors_on(shapes_of(problem), options.pop("compressor", None), problem.d)
+    if links := _of_each_link(compressor, problem.d):
+        compressor = links
+    elif isinstance(compressor, str):
+        compressor = get_compressor(compressor, problem.d)
+    history = run.simulate(
+        method, problem, hyper, steps=steps, engine=engine, compressor=compressor, topology=topology, **options
+    )
+    method = get_method(method)
+    if shapes := shapes_of(problem):
+        method = method_on(shapes, method, method.hypers(**history.settings["hyper"]))
+    try:
+        bits, counted = _bits(history, method, links.uplink if links else compressor, topology)
+    except (UsageError, Unsupported) as why:
+        bits, counted = history.bits, f"{history.settings['bits']} ({str(why).rstrip('.')})"
+    settings = history.settings | {"bits": counted, "problem_facts": problem_facts(problem)}
+    x0 = options.get("x0")
+    measures = list(history.values) if options.get("measures") is None else options["measures"]
+    measures = [measures] if isinstance(measures, str) or callable(measures) else measures
+    setup = Setup(
+        method=method,
+        hyper=settings["hyper"],
+        problem=problem,
+        compressor=compressor,
+        topology=topology,
+        x0=np.array(getattr(problem, "start", np.zeros(problem.d)) if x0 is None else x0, dtype=float),
+        options={"engine": engine} | {name: options[name] for name in REPEATED if name in options},
+        standard=frozenset(name for name in MEASURES if name in measures or MEASURES[name] in measures),
+    )
+    return replace(history, bits=bits, settings=settings, setup=setup)
+
+
+def repeated(setup: Setup, *, steps: int, measure: object, every: int, **changed: object) -> History:
+    """The same runs with other records."""
+    return simulate(
+        setup.method,
+        setup.problem,
+        setup.hyper,
+        steps=steps,
+        compressor=setup.compressor,
+        topology=setup.topology,
+        x0=setup.x0,
+        measures=[measure],
+        every=every,
+        **(setup.options | changed),
+    )
+
+
+update_wrapper(
+    simulate, run.simulate, assigned=("__doc__",)
+)  # help() shows the text and the arguments of the engine's function
+_shown = inspect.signature(run.simulate)
+_arguments = [p.replace(default="auto") if p.name == "engine" else p for p in _shown.parameters.values()]
+vars(simulate)["__signature__"] = _shown.replace(parameters=_arguments)
+
+
+def problem_facts(problem: Any) -> dict[str, str]:
+    """The data, constants and noise of a problem, as texts.
+
+    Constants can be slow to find, so none is computed only for this.
+    """
+    base, facts = getattr(problem, "base", None) or problem, {}
+    if read := getattr(base, "data_read", ""):
+        facts["data"] = read
+    if isinstance(base, Sharded):
+        if isinstance(base.data, str) and base.data in data.EMBEDDED:
+            facts[base.data] = data.EMBEDDED[base.data]
+        facts["regulariser"] = f"weight lam = {base.lam:g}"
+    if isinstance(getattr(type(problem), "constants", None), cached_property) and "constants" not in vars(problem):
+        facts["constants"] = "not computed, because this run does not use them"
+    elif len(unknown(problem, "L", "mu", "f_star")) == 3:
+        facts["constants"] = "L, mu and f* are not known"
+    else:
+        c = {k: "unknown" if (v := getattr(problem.constants, k)) is None else f"{v:.6g}" for k in ("L", "mu", "L_max")}
+        whose = f"the term {problem.first}" if hasattr(problem, "terms") else "the mean function f"
+        facts["constants"] = f"L = {c['L']} and mu = {c['mu']} for {whose}; L_max = {c['L_max']} for a single worker"
+    return facts | {"gradients": _noise(problem, base)}
+
+
+def _noise(problem: Oracle, base: Oracle) -> str:
+    if batch := getattr(base, "batch", None):
+        return f"batch = {batch} samples for each worker, drawn with replacement"
+    if getattr(problem, "stochastic", False):
+        variance = getattr(base, "sigma2", 0)
+        return f"with {getattr(base, 'noise', 'gaussian')} noise" + (
+            f" of variance sigma2 = {variance:g}" if variance else ""
+        )
+    return (
+        "full batch, without noise; the problem's option batch=8 draws samples"
+        if hasattr(base, "batch")
+        else "without noise"
+    )
+
+
+def _bits(history: History, method: Method, compressor: Compressor | None, topology: Any) -> tuple[np.ndarray, str]:
+    """Bits that a worker has sent up to every recorded step, and what was counted.
+
+    The engines see only compressed messages.
+    """
+    hyper, n, d = (history.settings[k] for k in ("hyper", "n", "d"))
+    given = method.hypers(**hyper)
+    if sampled := history.settings.get("sampled"):
+        method = with_sampled_means(method, given, sampled, n)
+    given = _with_short_queues(method, given)
+    h, dense = constants(method, at(given, 0)), FLOAT_BITS * d
+    if max(period_of(method, h)[0], method.rounds(h)) > LONGEST:
+        raise Unsupported(f"a round has more than {LONGEST} steps")
+    words = words_used(method, h)
+    try:
+        sent = traffic(method, h, d=d, n=n, compressor=compressor, topology=topology)
+    except Unsteady:
+        sent = None
+    counted = "all that a worker sends"
+    if {"chance", "each", "sample"} & set(words):
+        counted += ", in expectation"
+    if sent is None or not rounds_repeat(method, given, h, sent.steps_per_round, int(history.steps[-1])):
+        if "chance" in words:
+            raise Unsupported("coins decide what is sent, and the rounds differ")
+        return _step_by_step(history, method, given, compressor, topology), counted
+    rounds = history.steps / sent.steps_per_round
+    if "chance" not in words and sent.steps_per_round > 1:
+        message = (compressor.bits(d) or 0.0) if compressor else dense
+        shares = np.zeros(sent.steps_per_round + 1)
+        for task in periodic_tasks(method, h):
+            if task.load is not None and task.word != "broadcast":
+                shares[task.step + 1 :] += task.load.chance * task.load.bits(message, dense)
+        finished, step = np.divmod(history.steps, sent.steps_per_round)
+        rounds = finished + shares[step] / (shares[-1] or 1.0)
+    if sent.up_per_round is not None:
+        return np.tile(sent.up_per_round * rounds, (len(history.bits), 1)), counted
+    if {"each", "sample"} & set(words) and any(c.load.chance < 1 for c in sent_by(method, h, words)):
+        raise Unsupported("coins decide who sends, and the length of a message depends on the data")
+    copies = topology.mean_degree if "gossip" in words else 1
+    return copies * history.bits + sent.dense_per_round * dense * rounds, counted
+
+
+def _with_short_queues(method: Method, hyper: NamedTuple) -> NamedTuple:
+    """Workers send the same however long their averages are under way, and a long queue is slow to fill."""
+    queues = {name: kind for name, kind in method.kinds.items() if kind.is_queue}
+    if getattr(hyper, "tau", 0) < SHORTEST_RING or Kind.PER_WORKER_QUEUE in queues.values():
+        return hyper
+    clock = clock_of(method.program, at(hyper, 0))
+    graphs = list(clock.graphs.values())
+    reads_tau = any("tau" in graph.reads[a] for graph in graphs for node in graph.nodes for a in node.args)
+    if clock.complete and not reads_tau and passing_queues(graphs, method.kinds) == list(queues):
+        return hyper._replace(tau=1)
+    return hyper
+
+
+def rounds_repeat(method: Method, given: NamedTuple, steady: NamedTuple, period: int, steps: int) -> bool:
+    """Whether the run begins and ends with the round that ``traffic`` describes,
+    and only its step size has a schedule.
+    """
+    if any(isinstance(v, list) for name, v in given._asdict().items() if name != "gamma"):
+        return False
+    ends = {*range(steps)[: 2 * period], *range(steps)[-2 * period :]}
+    return all(costs_at(method, given, t) == costs_at(method, steady, period + t % period) for t in ends)
+
+
+def _step_by_step(
+    history: History, method: Method, hyper: NamedTuple, compressor: Compressor | None, topology: Any
+) -> np.ndarray:
+    """The same count for a run whose rounds differ, as with a warm-up or a schedule of H."""
+    d, degree = history.settings["d"], topology.mean_degree if topology else 0.0
+    message, values, _ = message_of(compressor, d, ("compress", "outside"), FLOAT_BITS)
+    if message is None:
+        raise Unsupported("the length of a message depends on the data, and the rounds differ")
+    total = [0.0]
+    for sent in messages_by_step(method, hyper, history.steps[-1], len(getattr(topology, "graphs", ())) > 1):
+        total.append(total[-1] + sum(m.copies(degree) * m.load.bits(message, FLOAT_BITS * d, values) for m in sent))
+    return np.tile(np.array(total)[history.steps], (len(history.bits), 1))

@@ -1,0 +1,219 @@
+"""A bar for work that lasts, in a terminal and in a notebook.  Logs and pipes get none.
+
+The work reports by :func:`doing` and :func:`best`, which cost nothing if nobody looks.
+"""
+
+from __future__ import annotations
+
+import html
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, NamedTuple, Protocol, TextIO, cast
+
+from verify_rates._support.later import later
+
+if TYPE_CHECKING:
+    from rich.progress import Progress
+
+with later():
+    import multiprocessing
+
+    from rich import console, progress, table
+
+PATIENCE = 2.0  # seconds without output before a bar appears
+REFRESH = 0.2  # seconds between two pictures of it
+BAR_WIDTH = 20  # characters
+
+
+class Status(NamedTuple):
+    """What is being tried, the share of the work that is done if that is known, and the best answer so far."""
+
+    what: str = "working"
+    share: float | None = None
+    best: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.what}; best so far: {self.best}" if self.best else self.what
+
+
+status = Status()
+_is_shown = False
+_is_watched = False  # work outside of :func:`shown` reports to nobody
+
+
+def doing(what: str, share: float | None = None) -> None:
+    """Say what is being tried.  While work counts its share, the parts inside it stay silent."""
+    global status
+    if _is_watched and (share is not None or status.share is None):
+        status = status._replace(what=what, share=share)
+
+
+def best(answer: str) -> None:
+    """Say what has been found so far."""
+    global status
+    if _is_watched and status.share is None:
+        status = status._replace(best=answer)
+
+
+def is_wanted() -> bool:
+    """Whether the environment allows reports."""
+    return os.environ.get("VERIFY_RATES_PROGRESS") != "0"
+
+
+class _Bar(Protocol):
+    def draw(self, title: str, seconds: float) -> None: ...
+
+    def close(self) -> None: ...
+
+
+class _Clearing:
+    """A stream of the terminal.  It takes the bar away before anything is written."""
+
+    def __init__(self, stream: TextIO, clear: Callable[[], None]) -> None:
+        self._stream = stream
+        self._clear = clear
+
+    def write(self, text: str) -> int:
+        if text:
+            self._clear()
+        return self._stream.write(text)
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._stream, name)
+
+
+class _InTerminal:
+    """One line on stderr, which leaves no trace."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        self._live: Progress | None = None
+        self._last_output = -PATIENCE
+        self._streams = {name: stream for name in ("stdout", "stderr") if _is_terminal(stream := getattr(sys, name))}
+        for name, stream in self._streams.items():
+            setattr(sys, name, _Clearing(stream, self._clear))
+
+    def draw(self, title: str, seconds: float) -> None:
+        with self._lock:
+            if time.monotonic() - self._last_output < PATIENCE:
+                return
+            live = self._live = self._live or self._started()
+            (task,) = live.tasks
+            task.total = None if status.share is None else 1.0
+            text = " ".join(f"{title}, {seconds:.0f} s: {status}".split())
+            live.update(task.id, completed=status.share or 0, description=text, refresh=True)
+
+    def _started(self) -> Progress:
+        text = table.Column(no_wrap=True, overflow="ellipsis", ratio=1)
+        live = progress.Progress(
+            progress.BarColumn(BAR_WIDTH),
+            progress.TextColumn("{task.description}", markup=False, table_column=text),
+            console=console.Console(file=self._streams["stderr"], highlight=False),
+            auto_refresh=False,
+            transient=True,
+            expand=True,
+            redirect_stdout=False,
+            redirect_stderr=False,
+        )
+        live.add_task("", total=None)
+        live.start()
+        return live
+
+    def _clear(self) -> None:
+        with self._lock:
+            self._last_output = time.monotonic()
+            live, self._live = self._live, None
+            if live:
+                live.stop()
+
+    def close(self) -> None:
+        self._clear()
+        for name, stream in self._streams.items():
+            if isinstance(getattr(sys, name), _Clearing):
+                setattr(sys, name, stream)
+
+
+class _InNotebook:
+    """An output of the cell, which is emptied at the end."""
+
+    def __init__(self) -> None:
+        self._display = sys.modules["IPython.display"]
+        self._output = self._display.DisplayHandle()
+        self._is_drawn = False
+
+    def draw(self, title: str, seconds: float) -> None:
+        value = "" if status.share is None else f' value="{status.share:.3f}"'
+        text = html.escape(f"{title}, {seconds:.0f} s: {status}")
+        show = self._output.update if self._is_drawn else self._output.display
+        show({"text/html": f"<progress{value}></progress> {text}"}, raw=True)
+        self._is_drawn = True
+
+    def close(self) -> None:
+        if self._is_drawn:
+            self._output.update({"text/html": ""}, raw=True)
+
+
+def _is_terminal(stream: object) -> bool:
+    try:
+        return cast(TextIO, stream).isatty()
+    except (AttributeError, ValueError):  # there is none, or it is closed
+        return False
+
+
+def _in_a_notebook() -> bool:
+    return "IPython.display" in sys.modules and hasattr(sys.modules["IPython"].get_ipython(), "kernel")
+
+
+def has_bar() -> bool:
+    """Whether a bar can be seen from here.  The processes of a pool share their parent's terminal, and draw none."""
+    if not is_wanted() or multiprocessing.current_process().name != "MainProcess":
+        return False
+    return _in_a_notebook() or _is_terminal(sys.stderr)
+
+
+@contextmanager
+def shown(title: str) -> Iterator[None]:
+    """Show a bar once the block has lasted.  Inside another such block, it reports to that one's bar."""
+    global status, _is_watched
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    outer = status, _is_watched
+    _is_watched = True
+    try:
+        if _is_shown or not has_bar():
+            yield
+        else:
+            with _drawing(_InNotebook() if _in_a_notebook() else _InTerminal(), title):
+                yield
+    finally:
+        status, _is_watched = outer
+
+
+@contextmanager
+def _drawing(bar: _Bar, title: str) -> Iterator[None]:
+    global _is_shown
+    done, began = threading.Event(), time.monotonic()
+
+    def draw() -> None:
+        pause = PATIENCE
+        with suppress(OSError):  # the terminal is closed
+            while not done.wait(pause):
+                bar.draw(title, time.monotonic() - began)
+                pause = REFRESH
+
+    thread = threading.Thread(target=draw, daemon=True)
+    _is_shown = True
+    thread.start()
+    try:
+        yield
+    finally:
+        _is_shown = False
+        done.set()
+        thread.join()
+        with suppress(OSError):
+            bar.close()

@@ -1,0 +1,281 @@
+"""``vr.sweep``: one analysis at every point of a grid.  Finished points are kept, so that a stopped sweep goes on."""
+
+from __future__ import annotations
+
+import inspect
+import itertools
+import math
+import os
+import re
+import time
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
+
+import numpy as np
+from joblib import cpu_count
+
+import verify_rates
+from verify_rates._arguments import userfile
+from verify_rates._arguments.values import CLASSES, OF_THE_PROBLEM, number
+from verify_rates._support.later import later
+from verify_rates._support.progress import doing, shown
+from verify_rates._work.kept import Kept
+from verify_rates._work.shared import shared_out
+from verify_rates._work.stamps import loaded_files, names_in, own_functions, stamp_of
+from verify_rates.checks._processes import DIFFERS, KILLED, optional
+from verify_rates.checks.reports._store import self_contained
+from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
+from verify_rates.solvers._specs import comma_parts, option
+from verify_rates.solvers.method import Method, get_method, methods
+from verify_rates.solvers.oracle import Oracle
+from verify_rates.theory._letters.told import UNCHECKED
+
+with later():
+    from verify_rates.problems._identity import fingerprint_of
+    from verify_rates.problems.base import FAMILIES
+    from verify_rates.theory._lyapunov.schedules import answer as scheduled
+
+if TYPE_CHECKING:
+    from verify_rates.theory._lyapunov.answers import Answer
+    from verify_rates.theory._lyapunov.rate_result import Rate
+
+MEASURES = ("worst-case", "rate", "contraction", "simulate")
+OF_A_RATE = ("factor", "constant", "offset", "floor")  # further columns
+OF_A_SCHEDULE = ("constant", "power", "shift", "floor")  # in their place, where the step changes with t
+OF_A_RUN = ("problem", *OF_THE_PROBLEM, "steps", "seeds", "seed", "compressor", "topology", "engine", "measure")
+MOST_POINTS = 100_000
+REFUSED = "refused: "
+Row = dict[str, Any]
+
+
+class Task(NamedTuple):
+    """One point.  ``stamp`` is the hash of the code and the data that it depends on."""
+
+    method: Any
+    measure: str
+    point: Row
+    files: tuple[str, ...]
+    stamp: str
+
+
+def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
+    """Analyse a method at every point of a grid, and return a DataFrame with one row for each point.
+
+    Parameters
+    ----------
+    method : a method or its name.
+    grid : values of hyper-parameters and of the arguments of the analysis, as
+        ``{"gamma": "0.1:2:20", "delta": [0.1, 0.5]}``.
+        A text is ``LOW:HIGH:COUNT``, ``LOW:HIGH:COUNT:log``, values between commas, or one value.
+    measure : "worst-case" (default), "rate", "contraction" or "simulate".
+        The key "measure" of the grid names the quantity, as "distance".
+    jobs : processes on this machine; by default one for each processor.
+    scheduler : address of a dask cluster that does the work instead.
+    progress : called with a short text after every point.
+    options : further arguments of the analysis that have one value, as ``steps=5``.
+
+    The columns are the keys, then ``value``, ``lower``, ``upper`` and ``status``.
+    For an exact analysis, ``value`` is the upper bound.
+    For runs, it is the median over the seeds at the last step, and the bounds are their range.
+    A refused point gets NaN and the reason.
+    For a rate, it is the floor; with ``rounds`` the bound there, and with ``target`` the steps to it.
+    The bound's numbers follow.  Its D is the one that :func:`verify_rates.rate` names, which may differ by method.
+    If the independent checker has not seen some rate or contraction, a column ``checker`` says so.
+    It is asked about no worst case.
+
+    Returns
+    -------
+    A pandas DataFrame with the columns that are described above.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> table = vr.sweep("gd", {"gamma": [0.5, 1.0]}, steps=2, n=1, jobs=1)
+    >>> table["upper"].round(4).tolist()
+    [0.1667, 0.1]
+    """
+    return optional("pandas", "tables").DataFrame(rows_of(method, grid, **options))
+
+
+def axis(name: str, given: Any) -> list[Any]:
+    """The values of one key of a grid.
+
+    >>> axis("gamma", "0.1:0.3:3"), axis("H", "1:4:3:log")
+    ([0.1, 0.2, 0.3], [1, 2, 4])
+    >>> axis("gamma", "1/L,0.5"), axis("compressor", "topk:1,topk:2")
+    (['1/L', 0.5], ['topk:1', 'topk:2'])
+    """
+    if not isinstance(given, str):
+        values = list(given) if isinstance(given, (list, tuple, range, np.ndarray)) else [given]
+        values = [v.item() if isinstance(v, np.generic) else v for v in values]
+    elif re.match(r"\w+:\w+=", given):  # name:key=value,key=value
+        values = [given]
+    elif ":" in given and not given[0].isalpha():
+        values = _spaced(name, given)
+    else:
+        values = [option(part) for part in comma_parts(given)]
+    if not values or not all(
+        v if isinstance(v, str) else isinstance(v, (int, float)) and abs(v) < math.inf for v in values
+    ):
+        raise UsageError(
+            f"the values of {name} in a sweep must be finite numbers or texts, at least one, not {given!r}."
+        )
+    return list(dict.fromkeys(values))
+
+
+def _spaced(name: str, text: str) -> list[Any]:
+    parts, log = text.removesuffix(":log").split(":"), text.endswith(":log")
+    if len(parts) != 3:
+        raise UsageError(f"cannot read the range {text!r} of {name}; write LOW:HIGH:COUNT or LOW:HIGH:COUNT:log.")
+    unit = "/L" if all(end.endswith("/L") for end in parts[:2]) else ""
+    low, high, count = (number(part.removesuffix(unit), what=f"the range of {name}") for part in parts)
+    if unit and not np.allclose([2 * number(end, {"L": 2}) for end in parts[:2]], [low, high], atol=0):
+        raise UsageError(f"the ends of the range of {name} must be numbers or multiples of 1/L, not {text!r}.")
+    if count % 1 or not 2 <= count <= MOST_POINTS or (log and min(low, high) <= 0):
+        raise UsageError(f"the range of {name} needs a whole count from 2 to {MOST_POINTS}, and positive ends for log.")
+    spaced = np.geomspace(low, high, int(count)) if log else np.linspace(low, high, int(count))
+    return [option(f"{v:.12g}{unit}") for v in spaced]  # 12 digits: 0.3, not 0.30000000000000004
+
+
+def axes_of(method: Method, measure: str, grid: Mapping[str, Any], fixed: Mapping[str, Any]) -> dict[str, list[Any]]:
+    """The values of all keys; UsageError for a key that is unknown or missing, and for too many points."""
+    if twice := set(grid) & set(fixed):
+        raise UsageError(f"{min(twice)} is given twice; give every key once.")
+    takes = (
+        OF_A_RUN if measure == "simulate" else (*list(inspect.signature(_analysis(measure)).parameters)[2:], *CLASSES)
+    )
+    if both := {*grid, *fixed} & set(takes) & set(method.hyper._fields):
+        raise UsageError(
+            f"{min(both)} is both an option of {measure} and a parameter of {method.name}; rename the parameter."
+        )
+    axes = {name: axis(name, values) for name, values in {**grid, **fixed}.items()}
+    for name in axes:
+        if name not in (known := (*method.hyper._fields, *takes, "workers")):
+            raise nearest(name, known, f"parameter of {measure} {method.name}")
+    if "steps" in takes and "steps" not in axes:
+        raise UsageError(f"{measure} needs the number of steps; give steps.")
+    if (count := math.prod(map(len, axes.values()))) > MOST_POINTS:
+        raise UsageError(f"the grid has {count} points; a sweep takes at most {MOST_POINTS}.")
+    return axes
+
+
+@shown("sweep")
+def rows_of(
+    method: str | Method,
+    grid: Mapping[str, Any],
+    *,
+    measure: str = "worst-case",
+    jobs: int | None = None,
+    scheduler: str | None = None,
+    progress: Callable[[str], None] = lambda text: None,
+    **fixed: Any,
+) -> list[Row]:
+    """The rows of :func:`sweep`, without pandas."""
+    method, measure = get_method(method), found(measure, MEASURES, "measure of a sweep")
+    if FAMILIES.get(name := getattr(fixed.get("problem"), "name", "")) is fixed.get("problem", name):
+        fixed["problem"] = name
+    axes = axes_of(method, measure, grid, fixed)
+    jobs = cpu_count() if jobs is None else whole(jobs, "jobs")
+    points = [dict(zip(axes, values, strict=True)) for values in itertools.product(*axes.values())]
+    names = names_in(*itertools.chain(*axes.values()))
+    functions = own_functions(method, names)
+    files = loaded_files() if functions else ()
+    stamps = {each: stamp_of(method, each, files) for each in {names_in(*point.values()) for point in points}}
+    tasks = [Task(method.name, measure, point, files, stamps[names_in(*point.values())]) for point in points]
+    problems = {name: own for name, own in FAMILIES.items() if name in names and not isinstance(own, type)}
+    has_files = all(userfile.loaded(inspect.getfile(f)) for f in functions) and methods().get(method.name) is method
+    contents = [fingerprint_of(problem) for problem in problems.values()]
+    kept = Kept(str(contents) if has_files and all(contents) and self_contained(files) else "", "sweeps")
+    results = {k: cast(Row, row) for k, task in enumerate(tasks) if (row := kept.find(task))}
+    left, began = [k for k in range(len(tasks)) if k not in results], time.monotonic()
+    solved = shared_out(
+        partial(_solve_with, method, problems),
+        [tasks[k] if has_files else tasks[k]._replace(stamp="") for k in left],
+        jobs if len(tasks) > 1 else 1,
+        scheduler,
+        data=sorted(filter(os.path.isfile, names)),
+        if_killed=_row(math.nan, math.nan, math.nan, f"failed: {KILLED}"),
+    )
+    for done, (place, row) in enumerate(solved, 1):
+        results[left[place]] = row
+        if not row["status"].startswith((REFUSED, f"failed: {KILLED}")):
+            kept.keep(tasks[left[place]], row)
+        told = (
+            f"{len(results)} of {len(tasks)} points are done, "
+            f"about {(time.monotonic() - began) * (len(left) / done - 1):.0f} s left"
+        )
+        doing(told, len(results) / len(tasks))
+        progress(told)
+    if all(row["status"].startswith(REFUSED) for row in results.values()):
+        raise UsageError(results[0]["status"].removeprefix(REFUSED))
+    blank = {name: "" if name == "checker" else math.nan for k in sorted(results) for name in results[k]}
+    return [
+        point | {name: cell for name, cell in blank.items() if name not in point} | results[k]
+        for k, point in enumerate(points)
+    ]
+
+
+# --- one point --------------------------------------------------------------------------------------------------------
+
+
+def _analysis(measure: str) -> Any:
+    return getattr(verify_rates, measure.replace("-", "_"))
+
+
+def _solve_with(method: Method, problems: Mapping[str, Oracle], task: Task) -> Row:
+    """Another process may know neither the method nor the user's problems by their names."""
+    FAMILIES.update(problems)
+    return _solve(task._replace(method=method))
+
+
+def _solve(task: Task) -> Row:
+    modules = userfile.load_all(task.files)
+    method, analyse = get_method(task.method), _analysis(task.measure)
+    if task.stamp and stamp_of(method, names_in(*task.point.values()), task.files) != task.stamp:
+        raise UsageError(DIFFERS)
+    given = dict(task.point)
+    hyper = {name: given.pop(name) for name in task.point if name in method.hyper._fields}
+    given |= {name: userfile.measure(given[name], modules) for name in ("measure", "initial") if name in given}
+    try:
+        if task.measure == "rate":
+            return _row_of_rate(analyse(method, hyper, **given), given.get("rounds"))
+        if task.measure != "simulate":
+            result = analyse(method, hyper, **given)
+            row = _row(result.upper, result.lower, result.upper, result.status)
+            return row | _caveat(result) if task.measure == "contraction" else row
+        problem = given.pop("problem", None)
+        measures = {"measures": [given.pop("measure")]} if "measure" in given else {}
+        history = analyse(method, problem, hyper, jobs=1, **measures, **given)
+    except (UsageError, Unsupported) as why:
+        return _row(math.nan, math.nan, math.nan, f"{REFUSED}{why}")
+    last = np.where(history.diverged | history.apart, math.inf, next(iter(history.values.values()))[:, -1])
+    return _row(np.median(last), last.min(), last.max(), "diverged" if history.growing.any() else "finished")
+
+
+def _caveat(answer: Answer) -> Row:
+    """One more column for a bound that the independent checker has not seen."""
+    return {"checker": UNCHECKED} if answer.ok and not answer.checked else {}
+
+
+def _row(value: Any, lower: Any, upper: Any, status: str, **further: float) -> Row:
+    ends = {"value": float(value), "lower": float(lower), "upper": float(upper), "status": str(status)}
+    return ends | {name: float(number) for name, number in further.items()}
+
+
+def _numbers_of(rate: Rate) -> dict[str, float]:
+    if isinstance(rate, scheduled.ScheduledRate):
+        falling = {f"term_{power}": term for power, term in enumerate(rate.terms) if power}
+        return {name: getattr(rate, name) for name in OF_A_SCHEDULE} | falling
+    return {name: getattr(rate, name) for name in OF_A_RATE}
+
+
+def _row_of_rate(rate: Rate, rounds: int | None) -> Row:
+    value, lower = rate.floor, rate.floor_lower or 0.0
+    if rounds is not None:
+        value, lower = rate.bound(rounds), 0.0
+    elif "target" in rate.statement:
+        value, lower = rate.rounds_to(rate.statement["target"]) * rate.steps_per_round, 0.0
+    further = _numbers_of(rate) if rate.ok else {}
+    further |= {"tuned_gamma": rate.hyper["gamma"]} if "tuned" in rate.statement else {}
+    return _row(value, lower, value, rate.status, **further) | _caveat(rate)

@@ -1,0 +1,142 @@
+"""Parameter points for a claim that lists none.  They follow from its conditions."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+
+from verify_rates.checks._attacks.faces.terms import has_errors
+from verify_rates.checks._attacks.growth.search import finding_on
+from verify_rates.checks._attacks.points.arenas import natural_range
+from verify_rates.checks._attacks.points.domain import START, Domain, Range, declared
+from verify_rates.checks._attacks.points.record import Front
+from verify_rates.checks._attacks.points.tried import candidates
+from verify_rates.checks._attacks.worst_cases import SMALLEST_STEP as SMALLEST_STEP
+from verify_rates.checks._attacks.worst_cases import (
+    USUAL,
+    admitted,
+    further_refutation,
+    refute,
+    usual_points,
+    with_small_steps,
+    worst_cases_at,
+)
+from verify_rates.checks._attacks.worst_cases import WORST_CASES as WORST_CASES
+from verify_rates.checks._base.ignored import letters_in_texts
+from verify_rates.checks._base.records import Values
+from verify_rates.checks._base.verdicts import Check, State
+from verify_rates.checks._by_runs.runs import (
+    NotApplicable,
+    compressor_of,
+    constants_of,
+    first_point,
+    letters_of_start,
+    problem_of,
+    topology_of,
+)
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers.method import get_method
+from verify_rates.theory.claims import CONTRACTION, RECIPE_KEYS, Claim, Point
+
+KIND = "terms"
+RUN_STEPS = Range(1, 100_000, (200,), whole=True)
+COMPRESSOR_OF_RUNS = {"contractive": "topk(k=1)", "unbiased": "randk(k=1,scaled=true)"}
+ONLY_OF_PROBLEMS = {"L", "mu", "n", "G2", "M", "D", "sigma2", "zeta2", "zeta2_star", "zeta2_sup", "zeta2_affine"}
+
+
+def at_chosen_points(claim: Claim, seed: int) -> list[Check]:
+    """A few worst cases, and one search of each face of the claim."""
+    has_start = not letters_in_texts(claim).isdisjoint(START)
+    every_start = has_start or claim.initial == "none" or claim.measure == CONTRACTION
+    if has_errors(claim) or not every_start:  # a few small worst cases say little about noise and many workers
+        solved = replace(claim, partial=True)
+    else:
+        solved = claim
+    checks = worst_cases_at(solved, usual_points(claim, seed))
+    if refute(checks):
+        return checks
+    searches = on_faces(claim, seed)
+    if checks and not refute(searches):
+        checks += further_refutation(solved)
+    return checks + searches
+
+
+def on_faces(claim: Claim, seed: int) -> list[Check]:
+    """The search on parabolas, with each source of error alone, and on long runs in the plane."""
+    finding = finding_on(claim, seed, is_wide=True)
+    tested = finding.coverage.to_data()
+    if finding.check:
+        return [replace(finding.check.with_remark(finding.reason), tested=tested)]
+    if finding.outcome == "untested":
+        return []
+    status = finding.reason if finding.outcome == "inconclusive" else State.OK
+    largest = finding.coverage.largest
+    return [
+        Check(KIND, finding.closest, None, largest, math.inf, status=status, message=finding.sentence, tested=tested)
+    ]
+
+
+def with_chosen_letters(claim: Claim) -> Claim:
+    """The claim with letters for each run that names only what is run."""
+    return replace(claim, runs=tuple(_completed(claim, run) if claim.is_bare(run) else run for run in claim.runs))
+
+
+def _completed(claim: Claim, bare: Point) -> Point:
+    run = _with_parts(claim, bare)
+    problem = problem_of(run["problem"])
+    hyper = get_method(claim.method).hyper
+    known = _letters_of_run(claim, run)
+    free = {*letters_in_texts(claim), *hyper._fields, "N"}
+    free -= {*known, *claim.lets, *START, "t", *RECIPE_KEYS, *ONLY_OF_PROBLEMS}
+    domain = _domain_of_run(claim, free, known)
+    usual = {"H": 4, "gamma": USUAL["gamma"] / known.get("L", 1.0), "N": RUN_STEPS.marks[0]}
+    point = admitted(domain, hyper._field_defaults | USUAL | usual) or next(candidates(domain, Front("", ""), 0), None)
+    if point is None:
+        raise UsageError(
+            f"claim {claim.id}: no values were found that meet its conditions on {problem.name}; give them in the run."
+        )
+    letters = {name: point[name] for name in sorted(free)}
+    return run | (letters or {"n": problem.n})  # without any letter it would stay bare
+
+
+def _with_parts(claim: Claim, run: Point) -> Values:
+    """The run with a compressor and a graph, if the claim is about them."""
+    parts = {}
+    if claim.setting.compressor in COMPRESSOR_OF_RUNS:
+        parts["compressor"] = COMPRESSOR_OF_RUNS[claim.setting.compressor]
+    if "rho" in letters_in_texts(claim):
+        parts["topology"] = "ring"
+    return {**parts, **run}
+
+
+def _letters_of_run(claim: Claim, run: Point) -> Values:
+    problem = problem_of(run["problem"])
+    try:
+        letters = constants_of(claim, problem, compressor_of(run, problem), topology_of(run, problem))
+        letters |= letters_of_start(problem, first_point(run, problem))
+    except (NotApplicable, Unsupported):  # the run itself will say so
+        return {}
+    return {name: value for name, value in letters.items() if value is not None}
+
+
+def _domain_of_run(claim: Claim, free: set[str], known: Values) -> Domain:
+    """The problem fixes L, so step sizes get their ranges in its units."""
+    ranges = with_small_steps({name: natural_range(claim, name) for name in free}, claim)
+    if "N" in free:
+        ranges["N"] = RUN_STEPS
+    ranges |= {name: declared(ends) for name, ends in claim.domain.items() if name in free}
+    domain = Domain(claim, ranges, [known])
+    L = known.get("L", 1.0)
+    for name, letter in ranges.items():
+        if letter.unit == -1:
+            domain.ranges[name] = replace(letter, low=letter.low / L, high=letter.high / L, special=(), unit=0)
+    return domain
+
+
+def chosen_points(checks: list[Check]) -> str:
+    """A note on the points that were chosen for a claim."""
+    notes = [check.message for check in checks if check.kind == KIND]
+    places = dict.fromkeys(f"({check.where})" for check in checks if check.kind != KIND)
+    if places:
+        notes.insert(0, f"chosen points: {', '.join(places)}")
+    return "; ".join(notes)

@@ -1,0 +1,340 @@
+"""The search on one face: scattered points, climbs by factors, and the directions in which a ratio grows."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import random
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+from functools import cache
+
+from verify_rates.checks._attacks.faces.axes import Scale
+from verify_rates.checks._attacks.faces.face import LONGEST_RUN, SEARCHED_STEPS, Face, Shape
+from verify_rates.checks._attacks.points.domain import last
+from verify_rates.checks._base.arithmetic import names_in
+from verify_rates.checks._base.records import Numbers
+
+CLEAR = 2.0  # a measured/bound that a small sample confirms
+ENOUGH = 30.0  # a climb ends at this measured/bound
+IDLE_WORK = 0.05  # of a move to a known point
+SLOW_WORK = 2  # times the work, where steps are taken one by one
+FAR_DECADES, BISECTIONS = 12.0, 10  # of the way back to the conditions
+RAY_DECADES = 3  # along which a ratio has to grow steadily
+RAY_GROWTH = 1.4  # of the ratio in a decade, at least
+LEAST_GROWTH = 1.2  # of the ratio when a run becomes twice as long
+WORKER_STEPS = 1.5e7  # of a run that a sample can repeat often enough
+POLISH_DECADES = 0.4
+TUNING_WORK = 120.0
+CHEAPENINGS, CHEAP = 3, 2e4  # rounds that lower the cost of a sample, and a cost that needs none
+STEPS = ("N", "T", "R")
+STEP_SIZES = ("gamma", "c")
+
+Powers = dict[str, int]
+Direction = tuple[tuple[str, int], ...]  # letters, each with its power of 2
+
+
+@dataclass(frozen=True)
+class Ray:
+    """From ``start``, each letter grows like its power of s.  Then the ratio grows like ``s**exponent``."""
+
+    start: Numbers
+    powers: Powers
+    exponent: float
+
+
+class Climb:
+    """The search is a function of the face, the seed and the work."""
+
+    def __init__(self, face: Face, seed: str) -> None:
+        self.face = face
+        self.rng = random.Random(seed)
+        in_conditions = {name for text in face.claim.when for name in names_in(text)}
+        limited = {*STEP_SIZES, *STEPS, *in_conditions} - {"L"}
+        self.limited = [name for name in face.axes if name in limited]
+        self.free = [name for name in face.axes if name not in face.ties or name in names_in(face.ties[name])]
+        self.step_size = next((name for name in STEP_SIZES if name in self.free), "")
+        self.steps = next((name for name in STEPS if name in self.free), "")
+
+    def _while(self, work: float) -> Iterator[None]:
+        until = self.face.work + work
+        while self.face.work < until:
+            self.face.work += IDLE_WORK
+            yield
+
+    def admitted(self, point: Numbers, reach: float = 1.0) -> Numbers:
+        """The point, or where one letter brings it back to the edge of the conditions."""
+        face = self.face
+        if face.case(point):
+            return point
+        ways = [(name, sign) for name in self.limited for sign in (-1, 1)]
+        for name, sign in self.rng.sample(ways, len(ways)):
+            outside, inside = 0.0, FAR_DECADES * sign
+            if not face.case(face.moved(point, {name: inside}, reach)):
+                continue
+            for _ in range(BISECTIONS):
+                middle = (outside + inside) / 2
+                if face.case(face.moved(point, {name: middle}, reach)):
+                    inside = middle
+                else:
+                    outside = middle
+            return face.moved(point, {name: inside}, reach)
+        return point
+
+    def scattered(self) -> Numbers:
+        """A point with plain numbers for many letters, and far ones for the others."""
+        face, rng = self.face, self.rng
+        point = face.plain | {name: rng.choice(options) for name, options in face.choices.items()}
+        decades = {name: rng.uniform(-2, 2) ** 3 / 2 for name in self.free if rng.random() < 0.6}
+        for name, axis in face.axes.items():
+            if name in ("H", *STEPS):
+                decades[name] = rng.uniform(0, min(math.log10(axis.high), 2.5 if name == "H" else 7))
+        return self.admitted(face.moved(point, decades))
+
+    def _move(self) -> Numbers:
+        """Up to three letters move by the same factor or its square.  A smaller step often takes longer with it."""
+        rng = self.rng
+        size = 10 ** rng.uniform(-1.2, 0.5)
+        names = rng.sample(self.free, min(rng.choice((1, 1, 2, 2, 3)), len(self.free)))
+        move = {name: size * rng.choice((-2, -1, -1, 1, 1, 2)) for name in names}
+        if "N" in self.free and "N" not in move and rng.random() < 0.5:
+            move["N"] = move.get("H", 0) - move.get("c", 0) - move.get("gamma", 0) - move.get("mu", 0)
+        return move
+
+    def climb(
+        self,
+        point: Numbers,
+        score: Callable[[Numbers], float],
+        work: float,
+        reach: float = 1.0,
+        enough: float = math.inf,
+    ) -> Numbers:
+        """The best point that random moves reach.  A move that has paid is repeated."""
+        face, rng = self.face, self.rng
+        best = score(point)
+        move: Numbers = {}
+        for _ in self._while(work):
+            if best >= enough:
+                break
+            move = move or self._move()
+            chosen = {name: rng.choice(options) for name, options in face.choices.items() if rng.random() < 0.1}
+            trial = self.admitted(face.moved(point, move, reach) | chosen, reach)
+            reached = score(trial)
+            if not reached > best + 1e-2 * abs(best):
+                move = {}
+            if reached >= best:
+                point, best = trial, reached
+        return point
+
+    def _fix_units(self, point: Numbers) -> None:
+        """Most claims do not depend on the units of x and f.  Then L and the size of a single source need no moves."""
+        face = self.face
+        if len(face.sources) > 1:
+            return
+        for name in ("L", *face.sources):
+            if name not in self.free or len(self.free) == 1:
+                continue
+            other = face.moved(point, {name: -2 if point[name] > face.axes[name].plain else 2})
+            if other != point and math.isclose(face.ratio(other), face.ratio(point), rel_tol=1e-6):
+                self.free.remove(name)
+
+    def search(self, work: float, known: Iterable[Numbers] = (), enough: float = ENOUGH) -> list[Numbers]:
+        """The tops of some climbs, the best first.  They start from the best points with different largest terms."""
+        face, points = self.face, list(known)
+        work *= SLOW_WORK if face.stepwise else 1
+        for _ in self._while(work / 4):
+            points.append(self.scattered())
+            if face.ratio(points[-1]) >= enough:
+                return points[-1:]
+        for _ in self._while(work / 2):  # the claim may say something in a small part of the face only
+            if any(map(face.ratio, points)):
+                break
+            points = [self.scattered()]
+        points.sort(key=face.ratio)
+        if not face.ratio(points[-1]):
+            return points[-1:]
+        self._fix_units(points[-1])
+        by_term = {face.estimate(point).term: point for point in points if face.ratio(point)}
+        starts = sorted(by_term.values(), key=face.ratio)[-3:] if len(by_term) > 1 else points[-2:]
+        tops = [self.climb(point, face.ratio, work / 2 / len(starts), enough=enough) for point in starts]
+        best, *others = sorted(tops, key=face.ratio, reverse=True)
+        return [self.climb(best, face.ratio, work / 4, enough=enough), *others]
+
+    # --- longer runs ---
+
+    def enlarged(self, point: Numbers) -> Numbers:
+        """Runs that go step by step are searched while they are small.  Enlarge one until its ratio is clear.
+
+        A wrong power of H hides behind a large constant until rounds are long.
+        """
+        face = self.face
+        if not (face.stepwise and face.ratio(point)):
+            return point
+        face.allow_large_runs()
+        point = max(point, self._with_most_workers(point), key=face.ratio)
+        steps = face.inside(point).values["N"]
+        may_double = self.steps and self.steps not in face.claim.domain and steps > SEARCHED_STEPS / 4
+        if not (may_double and steps / LONGEST_RUN < face.ratio(point) < CLEAR):
+            return point
+        point = self._polished(point)
+        growths = self._growths(point)
+        while face.ratio(point) < CLEAR:
+            direction = max(growths, key=growths.__getitem__)
+            doublings_left = math.floor(math.log2(LONGEST_RUN / face.inside(point).values["N"]))
+            hope = face.ratio(point) * growths[direction] ** doublings_left
+            if growths[direction] < LEAST_GROWTH or not doublings_left or hope < 1:
+                break
+            longer = self._doubled(point, direction)
+            growths[direction] = face.ratio(longer) / face.ratio(point)
+            point = longer if growths[direction] >= LEAST_GROWTH else point
+        return point
+
+    def _polished(self, point: Numbers) -> Numbers:
+        """Move one letter at a time while that pays.  Each gain here halves the length of the final run."""
+        face = self.face
+
+        def ratio_with_few_workers(trial: Numbers) -> float:
+            return face.ratio(trial | {"n": min(trial["n"], SEARCHED_STEPS)} if face.shape is Shape.KINK else trial)
+
+        for name in [name for name in self.free if name not in ("n", "L", *face.sources)]:
+            for decades in (POLISH_DECADES, -POLISH_DECADES):
+                trial = self.admitted(face.moved(point, {name: decades}))
+                while ratio_with_few_workers(trial) > 1.05 * ratio_with_few_workers(point):
+                    point = trial
+                    trial = self.admitted(face.moved(point, {name: decades}))
+        return self._with_most_workers(point)
+
+    def _with_most_workers(self, point: Numbers) -> Numbers:
+        """The estimate at a kink is that of a crowd.  Give it as many workers as a sample can run."""
+        case = self.face.case(point)
+        if not (case and case.problem.kinked and "n" in self.free):
+            return point
+        return self.face.moved(point | {"n": WORKER_STEPS // case.values["N"]}, {"n": 0})
+
+    def _doubled(self, point: Numbers, direction: Direction) -> Numbers:
+        """The point with twice the steps, and with other letters doubled or halved."""
+        powers = {self.steps: 1, **dict(direction)}
+        counts = {name: 2 * point[name] for name in powers if name in (self.steps, "H")}  # they may leave their axes
+        decades = {name: power * math.log10(2) for name, power in powers.items() if name not in counts}
+        return self.admitted(self._with_most_workers(self.face.moved(point, decades) | counts))
+
+    def _growths(self, point: Numbers) -> dict[Direction, float]:
+        """The factor by which the ratio grows in the usual directions, and in variations of the best one."""
+        growths: dict[Direction, float] = {}
+
+        def note(direction: Direction) -> None:
+            growths[direction] = self.face.ratio(self._doubled(point, direction)) / self.face.ratio(point)
+
+        movable = set(self.free) - self.face.claim.domain.keys()
+        usual = [move for move in (("H", 1), (self.step_size, -1)) if move[0] in movable]
+        for count in reversed(range(len(usual) + 1)):
+            for direction in itertools.combinations(usual, count):
+                note(direction)
+        for name, power in (("n", 2), ("mu", -1), ("rho", 1), ("beta", 1), ("delta", -1)):
+            if name in movable:
+                note((*max(growths, key=growths.__getitem__), (name, power)))
+        return growths
+
+    # --- a small witness ---
+
+    def lowered(self, point: Numbers, names: Iterable[str], least: float) -> Numbers:
+        """The point with these counts divided by as large a factor as keeps the ratio at least this."""
+        face = self.face
+        counts = [name for name in names if name in self.free]
+        if not counts:
+            return point
+
+        @cache  # the way back to the conditions is drawn
+        def divided(twentieths: int) -> Numbers:
+            return self.admitted(face.moved(point, dict.fromkeys(counts, -twentieths / 20)))
+
+        most = math.ceil(20 * math.log10(point[counts[0]])) + 1
+        twentieths = last(lambda twentieths: face.ratio(divided(twentieths)) >= least, 0, most, True, 1)
+        return divided(twentieths) if twentieths else point
+
+    def _cost(self, point: Numbers) -> float:
+        """Of a sample.  Without noise, one row stands for many workers."""
+        problem, values = self.face.inside(point)
+        return values["N"] * (problem.n if problem.is_random else 1)
+
+    def cheapest(self, point: Numbers, least: float) -> Numbers:
+        """A point whose sample is quick.  In turn the counts fall, and the other letters win back the ratio."""
+        face = self.face
+
+        def ratio_at_no_more_cost(trial: Numbers) -> float:
+            return face.ratio(trial) if face.case(trial) and self._cost(trial) <= self._cost(point) else 0.0
+
+        for rounds_left in reversed(range(CHEAPENINGS)):
+            for names in (["n"], [self.steps], ["H", self.steps], ["n"]):
+                point = self.lowered(point, names, least * (1 + rounds_left / 2) if names != ["n"] else least)
+            if not rounds_left or self._cost(point) < CHEAP:
+                break
+            point = self.climb(point, ratio_at_no_more_cost, TUNING_WORK)
+        return point
+
+    def simplest(self, point: Numbers, least: float, work: float) -> Numbers:
+        """A point with few workers, few steps and plain numbers at which the ratio is still at least this."""
+        face = self.face
+
+        def smallness(trial: Numbers) -> float:
+            if face.ratio(trial) < least:
+                return -math.inf
+            problem, values = face.inside(trial)
+            oddness = sum(axis.oddness(trial[name]) for name, axis in face.axes.items() if name != "n")
+            margin = math.log(min(face.ratio(trial), 2 * least))
+            return 0.3 * (margin - oddness) - math.log(problem.n * values["N"])
+
+        for name, axis in face.axes.items():  # a letter that does not matter needs no climb
+            point = max(point, point | {name: axis.plain}, key=smallness)
+        point = self.climb(point, smallness, work)
+        if face.needs_sample(point):
+            point = self.cheapest(point, least)
+        for name in [*face.axes, *face.axes]:
+            point = self._rounded(point, name, least)
+        return point
+
+    def _rounded(self, point: Numbers, name: str, least: float) -> Numbers:
+        """The point with a plain number, or one digit, for a letter, if the ratio allows it."""
+        face, axis, value = self.face, self.face.axes[name], point[name]
+        options = [axis.plain, type(value)(float(f"{value:.1g}"))]
+        if axis.scale is Scale.WHOLE:
+            options = [min(option, value) for option in options]
+        trials = (point | {name: option} for option in options if axis.low <= option <= axis.high)
+        most = max(ENOUGH, face.ratio(point))
+        return next((trial for trial in trials if least <= face.ratio(trial) <= most), point)
+
+    # --- rays ---
+
+    def along(self, ray: Ray, decades: int) -> Numbers:
+        """The point of the ray at s = 10**decades."""
+        return self.face.moved(ray.start, {name: power * decades for name, power in ray.powers.items()}, reach=4)
+
+    def _directions(self) -> Iterator[Powers]:
+        """Up to two letters grow or fall, with shorter steps and longer runs.  The simplest directions come first."""
+        others = [name for name in self.free if name not in (self.step_size, self.steps, "tau")]
+        shorter_steps = range(3 if self.step_size else 1)
+        longer_runs = range(4 if self.steps else 1)
+        for count, shorter, longer in itertools.product(range(3), shorter_steps, longer_runs):
+            for names in itertools.combinations(others, count):
+                for signs in itertools.product((-1, 1), repeat=count):
+                    powers = dict(zip(names, signs, strict=True)) | {self.step_size: -shorter, self.steps: longer}
+                    yield {name: power for name, power in powers.items() if power}
+
+    def ray(self, start: Numbers, work: float) -> Ray | None:
+        """The simplest ray along which the ratio grows steadily."""
+        for powers, _ in zip(self._directions(), self._while(work), strict=False):
+            ray = Ray(start, powers, 0.0)
+            slopes = list(self._slopes(ray))
+            if len(slopes) == RAY_DECADES and slopes[-1] > 0.85 * slopes[-2]:
+                return replace(ray, exponent=slopes[-1])
+        return None
+
+    def _slopes(self, ray: Ray) -> Iterator[float]:
+        """The exponent of the ratio in each decade, as long as it grows."""
+        before = self.face.ratio(ray.start)
+        for decades in range(1, RAY_DECADES + 1):
+            after = self.face.ratio(self.along(ray, decades))
+            if not after > RAY_GROWTH * before:
+                return
+            yield math.log10(after / before)
+            before = after

@@ -1,0 +1,157 @@
+"""The stage of an attack that looks for a missing term.
+
+A wrong term hides behind the others unless they vanish.  So start, noise and heterogeneity are attacked one at a time,
+with up to a million workers and very many steps.  A turn searches one face, and the faces take turns.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+from verify_rates.checks._attacks.faces.axes import Scale
+from verify_rates.checks._attacks.faces.climb import CLEAR, ENOUGH, Climb
+from verify_rates.checks._attacks.faces.face import OF_THE_SHAPE, SEARCHED_STEPS, SOURCES, Face, faces_of
+from verify_rates.checks._attacks.faces.monomial import monomial
+from verify_rates.checks._attacks.points.domain import Range
+from verify_rates.checks._attacks.points.summands import terms_of
+from verify_rates.checks._base.ignored import letters_in_texts
+from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.records import Numbers
+from verify_rates.checks._base.trust import Broken
+from verify_rates.checks._base.verdicts import Check, Verdict, outcome
+from verify_rates.checks._by_worst_case.scope import SQUARES, START_LETTERS
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory.claims import Claim
+
+NAME = "estimates on parabolas"
+FIRST_TURN_WORK, TURN_WORK, SHRINK_WORK = 150.0, 350.0, 200.0
+CERTAIN = 1.2  # a measured/bound that is enough for a long run without noise
+VIOLATED = 1.001  # an estimate of measured/bound that is worth a full check
+
+
+@dataclass
+class Turn:
+    """What the search of one face has found.
+
+    Attributes
+    ----------
+    point, ratio : the best point, and its estimate of measured/bound.
+    top : the best point among short runs, from which the next search may start.
+    terms : for each term of the bound that was the largest somewhere, the largest ratio there.
+    check : the full check, if the estimate beats the bound.
+    doubt : why such an estimate was not confirmed.
+    missing : the measured value at the best point, as a product of powers.
+    """
+
+    face: Face
+    point: Numbers
+    ratio: float
+    top: Numbers
+    points: int
+    terms: Numbers = field(default_factory=dict)
+    check: Check | None = None
+    doubt: str = ""
+    missing: str = ""
+
+    @property
+    def refutation(self) -> Check | None:
+        return self.check if self.check and outcome(self.check) is Verdict.REFUTED else None
+
+    @property
+    def hint(self) -> str:
+        """What a refutation says about its cause."""
+        return f"found on {self.face.description}" + (self.missing and f"; there the value is about {self.missing}")
+
+
+def testable_faces(claim: Claim) -> list[Face]:
+    """The faces of a claim; none if parabolas do not apply."""
+    try:
+        return faces_of(claim)
+    except Unsupported:
+        return []
+
+
+def has_errors(claim: Claim) -> bool:
+    """Whether something besides the start adds to the claim's measure."""
+    if claim.not_checkable or claim.check or claim.unknown_constants:
+        return False
+    return claim.setting.noise or not letters_in_texts(claim).isdisjoint(SQUARES - START_LETTERS)
+
+
+def domain_of(faces: list[Face]) -> str:
+    """What the stage searches."""
+    sources = dict.fromkeys(SOURCES[source] for face in faces for source in face.sources)
+    return ", ".join([*sources, "one at a time", "on parabolas", *_ranges(faces)])
+
+
+def _ranges(faces: list[Face]) -> Iterator[str]:
+    """The ranges of the parameters, before the conditions cut them."""
+    for name, first in faces[0].axes.items():
+        if name in ("L", *SOURCES, *OF_THE_SHAPE, *faces[0].ties):
+            continue
+        axes = [face.axes[name] for face in faces if name in face.axes]
+        low, high = min(axis.low for axis in axes), max(axis.high for axis in axes)
+        yield f"{name} <= {high:g}" if first.scale is Scale.WHOLE else f"{name} in {Range(low, high, unit=first.unit)}"
+
+
+def confirmed(face: Face, point: Numbers, seed: int, constant: float = 1.0) -> tuple[Check | None, str]:
+    """The full check at a point, or the reason why there is none."""
+    try:
+        return face.confirm(point, seed, constant), ""
+    except (NotApplicable, Broken, Unsupported, UsageError) as reason:
+        return None, str(reason).rstrip(".")
+
+
+def searched(climb: Climb, known: list[Numbers], enough: float, work: float = TURN_WORK, larger: bool = False) -> Turn:
+    """Search a face once.  With ``larger``, small runs that stay below the bound are enlarged."""
+    face = climb.face
+    face.forget()
+    tops = climb.search(work, known, enough)
+    best = tops[0]
+    for top in tops if larger else ():
+        if face.ratio(best) < CLEAR:
+            best = max(best, climb.enlarged(top), key=face.ratio)
+    decided = [estimate for estimate in face.estimates.values() if estimate.ratio]
+    terms = {term: ratio for ratio, term in sorted(decided) if term}
+    return Turn(face, best, face.ratio(best), tops[0], len(decided), terms)
+
+
+def take_turn(face: Face, seed: int, number: int, known: list[Numbers], work: float = TURN_WORK) -> Turn:
+    """Search a face.  A violation is shrunk, and it counts only if the full check confirms it."""
+    climb = Climb(face, f"{seed} {number}")
+    turn = searched(climb, known, ENOUGH, work, larger=True)
+    if turn.ratio <= VIOLATED:
+        return turn
+    margin = CLEAR if face.is_random(face.inside(turn.point)) or not face.needs_sample(turn.point) else CERTAIN
+    least = min(margin, 1 + 0.8 * (turn.ratio - 1))
+    if not face.stepwise or face.inside(turn.point).values["N"] <= SEARCHED_STEPS:
+        small = climb.simplest(turn.point, least, SHRINK_WORK)
+    else:  # estimates of long runs are dear
+        small = climb.lowered(turn.point, ["n"], min(least, 1 + 0.7 * (turn.ratio - 1)))
+    turn.check, turn.doubt = confirmed(face, small, seed + number)
+    if turn.refutation:
+        turn.missing = monomial(face, turn.top) if face.ratio(turn.top) > CLEAR else ""
+    elif turn.check and turn.check.samples:
+        turn.doubt = turn.check.message
+    elif turn.check:  # the estimate was wrong
+        turn.ratio = 0.0
+        turn.terms = {term: ratio for term, ratio in turn.terms.items() if ratio <= VIOLATED}
+    return turn
+
+
+def merged(*tested: Mapping[str, float]) -> Numbers:
+    """Each term with its highest ratio."""
+    pairs = [pair for terms in tested for pair in terms.items()]
+    return dict(sorted(pairs, key=lambda pair: pair[1]))
+
+
+def largest_terms(claim: Claim, terms: Mapping[str, float], what: str = "measured/bound") -> str:
+    """Which terms of the bound were ever the largest one; empty if it has one term."""
+    every = terms_of(claim)
+    if len(every) < 2 or not terms:
+        return ""
+    tested = ", ".join(f"{term} ({terms[term]:.3g})" for term in every if term in terms)
+    untested = ", ".join(term for term in every if term not in terms)
+    sentence = f"terms that were the largest somewhere, with the highest {what} there: {tested}"
+    return sentence + (untested and f"; never the largest, so not tested: {untested}")

@@ -1,0 +1,58 @@
+"""The unknown constant that runs need."""
+
+from __future__ import annotations
+
+import ast
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from verify_rates.checks._attacks.faces.climb import STEP_SIZES
+from verify_rates.checks._base.arithmetic import is_number, names_in, tree
+from verify_rates.checks._base.records import Values
+from verify_rates.checks._base.verdicts import shown
+from verify_rates.theory.claims import Claim
+
+TOO_LARGE = 1e4  # a bound is refuted if the constant keeps growing along a path, and a witness needs more than this
+SUSPECT = 100.0  # a bound that needs a larger constant does not pass
+LONG_RUN = 10**6  # steps; a constant that grows steadily up to such a run in the plane only has to exceed SUSPECT
+
+
+@dataclass(frozen=True)
+class Need:
+    """A constant that some instance needs.  It is ``exact`` unless it comes from a sample or an estimate."""
+
+    constant: float
+    where: Values
+    exact: bool
+
+
+def suspect_constant(claim: Claim) -> float:
+    """A step size such as ``1/(200*L)`` explains a constant that is so many times as large, unless the bound has it."""
+    if "gamma" in names_in(claim.bound):
+        return SUSPECT
+    step = claim.lets.get("gamma", "gamma")
+    conditions = [text for text in claim.when if names_in(text) & names_in(step) & set(STEP_SIZES)]
+    nodes = (node for text in (step, *conditions) for node in ast.walk(tree(text)))
+    numbers = [node.value for node in nodes if isinstance(node, ast.Constant) and is_number(node.value) and node.value]
+    return min(SUSPECT * max((max(number, 1 / number) for number in numbers), default=1), TOO_LARGE)
+
+
+def needs_in_words(claim: Claim, needs: Sequence[Need]) -> str:
+    """The largest constant that is known to be needed, and before it an estimate that is larger."""
+    *others, last = claim.unknown_constants
+    subject = f"the largest of {', '.join(others)} and {last}" if others else last
+    most = max(needs, key=lambda need: need.constant)
+    sure = max((need for need in needs if need.exact), key=lambda need: need.constant, default=None)
+    parts = []
+    if sure is None or most.constant > 1.05 * sure.constant:
+        parts.append(f"by an estimate, {subject} must be at least {most.constant:.2g}, as at {shown(most.where)}")
+    if sure:
+        parts.append(f"{subject} must be at least {_floor(sure.constant):g}, as at {shown(sure.where)}")
+    return "; ".join(parts)
+
+
+def _floor(value: float) -> float:
+    """The value with three digits, rounded down."""
+    unit = 10.0 ** (math.floor(math.log10(value)) - 2) if value > 0 else 1.0
+    return float(f"{math.floor(value / unit + 1e-9) * unit:.3g}")

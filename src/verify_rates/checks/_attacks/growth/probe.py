@@ -1,0 +1,282 @@
+"""The runs at one place of a face: how close they come to the bound after each number of steps."""
+
+from __future__ import annotations
+
+import math
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates.checks._attacks.faces.face import (
+    FAILURES,
+    LARGEST_VALUE,
+    NO_BOUND,
+    NOISY_ROOM,
+    OF_THE_SHAPE,
+    SOURCES,
+    Case,
+    Face,
+)
+from verify_rates.checks._attacks.growth.formulas import letters_behind, multiplied_out, needed
+from verify_rates.checks._attacks.growth.space import Place, Space
+from verify_rates.checks._base.arrays import Arrays, on_arrays
+from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.records import Numbers, Values
+from verify_rates.checks._base.trust import Broken
+from verify_rates.checks._base.verdicts import Check
+from verify_rates.checks._by_runs.parabolas import FAR_OUT, KIND, TELLING, check_parabolas, negligible
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._quadratic.curves import Curve, Errors
+from verify_rates.theory._quadratic.parabolas import Parabolas, Run
+from verify_rates.theory.claims import Claim
+
+ROOM = 2.0  # a box is so many times as wide as the reach of a run without draws
+SPARE_DOUBLINGS = 30  # of the rounds, beyond the time that the slowest part of a run should take
+MOST_DOUBLINGS, MOST_PRECISE_DOUBLINGS = 90, 200
+OTHER_TERMS = 30  # a climb towards one term counts the others so many times
+PRECISE_WORK = 40  # times the work in doubles
+TRIAL_WORK = 0.04  # of testing the conditions at a point
+CUBES_A_UNIT = 2e5  # of the size of a map; a unit of work is a run with a small one
+
+
+class Spot(NamedTuple):
+    """One run: a point of the face with its N, and its problem."""
+
+    point: Numbers
+    problem: Parabolas
+
+
+@dataclass(frozen=True)
+class Reading:
+    """For each of ``steps``, the error over the bound, or the constant that is needed.
+
+    ``shares`` has a row for each term, with its share of the bound.  ``is_blurred`` says that rounding may hide more.
+    """
+
+    point: Numbers = field(default_factory=dict)
+    problem: Parabolas = field(default_factory=Parabolas)
+    steps: list[int] = field(default_factory=list)
+    ratios: np.ndarray = field(default_factory=lambda: np.zeros(1))
+    shares: np.ndarray = field(default_factory=lambda: np.zeros((0, 1)))
+    is_blurred: bool = False
+    V0: float = 0.0
+    last_error: float = 0.0
+
+    @property
+    def ratio(self) -> float:
+        return float(self.ratios.max())
+
+    def towards(self, term: int, others: float = OTHER_TERMS) -> float:
+        """The largest ratio if the other terms were so many times as large."""
+        if not self.steps:
+            return 0.0
+        return float((self.ratios / (others - (others - 1) * self.shares[term])).max())
+
+    def spot(self, enough: float = math.inf) -> Spot:
+        """The shortest run with such a ratio, or with almost the largest."""
+        first = int(np.argmax(self.ratios >= min(enough, 0.999 * self.ratio)))
+        return Spot(self.point | {"N": self.steps[first]}, self.problem)
+
+
+class Probe:
+    """Reads places, and remembers them.  ``work`` counts the runs, so that a search is the same on every machine."""
+
+    def __init__(self, face: Face, is_sure: bool = False) -> None:
+        """If it ``is_sure``, a box is so wide that no noise can carry the run out of it."""
+        self.is_sure = is_sure
+        self.description = face.description
+        is_at_rest = "R2" not in face.sources and not face.stepwise
+        settles = face.claim.take == "best" and is_at_rest  # from x* the first step would be the best
+        self.sources = face.sources
+        self.face = Face(face.claim, ("R2", *face.sources), face.shape) if settles else face
+        self.claim = face.claim
+        self.space = Space(self.face, settles, searches_steps=is_sure)
+        self.terms = multiplied_out(face.claim)
+        self.by_steps = {
+            name: text for name, text in face.claim.lets.items() if "N" in letters_behind(face.claim, [text])
+        }
+        self.readings: dict[tuple[object, ...], Reading] = {}
+        self.work = 0.0
+        self.refusals: list[str] = []
+
+    @property
+    def parameters(self) -> list[str]:
+        """The names that a reader thinks of as parameters.  The step size and N follow them."""
+        followers = ("L", "N", self.space.step_size, *SOURCES, *OF_THE_SHAPE)
+        has_mu = "mu" in self.face.used and "mu" not in self.face.ties
+        return [name for name in self.space.names if name not in followers and (name != "mu" or has_mu)]
+
+    def for_claim(self, claim: Claim) -> Probe:
+        """A probe of the same problems for another claim."""
+        return Probe(Face(claim, self.sources, self.face.shape), self.is_sure)
+
+    def run_of(self, case: Case) -> Run:
+        return self.face.run(*case)
+
+    def error_of(self, run: Run, case: Case) -> float:
+        """The error of any run on the problem of a case.  It is infinite or NaN only after an overflow."""
+        errors = Curve(run).errors(case.problem.x0).values
+        if np.isnan(errors[-1]) and not (errors > LARGEST_VALUE).any():
+            raise Unsupported("rounding hides the error")
+        return float(errors[-1])
+
+    def read(self, place: Place, precise: bool = False) -> Reading:
+        """The reading is empty if the place lies outside of the claim, or if its run cannot be computed."""
+        trials = self.space.trials
+        point = self.space.point(place)
+        self.work += TRIAL_WORK * (1 + self.space.trials - trials)
+        if point is None:
+            return Reading()
+        key = (precise, *sorted(point.items()))
+        if key not in self.readings:
+            try:
+                with np.errstate(all="ignore"):
+                    self.readings[key] = self._reading(place, point, precise)
+            except FAILURES as reason:
+                self.work += 1
+                self.readings[key] = Reading()
+                self.refusals.append(str(reason).rstrip("."))
+        return self.readings[key]
+
+    def read_closely(self, place: Place, like: Place | None = None) -> Reading:
+        """With many digits, if rounding hides the largest ratio.  Beside a place that needs none, none are used."""
+        reading = self.read(place)
+        if not reading.is_blurred or (like is not None and not self._was_precise(like)):
+            return reading
+        return self.read(place, precise=True)
+
+    def _was_precise(self, place: Place) -> bool:
+        return (True, *sorted((self.space.point(place) or {}).items())) in self.readings
+
+    def _reading(self, place: Place, point: Numbers, precise: bool) -> Reading:
+        face, space = self.face, self.space
+        case = face.case(point)
+        if case is None:
+            return Reading()
+        run = face.run(*case)
+        if self.is_sure and face.is_random(case._replace(problem=replace(case.problem, sigma2=0.0))):
+            return Reading()
+        if space.has_every_n:
+            run = replace(run, steps=space.period(point) * 2 ** self._doublings(place, case, precise))
+        curve = Curve(run, precise)
+        self.work += (1 + curve.size**3 / CUBES_A_UNIT) * (PRECISE_WORK if precise else 1)
+        if space.settles:
+            start = curve.settled_start()
+            point = point | {
+                "R2": float(f"{start**2:.2g}") / point["L"] ** face.axes["R2"].unit,
+                "side": 1 if start > 0 else -1,
+            }
+        x0 = point.get("side", 1) * math.sqrt(point.get("R2", 0.0))
+        errors = curve.errors(x0)
+        reach = None
+        if math.isfinite(case.problem.box):
+            reach = float(f"{self._room(case) * errors.reach:.2g}")
+        fitted = face.case(point, reach) if space.settles or reach is not None else case
+        if fitted is None or face._of_the_run(fitted) != face._of_the_run(case) or (face.small_start and errors.V0 > 1):
+            return Reading()
+        if not space.has_every_n:
+            errors = errors._replace(steps=errors.steps[-1:], values=errors.values[-1:])
+        return self._beside_the_bound(point, fitted, errors)
+
+    def _room(self, case: Case) -> float:
+        """A box is so many times as wide as the reach of its run."""
+        if self.is_sure:
+            return ROOM * math.sqrt(1 + 2 * case.problem.n * case.values["N"])
+        return NOISY_ROOM if self.face.is_random(case) else ROOM
+
+    def adopt_estimates(self) -> None:
+        """Count the runs that a random climb has made on the face."""
+        face = self.face
+        for key, estimate in face.estimates.items():
+            point = dict(zip((*face.axes, *face.choices), key, strict=True))
+            if estimate.ratio and (case := face.case(point)):
+                errors = Errors([int(case.values["N"])], np.ones(1), case.values.get("V0", 1.0), 0.0)
+                with np.errstate(all="ignore"), suppress(*FAILURES):
+                    shares = self._shares(self._at_all_steps(case, errors), 1)
+                    self.readings[key] = Reading(point, case.problem, errors.steps, np.array([estimate.ratio]), shares)
+
+    def forget_above(self, ratio: float) -> None:
+        """Drop the estimates that a full check has not confirmed."""
+        self.readings |= {key: Reading() for key, reading in self.readings.items() if reading.ratio > ratio}
+
+    def _shares(self, values: Arrays, count: int) -> np.ndarray:
+        sizes = np.array([np.full(count, on_arrays(term)(values), float) for term in self.terms]).clip(0)
+        return np.nan_to_num(sizes / sizes.sum(axis=0))
+
+    def _doublings(self, place: Place, case: Case, precise: bool) -> int:
+        """Of the rounds.  Every parameter that lies far out may slow the run down."""
+        space = self.space
+        progress = abs(case.values.get("gamma", 1.0)) * case.problem.low * case.values.get("H", 1)
+        decades = sum(abs(place[name]) for name in space.names if name != "H") - math.log10(min(progress, 1.0))
+        return min(
+            SPARE_DOUBLINGS + round(decades * math.log2(10)), MOST_PRECISE_DOUBLINGS if precise else MOST_DOUBLINGS
+        )
+
+    def _beside_the_bound(self, point: Numbers, case: Case, errors: Errors) -> Reading:
+        values = self._at_all_steps(case, errors)
+        least = TELLING * negligible(case.problem, case.values["L"]) * (FAR_OUT if self.claim.unknown_constants else 1)
+        counts = (errors.values > least) & (errors.values < LARGEST_VALUE)
+        for condition in self.space.least_steps:
+            counts &= np.asarray(on_arrays(condition)(values), bool)
+        ratios = needed(self.claim, np.where(counts, errors.values, 0.0), values)
+        shares = self._shares(values, len(ratios))
+        is_blurred = _is_blurred(errors.values, ratios)
+        return Reading(point, case.problem, errors.steps, ratios, shares, is_blurred, errors.V0, errors.values[-1])
+
+    def _at_all_steps(self, case: Case, errors: Errors) -> Arrays:
+        values: Values = case.values | dict.fromkeys(self.claim.unknown_constants, 1.0)
+        values["N"] = np.array(errors.steps, float)
+        if self.face.needs_start:
+            values["V0"] = errors.V0
+        for name, text in self.by_steps.items():
+            values[name] = on_arrays(text)(values)
+        return values
+
+
+class StepwiseProbe(Probe):
+    """Reads the estimates of a face whose runs go step by step."""
+
+    def __init__(self, face: Face) -> None:
+        super().__init__(face)
+        self.space = Space(face, settles=False, searches_steps=True)
+
+    def error_of(self, run: Run, case: Case) -> float:
+        return self.face._stepped(run).value
+
+    def _reading(self, place: Place, point: Numbers, precise: bool) -> Reading:
+        fitted = self.face.fitted(point)
+        if fitted is None:
+            return Reading()
+        case, expected = fitted
+        ratios = np.array([self.face._estimate(case, expected).ratio])
+        return Reading(point, case.problem, [int(case.values["N"])], ratios, last_error=expected.value)
+
+
+def _is_blurred(errors: np.ndarray, ratios: np.ndarray) -> bool:
+    """Whether the errors end in rounding while the ratio is still rising, or before it has begun."""
+    known = np.flatnonzero(~np.isnan(errors))
+    if len(known) == len(errors) or ratios.max() >= NO_BOUND:
+        return False
+    return len(known) < 3 or not ratios.max() or bool(ratios[known[-1]] > 1.02 * ratios[: known[-2]].max())
+
+
+def _letters(face: Face, spot: Spot) -> Numbers:
+    letters = face._letters_beside(spot.problem, spot.point)
+    is_rounded = "N" in letters and math.isclose(letters["N"], spot.point["N"], rel_tol=1e-12)
+    return letters | {"N": spot.point["N"]} if is_rounded else letters  # doubles hold no whole rounds of a long run
+
+
+def where(face: Face, spot: Spot) -> Values:
+    """The free letters and the problem of a run, as a witness has them."""
+    return {**_letters(face, spot), "problem": {"name": KIND, **spot.problem.to_dict()}}
+
+
+def confirmed(face: Face, spot: Spot, seed: int, constant: float = 1.0) -> tuple[Check | None, str]:
+    """The full check of a run, with this value for the unknown constants; or the reason why there is none."""
+    letters = _letters(face, spot) | dict.fromkeys(face.claim.unknown_constants, constant)
+    try:
+        return check_parabolas(face.claim, spot.problem, letters, seed=seed), ""
+    except (NotApplicable, Broken, Unsupported, UsageError) as reason:
+        return None, str(reason).rstrip(".")

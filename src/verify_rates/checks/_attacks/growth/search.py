@@ -1,0 +1,341 @@
+"""The whole search on a claim: long delays, the faces with exact expectations, and then random climbs."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+
+from verify_rates.checks._attacks.faces.climb import CLEAR, Climb
+from verify_rates.checks._attacks.faces.face import NO_BOUND, Face, Shape, faces_of
+from verify_rates.checks._attacks.faces.terms import VIOLATED, searched, take_turn
+from verify_rates.checks._attacks.growth.bowls import Family
+from verify_rates.checks._attacks.growth.climb import FINE, QUICK, THOROUGH, USUAL, Effort, climbed, tops
+from verify_rates.checks._attacks.growth.coverage import Coverage, Ranges, coverage_of
+from verify_rates.checks._attacks.growth.delays import Delays, tested_delays
+from verify_rates.checks._attacks.growth.finding import Finding, untested
+from verify_rates.checks._attacks.growth.ladder import Ladder, refutations
+from verify_rates.checks._attacks.growth.limits import limits_of
+from verify_rates.checks._attacks.growth.needs import TOO_LARGE, Need, needs_in_words, suspect_constant
+from verify_rates.checks._attacks.growth.paths import Path, followed, smallest
+from verify_rates.checks._attacks.growth.plane import PlaneProbe, plane_probes
+from verify_rates.checks._attacks.growth.probe import Probe, confirmed, where
+from verify_rates.checks._attacks.growth.space import LONGEST_DELAY, Place
+from verify_rates.checks._attacks.growth.stepwise import UNCONFIRMED, growth_in_long_rounds, growth_on_a_ray, need_at
+from verify_rates.checks._attacks.growth.trends import direction_of, family_of, growth_in_words, hint_at
+from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
+from verify_rates.checks._attacks.points.summands import least_constant
+from verify_rates.checks._base.records import Values
+from verify_rates.checks._base.verdicts import Check, Verdict, outcome
+from verify_rates.errors import Unsupported
+from verify_rates.theory._symbolic.assumptions.classes import get_class
+from verify_rates.theory.claims import Claim
+
+MOST_FAILURES = 4  # of full checks on one face, after which no more of its estimates are checked
+NOTICEABLE = 5.0  # a smaller constant that grows may still be on its way to its final value
+NOTICEABLE_AT_A_CUT = 0.5  # the same where it grows like a power of a parameter up to the end of its range
+
+
+def finding_on(
+    claim: Claim, seed: int = 0, *, is_quick: bool = False, furthest: bool = False, is_wide: bool = False
+) -> Finding:
+    """The finding on a claim whose conditions have no unknown constants.
+
+    A quick search has fewer runs, all with exact expectations.  ``furthest`` tries still longer delays.
+    A wide one adds one steep worker among many, and long runs in the plane.
+    """
+    effort = QUICK if is_quick else THOROUGH if claim.unknown_constants else USUAL
+    search = _Search(claim, effort, seed, furthest, is_wide)
+    try:
+        faces = faces_of(claim)
+    except Unsupported as reason:
+        faces = []
+        search.refusals.append(str(reason).rstrip("."))
+    return search.finding(faces)
+
+
+def constant_of(claim: Claim, refutation: Check) -> float:
+    """The unknown constant with which a run beats the bound."""
+    return float(refutation.parameters[claim.unknown_constants[0]])
+
+
+def _is_minor(probe: Probe) -> bool:
+    """Whether other faces show nearly all that this one does."""
+    return len(probe.sources) > 1 or (probe.sources, probe.face.shape) == (("sigma2",), Shape.HALVES)
+
+
+class _Search:
+    """Each stage returns a refutation or None.  It leaves its runs in ``probes``, and what it could not decide."""
+
+    def __init__(self, claim: Claim, effort: Effort, seed: int, furthest: bool, is_wide: bool) -> None:
+        self.is_wide = is_wide
+        self.refusals: list[str] = []
+        self.claim, self.effort, self.seed, self.furthest = claim, effort, seed, furthest
+        self.is_order = bool(claim.unknown_constants)
+        self.constant = TOO_LARGE if self.is_order else 1.0
+        self.delays = Delays()
+        self.probes: list[Probe] = []
+        self.tops: list[tuple[Probe, Place]] = []
+        self.closest: list[tuple[float, Values]] = []
+        self.needs: list[Need] = []
+        self.doubts: list[tuple[float, str, Ranges]] = []
+        self.failures = 0
+
+    def finding(self, faces: list[Face]) -> Finding:
+        return next(filter(None, self._stages(faces)), None) or self._not_contradicted()
+
+    def _stages(self, faces: list[Face]) -> Iterator[Finding | None]:
+        if faces and not faces[0].stepwise:
+            yield self._with_long_delays(faces[0])
+        for number, probe in enumerate(self._exact_probes(faces)):
+            self.probes.append(probe)
+            self.failures = 0
+            effort = USUAL if self.effort is THOROUGH and _is_minor(probe) else self.effort
+            for top in self._tops(probe, effort, f"{self.seed} {number}"):
+                yield None if (probe, top) in self.tops else self._from_top(probe, top)
+        if self.tops:
+            yield self._from_highest_top()
+        for number, face in enumerate(faces if self.effort.is_thorough else ()):
+            if not self.is_order:  # a random climb also ends runs inside a round, and tunes every digit
+                yield self._turn(face, number)
+            elif face.stepwise:
+                yield self._order_turn(face, number)
+        if self.is_wide:
+            yield self._in_the_plane()
+
+    # --- exact expectations ---
+
+    def _with_long_delays(self, face: Face) -> Finding | None:
+        self.delays = tested_delays(face, self.seed, self.constant, self.furthest)
+        if self.delays.refutation:
+            return self._contradicted(self.delays.refutation, self.delays.sentence)
+        if self.delays.where and self.is_order:
+            self.doubts.append((math.inf, f"{self.delays.sentence}, but no such run was shown to beat the bound", {}))
+        return None
+
+    def _exact_probes(self, faces: list[Face]) -> Iterator[Probe]:
+        for face in faces:
+            if face.stepwise or (_is_minor(probe := Probe(face)) and not self.effort.is_thorough):
+                continue
+            if self.is_order and "G2" in face.used and face.sources == ("sigma2",):
+                yield Probe(face, is_sure=True)
+            yield probe
+        for face in faces if self.is_wide and self.claim.setting.n == "any" else ():
+            if (face.sources, face.shape) == (("zeta2_star",), Shape.HALVES) and not face.stepwise:
+                yield Probe(Face(self.claim, face.sources, Shape.ONE_STEEP))
+
+    def _tops(self, probe: Probe, effort: Effort, seed: str) -> Iterator[Place]:
+        """A huge constant ends a climb, since it usually leads to a refutation.  If it has not, the climbs go on."""
+        for top in tops(probe, effort, seed, NO_BOUND if self.is_order else CLEAR):
+            yield top
+            if self.is_order and probe.read(top).ratio >= NO_BOUND:
+                yield from tops(probe, effort, seed, UNCOVERED)
+                return
+
+    def _from_top(self, probe: Probe, top: Place) -> Finding | None:
+        """The refutation that the top of a climb leads to, if there is one."""
+        self.tops.append((probe, top))
+        reading = probe.read(top)
+        path = Path([top], [reading], grows=False)
+        if self.is_order or reading.ratio < CLEAR:
+            further = followed(probe, top, 5 * CLEAR * self.constant, self.effort)
+            path = further if self.is_order or further.ratio > reading.ratio else path
+        is_above = path.ratio > VIOLATED * self.constant and (path.grows or not self.is_order)
+        trouble: str | None = "the search has reached its limit" + (path.limit and f" for {path.limit}")
+        if is_above and self.failures < MOST_FAILURES:
+            check, trouble = self._witness(probe, path)
+            if check and self.is_order:
+                check = replace(check, witness=(check.witness or {}) | {"family": family_of(probe, path)})
+                return self._contradicted(check, growth_in_words(probe, path), direction_of(probe, path))
+            if check:
+                return self._contradicted(check, hint_at(probe, path))
+            self.failures += 1
+            if trouble is None:  # the estimate was wrong
+                probe.forget_above(VIOLATED * self.constant)
+                return None
+        if self.is_order and path.grows and path.ratio >= (NOTICEABLE_AT_A_CUT if path.limit else NOTICEABLE):
+            doubt = f"{growth_in_words(probe, path)}; but {trouble}"
+            self.doubts.append((path.ratio, doubt, direction_of(probe, path)))
+        elif is_above:  # the full check has the last word, and a random climb looks for runs that a sample confirms
+            probe.forget_above(VIOLATED)
+        elif path.ratio > reading.ratio:
+            self.tops.append((probe, path.places[-1]))
+        return None
+
+    def _witness(self, probe: Probe, path: Path) -> tuple[Check | None, str | None]:
+        """A small run above the bound; or why there is none, unless the full check keeps the bound."""
+        least = self.constant * min(CLEAR, 1 + 0.8 * (path.ratio / self.constant - 1))
+        end = path.places[-1]
+        small = smallest(probe, end, least)
+        for place in [small] if small == end else [small, end]:
+            spot = probe.read_closely(place, like=place).spot(least)
+            check, trouble = confirmed(probe.face, spot, self.seed, self.constant)
+            if check and outcome(check) is Verdict.REFUTED:
+                return check, ""
+        if check and check.bound is not None and check.upper <= check.bound:
+            return None, None
+        return None, f"no run was confirmed ({trouble})" if trouble else "verified arithmetic leaves it open"
+
+    def _from_highest_top(self) -> Finding | None:
+        """Tune the best place, and note how close it comes."""
+        probe, top = max(self.tops, key=lambda one: one[0].read_closely(one[1], like=one[1]).ratio)
+        is_in_doubles = probe.read_closely(top, like=top) is probe.read(top)
+        if self.effort.is_thorough and is_in_doubles and probe.space.is_in_box(top):
+            top = climbed(probe, top, lambda reading: reading.ratio, FINE, math.inf)
+            if not self.is_order and (found := self._from_top(probe, top)):
+                return found
+        reading = probe.read_closely(top, like=top)
+        if not reading.ratio:
+            return None
+        spot = reading.spot()
+        self.closest.append((reading.ratio, where(probe.face, spot)))
+        if self.is_order:
+            self.needs.append(Need(reading.ratio, where(probe.face, spot), exact=False))
+            case = probe.face.case(spot.point, spot.problem.box)
+            is_exact = case and (probe.is_sure or spot.problem.linear or not probe.face.is_random(case))
+            check = confirmed(probe.face, spot, self.seed)[0] if is_exact else None
+            if case and check and not check.samples and check.lower > 0:
+                constant = least_constant(self.claim)(check.lower, case.values | {"V0": reading.V0})
+                self.needs[-1] = Need(constant, where(probe.face, spot), exact=True)
+                self.closest[-1] = (constant, where(probe.face, spot))
+        return None
+
+    # --- random climbs ---
+
+    def _count(self, face: Face) -> None:
+        probe = Probe(face)
+        if probe.face is face:
+            probe.adopt_estimates()
+            self.probes.append(probe)
+
+    def _turn(self, face: Face, number: int) -> Finding | None:
+        turn = take_turn(face, self.seed, number, [])
+        if turn.refutation:
+            return self._contradicted(turn.refutation, turn.hint)
+        self._count(face)
+        if turn.doubt:
+            doubt = f"an estimate beats the bound, but the full check does not ({turn.doubt})"
+            self.doubts.append((turn.ratio, doubt, {}))
+        if turn.ratio:
+            self.closest.append((turn.ratio, face.where(turn.point)))
+        elif self.probes and self.probes[-1].face is face:
+            self.probes[-1].forget_above(VIOLATED)
+        return None
+
+    def _order_turn(self, face: Face, number: int) -> Finding | None:
+        """From x* the best step is the first.  The mean stands in for it, and can raise a doubt but not refute."""
+        stands_in = self.claim.take == "best" and "R2" not in face.sources
+        if stands_in:
+            face = Face(replace(self.claim, take="mean"), face.sources, face.shape)
+        climb = Climb(face, f"{self.seed} {number}")
+        turn = searched(climb, [], NO_BOUND)
+        if not turn.ratio:
+            return None
+        if not stands_in:
+            self.needs.append(need_at(face, turn.point, self.seed))
+            self.closest.append((turn.ratio, face.where(turn.point)))
+        growth = growth_on_a_ray(climb, turn.point, self.seed, self.furthest)
+        growth = growth or growth_in_long_rounds(face)
+        if growth and growth.check and not stands_in:
+            return self._contradicted(growth.check, growth.reason)
+        if not stands_in:
+            self._count(face)
+        if growth:
+            of_the_mean = ", for the mean over the steps" * stands_in
+            self.doubts.append((turn.ratio, f"{growth.reason}{of_the_mean}; {UNCONFIRMED}", growth.direction))
+        return None
+
+    # --- long runs of equal workers ---
+
+    def _in_the_plane(self) -> Finding | None:
+        try:
+            probes = plane_probes(self.claim, with_parabolas=not self.tops)
+        except Unsupported as reason:
+            self.refusals.append(str(reason).rstrip("."))
+            return None
+        self.probes += probes
+        ladders = [Ladder(probe, str(self.seed)) for probe in probes]
+        for ladder, (check, path) in refutations(ladders):
+            if not self.is_order:
+                return self._contradicted(check, f"found on {ladder.probe.description}")
+            growth = growth_in_words(ladder.probe, path)
+            return self._contradicted(check, growth, direction_of(ladder.probe, path))
+        for ladder in ladders:
+            if ladder.rungs:
+                self._note(ladder)
+        return None
+
+    def _note(self, ladder: Ladder) -> None:
+        """Keep the closest run of a ladder that refutes nothing, and a doubt if its ratio has not levelled off."""
+        probe, path = ladder.probe, ladder.path
+        self.tops += [(probe, top.place) for top in ladder.rungs[:3]]
+        reading = max((top.reading for top in (*ladder.transient, *ladder.rungs)), key=lambda one: one.ratio)
+        place = probe.face.where(reading.spot().point)
+        if all(reading.ratio > VIOLATED * ratio for ratio, _ in self.closest):
+            self.closest.append((reading.ratio, place))
+            self.needs += [Need(reading.ratio, place, exact=True)] * self.is_order
+        if ladder.keeps_growing:
+            growth = f"on {probe.face.family}, the left side gains on the bound as N grows"
+            doubt = growth_in_words(probe, path) if self.is_order else growth
+            self.doubts.append(
+                (path.ratio, f"{doubt}; but the search has reached its limit for N", direction_of(probe, path))
+            )
+
+    # --- the finding ---
+
+    def _coverage(self) -> Coverage:
+        coverage = coverage_of(self.probes)
+        has_kink = any(probe.face.shape is Shape.KINK and probe.readings for probe in self.probes)
+        not_tried = [f"functions other than quadratics{' and ones with a kink' * has_kink}"]
+        run = [probe for probe in self.probes if any(reading.ratio for reading in probe.readings.values())]
+        families = {probe.face.family for probe in run if isinstance(probe, PlaneProbe)}
+        if families - {Family.PARABOLA}:
+            not_tried[0] += " with noise or unequal workers"
+        if Family.PLATEAU in families:
+            not_tried.append("negative curvature with noise or unequal workers")
+        elif not get_class(self.claim.setting.terms[0].kind).convex:
+            not_tried.append("negative curvature")
+        if len(self.claim.setting.terms) > 1:
+            not_tried.append("sums whose terms have different minimisers")
+        if self.claim.setting.noise and not any("sigma2" in probe.sources for probe in run):
+            not_tried.append("noise")
+        if families and all(isinstance(probe, PlaneProbe) for probe in run):
+            not_tried += ["unequal workers"] * (self.claim.setting.n != 1)
+            not_tried += ["compression"] * bool(self.claim.setting.compressor)
+        if "tau" in coverage.ranges and self.delays.stable:
+            coverage.ranges["tau"] = (coverage.ranges["tau"][0], self.delays.stable)
+            not_tried.append(f"noise, heterogeneity or compression with delays above {LONGEST_DELAY}")
+        return replace(coverage, not_tried=not_tried)
+
+    def _contradicted(self, check: Check, reason: str, direction: Ranges | None = None) -> Finding:
+        with_constant = f" with C = {constant_of(self.claim, check):g}" if self.is_order else ""
+        run = f"at {check.where}, the left side is {check.lower:.4g}, and the bound{with_constant} is {check.bound:.4g}"
+        sentence = f"no C works: {reason}; {run}" if self.is_order else f"a run lies above the bound: {run}; {reason}"
+        coverage = replace(self._coverage(), direction=direction or {})
+        return Finding("contradicted", sentence, reason, coverage, self.claim, check)
+
+    def _not_contradicted(self) -> Finding:
+        if not (self.closest or self.doubts):
+            reasons = self.refusals + [reason for probe in self.probes for reason in probe.refusals]
+            if not (self.probes or self.effort.is_thorough):
+                reasons.append("its runs have no exact expectation")
+            return untested(reasons[0] if reasons else "no parameter values were found that meet its conditions")
+        largest, closest = max(self.closest, key=lambda one: one[0], default=(0.0, {}))
+        coverage = replace(self._coverage(), largest=largest, limits=limits_of(self.probes, self.tops, largest))
+        tested = coverage.in_words("constant" if self.is_order else "measured/bound")
+        if self.doubts:
+            _, doubt, direction = max(self.doubts, key=lambda one: one[0])
+            reason = f"no C seems to work: {doubt}" if self.is_order else doubt
+            coverage = replace(coverage, direction=direction)
+            return Finding("inconclusive", f"{reason}; {tested}", reason, coverage, self.claim, closest=closest)
+        reason = f"none of {coverage.runs} runs beat the bound; the largest measured/bound is {largest:.3g}"
+        if self.is_order:
+            reason = needs_in_words(self.claim, self.needs)
+        finding = Finding(
+            "consistent", f"{reason}; {tested}", reason, coverage, self.claim, None, closest, tuple(self.needs)
+        )
+        return (
+            replace(finding, outcome="inconclusive")
+            if self.is_order and largest >= suspect_constant(self.claim)
+            else finding
+        )

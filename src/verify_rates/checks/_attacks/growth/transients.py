@@ -1,0 +1,72 @@
+"""Growth of an unknown constant that comes to an end, and so refutes no order.
+
+Either the claim limits the parameter with which it grows, or the method has only begun to converge.
+"""
+
+from __future__ import annotations
+
+import math
+
+from verify_rates.checks._attacks.faces.axes import Scale
+from verify_rates.checks._attacks.growth.bowls import Family
+from verify_rates.checks._attacks.growth.plane import STEEPNESS, PlaneFace, PlaneProbe
+from verify_rates.checks._attacks.growth.probe import Probe
+from verify_rates.checks._attacks.growth.space import FURTHEST_ODDS, SHARES, Place
+from verify_rates.checks._base.stated_ranges import FAR, excludes
+
+FASTER = 1.1  # an exponent has changed if it grows by this factor from one decade of N to the next
+LEAST_EXPONENT = 1e-12  # a smaller one is rounding
+TYPICAL = 0.01  # a run with this share of the largest ratio tells what causes that ratio
+
+
+def is_limited(probe: Probe, place: Place, name: str) -> bool:
+    """Whether the claim keeps a parameter from moving on for ever, away from its plain value."""
+    if name in SHARES and place[name] > 0:
+        return True
+    if name == STEEPNESS and place[name] > 0 and isinstance(probe, PlaneProbe):  # L limits every slope in the run
+        return "L" in probe.claim.setting.terms[probe.face.term].options
+    if name in (STEEPNESS, "ratio"):  # curvatures lie between mu and L
+        spreads = place[name] <= 0 if name == STEEPNESS else place[name] > 0
+        return spreads and excludes(probe.claim, "mu", 1 / FAR) and _is_strongly_convex(probe, place)
+    if name == "mu" and not _is_strongly_convex(probe, place):  # it then stands for the problem's curvature
+        return False
+    if name == "R2" and place[name] > 0 and excludes(probe.claim, "F0", FAR):  # unless the curvature falls too
+        return True
+    highest = 1 - 10**-FURTHEST_ODDS if probe.face.axes[name].scale is Scale.ODDS else FAR
+    return excludes(probe.claim, name, highest if place[name] > 0 else 1 / FAR)
+
+
+def _is_strongly_convex(probe: Probe, place: Place) -> bool:
+    point = probe.space.point(place)
+    case = probe.face.case(point) if point else None
+    return case is not None and case.values.get("mu", 0) > 0
+
+
+def is_transient(probe: PlaneProbe, top: Place) -> bool:
+    """Whether the method has only begun to converge after the steps of this place.
+
+    Any method is slow if its step size or the curvature goes to 0.  So parameters without a limit get plain values.
+    A parabola is tried too, because on a constant slope the gradient shows no progress.
+    """
+    space = probe.space
+    plain = top | {name: space.origin[name] for name in space.names if not is_limited(probe, top, name)}
+    parabolas = PlaneProbe(PlaneFace(probe.claim, Family.PARABOLA, is_noisy=probe.face.is_noisy))
+    parabolas.set_rounds(top["N"])
+    least_ratio = TYPICAL * probe.read(top).ratio
+    return any(_speeds_up(one, plain, least_ratio) for one in (probe, parabolas))
+
+
+def _speeds_up(probe: PlaneProbe, place: Place, least_ratio: float) -> bool:
+    """Whether the error falls with an ever higher power of N, while the bound does not."""
+    readings = [probe.read(place | {"N": place["N"] - decades}) for decades in (2, 1, 0)]
+    ratios = [float(reading.ratios[-1]) for reading in readings]
+    if not all(ratios) or ratios[-1] < least_ratio:
+        return False
+    earlier_fall, fall = _exponents([1 / reading.last_error for reading in readings])
+    earlier_growth, growth = _exponents(ratios)
+    return fall > FASTER * max(earlier_fall, LEAST_EXPONENT) and growth < FASTER * earlier_growth
+
+
+def _exponents(values: list[float]) -> tuple[float, float]:
+    first, second, third = values
+    return math.log10(second / first), math.log10(third / second)

@@ -1,0 +1,197 @@
+"""Whether the constant that a run needs grows without end.  Its size alone refutes no order.
+
+With the step sizes 5/(mu (t + 1)), the error rises by many powers of ten before it falls like 1/N.  So the parameters
+move on from the run as far as it can be computed, and the growth is judged at the far end.
+"""
+
+from __future__ import annotations
+
+import copy
+import math
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates.checks._attacks.faces.face import FAILURES, LARGEST_VALUE, OF_THE_SHAPE
+from verify_rates.checks._attacks.growth.probe import Probe, Reading
+from verify_rates.checks._attacks.growth.space import FURTHEST, Place
+from verify_rates.checks._attacks.growth.transients import is_limited
+from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT
+from verify_rates.checks._base.records import Numbers
+from verify_rates.theory._quadratic.parabolas import Run
+
+UNCOVERED = LARGEST_CONSTANT / 2  # such a ratio says that no constant lifts the bound above the run
+DOUBLING = 0.3  # in decades
+DISTANCES = (0, *(DOUBLING * 2**k for k in range(7)))  # in decades, by which parameters move on
+NEAR_LENGTHS = tuple(DOUBLING * k for k in range(-2, 5))  # the same for N
+FAR_LENGTHS = (2, 4, 8, 16, 24, 32)  # and beyond those, if a run need not go step by step
+LEAST_GROWTH = 100.0  # of the constant along a whole path
+LEAST_POWER = 0.1  # a constant that grows with a smaller power has levelled off
+HIGHEST_POWER = 4.0  # growth with a higher power of N is taken for exponential
+STEADY_SHARE = 0.85  # of its exponent, which steady growth keeps from one stretch to the next
+ACCELERATION = 1.5  # of the exponent when N doubles; exponential growth has 2
+LATE = 10**15  # rounds after which a schedule has reached its limit
+LEAST_ROUNDS, LONGER, DIVERGENCE = 16, 4, 1e6  # a run diverges if a longer one has so many times its error
+
+
+class Sample(NamedTuple):
+    """The constant and the error of a run, so many decades along a direction."""
+
+    decades: float
+    ratio: float
+    error: float = 0.0
+
+
+@np.errstate(all="ignore")
+def endless_growth(probe: Probe, place: Place, direction: Numbers) -> str:
+    """Why no constant covers the runs beyond this place; empty if one may.  The given direction is tried first."""
+    reading = probe.read_closely(place, like=place)
+    if not reading.ratio:
+        return ""
+    if reading.ratio >= UNCOVERED:
+        return f"some run lies above the bound even with C = {UNCOVERED:g}"
+    if _diverges(probe, reading):
+        return "the left side outgrows the bound as N grows, because the method diverges"
+    probe = copy.copy(probe)  # these runs do not count among those of the search
+    probe.readings = {}
+    if _grows_with_n(probe, place):
+        return "the left side outgrows the bound as N grows"
+    for moves in _directions(probe, place, direction):
+        if _keeps_growing(_along(probe, place, moves, DISTANCES), moves):
+            return f"the left side outgrows the bound as {_in_words(probe, moves)}"
+    return ""
+
+
+def _in_words(probe: Probe, moves: Numbers) -> str:
+    def trend(name: str) -> str:
+        if name in OF_THE_SHAPE:
+            return "the shape of the functions changes"
+        subject = "the curvature" if name == "mu" and name not in probe.parameters else name
+        return f"{subject} {'grows' if moves[name] > 0 else 'falls'}"
+
+    return " and ".join(dict.fromkeys(map(trend, moves)))
+
+
+# --- divergence ---
+
+
+def _diverges(probe: Probe, reading: Reading) -> bool:
+    """Whether the error grows exponentially even with the step sizes at the end of a very long run."""
+    point = reading.spot().point
+    period = probe.space.period(point)
+    case = probe.face.case(point | {"N": LATE * period})
+    if case is None or "N" in probe.claim.domain or case.values["N"] < LATE:
+        return False
+    steps = max(int(point["N"]), LEAST_ROUNDS * period)
+    with suppress(*FAILURES):
+        run = probe.run_of(case)
+        run = _begun_at(run, LATE * period) if probe.face.stepwise else run
+        early, late = (probe.error_of(replace(run, steps=count), case) for count in (steps, LONGER * steps))
+        has_overflowed = early > 0 and not late < LARGEST_VALUE
+        return has_overflowed or late > DIVERGENCE * early > 0
+    return False
+
+
+def _begun_at(run: Run, first: int) -> Run:
+    """The run whose schedules begin at a later time, also those inside the step."""
+
+    def shifted(value: object) -> object:
+        return (lambda t: value(t + first)) if callable(value) else value
+
+    method = replace(run.method, step=lambda s, w, h, t: run.method.step(s, w, h, t + first))
+    return replace(run, method=method, hyper=method.hyper(*map(shifted, run.hyper)))
+
+
+# --- growth at the far end ---
+
+
+def _grows_with_n(probe: Probe, place: Place) -> bool:
+    """Runs that go step by step are too short here to show lasting growth with a power of N."""
+    if probe.space.has_every_n:
+        reading = probe.read(place)
+        if _is_exponential(_last_doublings(reading)):
+            return True
+        return _is_steady(_last_doublings(reading if reading.ratios[-1] else probe.read(place, precise=True)))
+    if "N" not in probe.space.names or is_limited(probe, place | {"N": 1}, "N"):
+        return False
+    lengths = NEAR_LENGTHS if probe.face.stepwise else NEAR_LENGTHS + FAR_LENGTHS
+    samples = _along(probe, place, {"N": 1}, [one for one in lengths if place["N"] + one >= 0])
+    return _keeps_growing(samples, {"N": 1}) and (not probe.face.stepwise or _is_exponential(samples))
+
+
+def _last_doublings(reading: Reading) -> list[Sample]:
+    """The largest ratio in each of the last three doublings of a run.  Single steps may oscillate."""
+    if not reading.ratio:
+        return []
+    steps = np.array(reading.steps, float)
+    last = steps[reading.ratios > 0][-1]
+    ends = (last / 4, last / 2, last)
+    peaks = {end: reading.ratios[(end / 2 < steps) & (steps <= end)].max(initial=0.0) for end in ends}
+    return [Sample(math.log10(end), peak) for end, peak in peaks.items() if peak]
+
+
+def _directions(probe: Probe, place: Place, first: Numbers) -> Iterator[Numbers]:
+    """The first direction, and then each parameter alone, as far as the claim lets them move for ever."""
+
+    def is_free(name: str, move: float) -> bool:
+        ends = probe.space.ends[name]
+        has_room = ends.is_cut if move > 0 else ends.low <= -FURTHEST
+        is_too_short = name == "N" and probe.face.stepwise
+        return has_room and not is_too_short and not is_limited(probe, place | {name: math.copysign(1, move)}, name)
+
+    single = ({name: sign} for name in probe.space.moving if name != "N" for sign in (1.0, -1.0))
+    for direction in (first, *single):
+        if moves := {name: move for name, move in direction.items() if move and is_free(name, move)}:
+            yield {name: move / max(map(abs, moves.values())) for name, move in moves.items()}
+
+
+def _along(probe: Probe, place: Place, moves: Numbers, distances: Sequence[float]) -> list[Sample]:
+    """The runs that can be computed in a direction; none if it leads out of the claim."""
+    ends = probe.space.ends
+    samples = []
+    for distance in distances:
+        trial = place | {name: place[name] + move * distance for name, move in moves.items()}
+        if any(ends[name].is_cut and trial[name] > ends[name].high for name in moves):
+            break
+        if distance > 0 and probe.space.point(trial) is None:
+            return []
+        reading = probe.read_closely(trial)
+        if probe.space.has_every_n and _last_powers(_last_doublings(reading))[-1] >= LEAST_POWER:  # it peaks later
+            reading = probe.read(trial, precise=True)
+        if ratio := float(reading.ratios[-1]) if "N" in moves else reading.ratio:
+            samples.append(Sample(distance, ratio, reading.last_error))
+    return samples
+
+
+def _keeps_growing(samples: list[Sample], moves: Numbers) -> bool:
+    """An error that explodes with N ends the samples by its overflow.  It may still fall later."""
+    if samples and samples[-1].ratio >= UNCOVERED:
+        return True
+    if not _is_steady(samples) or samples[-1].ratio < LEAST_GROWTH * min(one.ratio for one in samples):
+        return False
+    before, last = samples[-2:]
+    return "N" not in moves or last.error <= before.error * 10 ** (HIGHEST_POWER * (last.decades - before.decades))
+
+
+def _last_powers(samples: list[Sample]) -> tuple[float, float]:
+    """The exponents of the ratio on the last two stretches; 0 if there are fewer."""
+    if len(samples) < 3:
+        return 0.0, 0.0
+    decades, ratios, _ = zip(*samples[-3:], strict=True)
+    earlier, last = np.diff(np.log10(ratios)) / np.diff(decades)
+    return earlier, last
+
+
+def _is_steady(samples: list[Sample]) -> bool:
+    earlier, last = _last_powers(samples)
+    return earlier >= LEAST_POWER and last >= STEADY_SHARE * earlier
+
+
+def _is_exponential(samples: list[Sample]) -> bool:
+    if samples and samples[-1].ratio >= UNCOVERED:
+        return True
+    earlier, last = _last_powers(samples)
+    return last > HIGHEST_POWER and last >= ACCELERATION * earlier > 0

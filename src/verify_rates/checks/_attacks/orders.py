@@ -1,0 +1,209 @@
+"""Bounds with unknown constants, such as ``O(1/N)``.
+
+The answer is the least constant that can work, or a direction in which none does.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+
+import sympy as sp
+
+from verify_rates.checks._attacks.faces.climb import Climb
+from verify_rates.checks._attacks.faces.face import NO_BOUND, Face
+from verify_rates.checks._attacks.faces.terms import TURN_WORK, Turn, searched
+from verify_rates.checks._attacks.growth.finding import Finding
+from verify_rates.checks._attacks.growth.needs import (
+    LONG_RUN,
+    SUSPECT,
+    TOO_LARGE,
+    Need,
+    needs_in_words,
+    suspect_constant,
+)
+from verify_rates.checks._attacks.growth.search import constant_of, finding_on
+from verify_rates.checks._attacks.growth.stepwise import GROWTH as GROWTH
+from verify_rates.checks._attacks.growth.stepwise import MAX_DECADES as MAX_DECADES
+from verify_rates.checks._attacks.growth.stepwise import RAY_WORK as RAY_WORK
+from verify_rates.checks._attacks.growth.stepwise import UNCONFIRMED, growth_on_a_ray
+from verify_rates.checks._attacks.points.summands import spelt_out, with_strict_conditions
+from verify_rates.checks._attacks.reading import READ, OrderReading
+from verify_rates.checks._attacks.worst_cases import LENGTHS, with_doubled_steps
+from verify_rates.checks._base.arithmetic import NO_VALUE, formula, hides_a_constant, names_in
+from verify_rates.checks._base.records import Numbers
+from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
+from verify_rates.errors import UsageError
+from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory.claims import Claim, Point
+
+KIND = "constant"
+SMALL_SHARE, SMALLEST_SHARE = 0.01, 0.001  # the constant of O(...) in a condition: in a search, and in a refutation
+_DOUBLING_GROWTH = 1.45  # of the constant when N doubles; one that levels off soon grows by less
+
+Evidence = Callable[[Claim], list[Check]]
+
+
+def check_order(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
+    """The checks of a claim with unknown constants.  The last one has the answer.
+
+    ``evidence`` checks an ordinary claim.
+    """
+    _validate(claim)
+    if not any(map(hides_a_constant, claim.when)):
+        return _searched_order(claim, seed, evidence)
+    strict = with_strict_conditions(claim, SMALL_SHARE)
+    checks = _searched_order(strict, seed, evidence)
+    if outcome(checks[0]) is Verdict.REFUTED:
+        strict = at_its_strictest(claim)
+        checks = _searched_order(strict, seed, evidence, furthest=True)
+    reading = f"the conditions were read as {' and '.join(strict.when)} in the search"
+    return [*checks[:-1], checks[-1].with_remark(reading)]
+
+
+def at_its_strictest(claim: Claim) -> Claim:
+    """The claim whose conditions a witness has to meet."""
+    return with_strict_conditions(claim, SMALLEST_SHARE)
+
+
+def _searched_order(claim: Claim, seed: int, evidence: Evidence, furthest: bool = False) -> list[Check]:
+    """The checks of the claim as papers mean it, with a remark that says how it was read."""
+    reading = OrderReading(claim)
+    remarks = [reading.in_words]
+    finding = finding_on(reading.claim, seed, furthest=furthest, is_wide=True)
+    if finding.outcome != "consistent" and reading.large_n and not _is_late(finding, reading.large_n):
+        is_false_early = bool(finding.check)
+        finding = finding_on(reading.for_large_n, seed, furthest=furthest, is_wide=True)
+        remarks.append(f"{READ} as a statement on large N, namely {reading.large_n}")
+        if is_false_early and not finding.check:
+            remarks.append("but without a condition on N no C works, so the theorem should state one")
+    *checks, answer = _checks_of(claim, finding, evidence)
+    return [*checks, answer.with_remark("; ".join(filter(None, remarks)))]
+
+
+def _is_late(finding: Finding, condition: str) -> bool:
+    """Whether the run that decides a finding is known to meet a condition on N."""
+    point = finding.witness["point"] if finding.witness else finding.closest
+    with suppress(KeyError, *NO_VALUE):
+        return bool(formula(condition)(point["problem"] | point))
+    return False
+
+
+def _checks_of(claim: Claim, finding: Finding, evidence: Evidence) -> list[Check]:
+    tested = finding.coverage.to_data() if finding.coverage.runs or finding.check else None
+    if finding.check:
+        constant = constant_of(claim, finding.check)
+        answer = f"no C works: {finding.reason}; the witness beats the bound with C = {constant:g}"
+        return [finding.check, Check(KIND, {}, None, math.inf, math.inf, message=answer, tested=tested)]
+    if finding.outcome == "inconclusive" and not finding.needs:
+        return [
+            Check(
+                KIND,
+                finding.closest,
+                None,
+                math.nan,
+                math.nan,
+                status=finding.reason,
+                message=finding.sentence,
+                tested=tested,
+            )
+        ]
+    needs = [*finding.needs, *(_at_points(claim, evidence) if claim.grid or claim.runs or not finding.needs else ())]
+    if not any(need.constant > 0 for need in needs):
+        message = "no point met the claim's conditions"
+        return [Check(KIND, {}, None, math.nan, math.nan, status=State.NOT_APPLICABLE, message=message)]
+    coverage = (
+        finding.coverage.in_words("constant") if finding.needs else f"quadratics were not searched: {finding.reason}"
+    )
+    message = f"{needs_in_words(claim, needs)}; {coverage}"
+    most = max(needs, key=lambda need: need.constant)
+    sure = max((need.constant for need in needs if need.exact), default=0.0)
+    doubt = _beyond_the_runs(claim, most.constant) if finding.needs else ""
+    message = "; ".join(filter(None, (doubt, message)))
+    is_large = most.constant >= suspect_constant(finding.claim or claim)
+    if is_large and not doubt:
+        message = f"the constant is too large for a pass, but was not seen to grow without end: {message}"
+    status = message if is_large or doubt else State.OK
+    return [Check(KIND, dict(most.where), None, sure, math.inf, status=status, message=message, tested=tested)]
+
+
+def take_order_turn(face: Face, seed: int, number: int, known: list[Numbers], work: float = TURN_WORK) -> Turn:
+    """One more search of a face in an attack.  Its ratio is the constant that the best point needs."""
+    climb = Climb(face, f"attack {seed} {number}")
+    turn = searched(climb, known, NO_BOUND, work)
+    growth = growth_on_a_ray(climb, turn.point, seed) if turn.ratio else None
+    if growth and growth.check:
+        answer = f"no C works: {growth.reason}; the witness beats the bound with C = {TOO_LARGE:g}"
+        turn.check = growth.check.with_remark(answer)
+    elif growth:
+        turn.doubt = f"no C seems to work: {growth.reason}; {UNCONFIRMED}"
+    return turn
+
+
+def _validate(claim: Claim) -> None:
+    bound = parse(claim.bound)
+    elsewhere = {name for text in (*claim.when, *claim.lets.values()) for name in names_in(text)}
+    if misplaced := sorted(elsewhere.intersection(claim.unknown_constants)):
+        raise UsageError(
+            f"claim {claim.id}: the unknown constant {misplaced[0]} may stand in the bound only; "
+            "in a condition, write a number or O(...)."
+        )
+    if "O(" in claim.bound.replace(" ", "") and any("C" in point for point in (claim.lets, *claim.grid, *claim.runs)):
+        raise UsageError(f"claim {claim.id}: O(...) hides the unknown constant C, so the claim must not set C.")
+    if claim.relation != "<=":
+        raise UsageError(f"claim {claim.id}: unknown constants are allowed in upper bounds only.")
+    positive = {letter: sp.Dummy(positive=True) for letter in bound.free_symbols}
+    for name in claim.unknown_constants:
+        slope = sp.diff(bound.xreplace(positive), positive.get(SYMBOLS[name], SYMBOLS[name]))
+        if slope.is_nonpositive:
+            raise UsageError(
+                f"claim {claim.id}: the bound must grow with its unknown constant {name}; write 1/{name} in its place."
+            )
+
+
+def _with_unit_constants(claim: Claim) -> Claim | None:
+    """The claim with 1 for its unknown constants; None unless they are a factor of the bound."""
+    bound = parse(claim.bound)
+    doubled = bound.xreplace({SYMBOLS[name]: 2 * SYMBOLS[name] for name in claim.unknown_constants})
+    if sp.expand(doubled - 2 * bound) != 0:
+        return None
+    return replace(
+        claim, bound=spelt_out(claim.bound), lets=dict.fromkeys(claim.unknown_constants, "1") | dict(claim.lets)
+    )
+
+
+def _beyond_the_runs(claim: Claim, of_runs: float) -> str:
+    """A doubt if exact worst cases need a growing constant that the runs do not show."""
+    unit = _with_unit_constants(claim) if claim.chooses_points else None
+    ratios: list[float] = []
+    for check, ratio in with_doubled_steps(unit) if unit else ():
+        ratios.append(ratio)
+        if len(ratios) > 1 and ratio < max(of_runs, _DOUBLING_GROWTH * ratios[-2]):
+            break
+        if len(ratios) == len(LENGTHS) and ratio > 2 * of_runs:
+            return (
+                f"no C seems to work: exact worst cases need a constant that grows with N, to {ratio:.3g} at "
+                f"{check.where}; but the long runs of the search do not show this growth"
+            )
+    return ""
+
+
+def _at_points(claim: Claim, evidence: Evidence) -> list[Need]:
+    """What worst cases and runs need, if the constant is a factor of the bound."""
+    unit = _with_unit_constants(claim)
+    return [
+        Need(check.lower / check.bound, (check.witness or {}).get("point", check.parameters), exact=not check.samples)
+        for check in (evidence(unit) if unit else ())
+        if check.state is State.OK and math.isfinite(check.lower) and check.bound
+    ]
+
+
+def require_large_constants(claim: Claim, point: Point) -> None:
+    """Raise UsageError if a witness against an order takes a constant that is merely too small."""
+    is_long = point.get("problem", {}).get("name") == "plane" and point.get("N", 0) >= LONG_RUN
+    least = SUSPECT if is_long else TOO_LARGE
+    if any(not point.get(name, 0) >= least for name in claim.unknown_constants):
+        raise UsageError(f"the witness of {claim.id} must beat its bound with unknown constants of at least {least:g}.")

@@ -1,0 +1,442 @@
+"""Where a claim is attacked: exact worst cases, runs, or the claim's own check at any of its arguments."""
+
+from __future__ import annotations
+
+import inspect
+import math
+import statistics
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Protocol, get_type_hints
+
+import numpy as np
+
+from verify_rates._support.plain import plain
+from verify_rates.checks._attacks.points.domain import CASE, COUNT, FREE, NATURAL, START, Domain, Range, declared, only
+from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
+from verify_rates.checks._base.ignored import LIMITS, ignored
+from verify_rates.checks._base.points import UNLIKE, _require_known_letters
+from verify_rates.checks._base.records import Values
+from verify_rates.checks._base.stated_ranges import unit_of_curvature
+from verify_rates.checks._base.ties import require_ties
+from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
+from verify_rates.checks._by_runs.formula import check_formula, function_of
+from verify_rates.checks._by_runs.moments import check_moments
+from verify_rates.checks._by_runs.runs import TRACK, check_run
+from verify_rates.checks._by_worst_case.exact import check_worst_case
+from verify_rates.errors import UsageError, nearest
+from verify_rates.solvers._inferred import possible_words
+from verify_rates.solvers._traits import OF_WORDS
+from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory._letters.own import OF_METHOD
+from verify_rates.theory.claims import COMPRESSORS, Claim, Point
+
+SPREAD = {"zeta2", "zeta2_sup", "zeta2_affine"}
+OF_THE_WORKERS = {"topology": {"n", "rho"}, "groups": {"n", "L", "mu", "L_max", "mu_min", "delta"}}
+OF_THE_PROBLEM = {"sigma2", "sigma2_star", "sigma2_sup", "zeta2_star", "d", *COMPRESSORS.values(), *SPREAD}
+OF_THE_PROBLEM |= OF_THE_WORKERS["topology"] | OF_THE_WORKERS["groups"]
+SCOUTS = 6  # seeds of a run during the search
+CONFIRMING = (40, 400)  # seeds of a run for a violation
+STEPS, FURTHEST = 6, 14  # steps of a worst case: always searched, and never exceeded
+SMALLEST = 1e-120  # a worst case starts at 1; a positive bound below this is outside the domain
+FAR = 10  # a step size is also tried at so many times the end of its range, because a loose bound breaks late
+NO_LIMIT = 1e100  # a default above this switches a threshold off
+PLAIN = ("distance", "function_gap", "grad_norm")  # measures that runs and worst cases read alike
+FAMILIES = {
+    "smooth": ["quadratic", "one_minus_cos"],
+    "smooth_strongly_convex": ["quadratic"],
+    "smooth_lojasiewicz": ["quadratic"],
+}
+SHAPES = {
+    "one_minus_cos": {"frequency": Range(0.1, 10, (1.0,))},
+    "huber": {"slope": Range(1e-4, 1, (0.01, 0.001, 0.1))},
+}
+OPTION_NAMES = {"frequency": "omega", "slope": "c", "radius": "centre"}  # of the families that are no quadratics
+_COMPRESSORS = {"contractive": "topk(k=1)", "unbiased": "randk(k=1,scaled=true)", "absolute": "hard_threshold(lam=0.1)"}
+_COMPRESSED_ENTRIES = 4
+SEEDS = Range(0, 10**6, whole=True)
+# Noise that outweighs the start, on many workers: then the drift between them is the largest error.
+WITH_MUCH_NOISE = {
+    "L": only(1.0),
+    "n": Range(2, 10**8, (10**8, 2, 100), whole=True),
+    "sigma2": Range(1, 1e8, (1e8, 1e4), unit=2),
+    "zeta2_star": Range(1, 1e9, (1e9, 0.0), unit=2),
+    "H": Range(1, 3, (3, 2), whole=True),
+    "N": Range(2, 4, (3,), whole=True),
+}
+
+Ranges = dict[str, Range]
+
+
+class Arena(Protocol):
+    """One way to measure a claim at any point of a domain."""
+
+    name: str
+    domain: Domain
+
+    def scout(self, point: Values) -> Check:
+        """A quick check at the point."""
+
+    def confirm(self, point: Values) -> Check:
+        """The full check, as if the author had listed the point."""
+
+
+def arenas(claim: Claim) -> list[Arena]:
+    """The arenas that apply to the claim; UsageError where its domain names something that it does not have."""
+    if claim.not_checkable or claim.covers or claim.unknown_constants:  # the check of an order is a search itself
+        return []
+    if claim.check:
+        return [Formula(claim)] if claim.domain or any("seed" in point for point in claim.grid) else []
+    _require_known_letters(claim)
+    require_ties(claim)
+    free = _free(claim)
+    has_runs = claim.relation == "<=" and (claim.runs or (claim.setting.noise and not claim.grid) or _runnable(claim))
+    limited_graphs = "rho" in free and SPREAD & free  # without noise, no worst case keeps to these letters
+    chosen: list[Arena] = []
+    if not (has_runs and (has_heavy_tails(claim) or limited_graphs)):
+        chosen.append(Exact(claim))
+    if has_runs:
+        chosen += [Runs(claim, family) for family in _families(claim)]
+    if _has_noisy_workers(claim):
+        chosen.append(NoisyWorkers(claim))
+    _only_known(claim, claim.domain, free.union(*(arena.domain.ranges for arena in chosen)))
+    return chosen
+
+
+def possible_draws(method: Method) -> set[str]:
+    """The words, other than operators, that draw for some hyper-parameters."""
+    return {word for word in possible_words(method) & OF_WORDS.keys() if OF_WORDS[word].draws}
+
+
+def has_heavy_tails(claim: Claim) -> bool:
+    """Whether the claim lists such noise.  Then its letters describe that noise, and no other problem fits them."""
+    return any(run["problem"].get("noise") in ("pareto", "student") for run in claim.runs)
+
+
+def _has_noisy_workers(claim: Claim) -> bool:
+    if not claim.setting.noise or claim.setting.n == 1 or claim.relation != "<=" or has_heavy_tails(claim):
+        return False
+    of_one_kind = not claim.grid or any(point.keys().isdisjoint(UNLIKE) for point in claim.grid)
+    return of_one_kind and "sigma2" in _free(claim) and not claim.free
+
+
+def _families(claim: Claim) -> list[str]:
+    """The families of problems for runs.  An empty name stands for the author's problems."""
+    functions = claim.setting.functions
+    if functions not in FAMILIES or has_heavy_tails(claim):
+        return [""] if claim.runs else []
+    if functions == "smooth_strongly_convex" and "mu" not in _letters(claim):
+        return ["quadratic", "huber"]  # the worst convex function is often Huber's
+    return FAMILIES[functions]
+
+
+def _runnable(claim: Claim) -> bool:
+    """Whether runs can test a claim that lists none.  They reach many more steps than worst cases do."""
+    letters = _letters(claim).union(claim.lets, *claim.grid)
+    unknown_to_runs = letters & {*LIMITS, *UNLIKE, "rho"} - {"zeta2_sup"}
+    fixes_problem = claim.lets.keys() & {*OF_THE_PROBLEM, "N"}
+    usual = claim.measure in PLAIN and claim.initial in PLAIN and claim.take in TRACK
+    return usual and not (unknown_to_runs or fixes_problem or claim.free or claim.setting.compressor)
+
+
+def _only_known(claim: Claim, names: Iterable[str], known: set[str]) -> None:
+    if unknown := sorted(set(names) - known, key=str):
+        raise nearest(str(unknown[0]), known - {CASE}, f"name in the domain of claim {claim.id}")
+
+
+def _letters(claim: Claim) -> set[str]:
+    return {name for text in (claim.bound, *claim.lets.values(), *claim.when) for name in names_in(text)}
+
+
+def _free(claim: Claim) -> set[str]:
+    """What the claim leaves open: the letters of its texts and points, and the hyper-parameters of its method."""
+    listed = {name for point in (*claim.grid, *claim.runs) for name in point} or {"N"}
+    standard = listed.union(claim.domain) & {*NATURAL, "eta", "alpha"}
+    names = {*_letters(claim), *standard, *get_method(claim.method).hyper._fields, "L"}
+    names |= {"n"} if "sampled" in names.union(claim.lets) else set()
+    return names - {*claim.lets, *START, "t"}
+
+
+def natural_range(claim: Claim, name: str) -> Range:
+    """The usual range of a letter.  That of another hyper-parameter follows from its type and its known values."""
+    hyper = get_method(claim.method).hyper
+    own = name.removesuffix(OF_METHOD)
+    if name in NATURAL or own not in hyper._fields or name in ("alpha", "eta"):
+        return NATURAL.get(name, FREE)
+    points = ({name: hyper._field_defaults.get(own)}, *claim.grid, *claim.runs)
+    largest = max((point[name] for point in points if _is_usual(point.get(name))), default=1)
+    if largest and (switch := get_method(claim.method)._switches.get(own)):
+        return Range(switch[0], switch[-1], whole=True)
+    if get_type_hints(hyper)[own] in (int, bool):
+        return COUNT if largest else Range(0, 1, whole=True)
+    return NATURAL["beta"] if largest < 1 else Range(largest / 10, largest * 10)
+
+
+def _is_usual(value: object) -> bool:
+    """Whether a value is a number, and no switch."""
+    return is_number(value) and value < NO_LIMIT
+
+
+def _domain(claim: Claim, natural: Mapping[str, Range], listed: Sequence[Point]) -> Domain:
+    """The search starts from the listed points, with defaults for the hyper-parameters that they leave open."""
+    defaults = get_method(claim.method).hyper._field_defaults
+    defaults = {name: value for name, value in defaults.items() if name in natural}
+    listed = [{**defaults, **point} for point in listed or [{}]]
+    ranges = {}
+    for name, usual in natural.items():
+        if name in claim.domain:
+            ranges[name] = declared(claim.domain[name])
+        elif all(_is_usual(point[name]) for point in listed if name in point):  # a schedule stays as it is listed
+            ranges[name] = _widened(claim, name, usual, listed)
+    return Domain(claim, ranges, listed)
+
+
+def _widened(claim: Claim, name: str, usual: Range, listed: Sequence[Point]) -> Range:
+    """A natural range, widened to the author's values and to the numbers in the conditions."""
+    values = [point[name] / unit_of_curvature(claim, point) ** usual.unit for point in listed if name in point]
+    limits = [text.partition(" <")[2].lstrip("= ") for text in comparisons(claim.when) if text.startswith(f"{name} <")]
+    ends = [formula(limit)({"L": 1}) for limit in limits if names_in(limit) <= {"L"} and not usual.whole]
+    longest_steps = [_longest(claim, name, point) for point in listed if usual is FREE]
+    values += [max(usual.high, end) for end in (*ends, *longest_steps)]
+    widened = usual
+    if not usual.choices and name != "N":
+        widened = usual.widened([int(value) for value in values] if usual.whole else values)
+    if name == "gamma" or any(longest_steps):
+        return replace(widened, special=(*widened.special, FAR * widened.high))
+    return widened
+
+
+def _longest(claim: Claim, name: str, point: Point) -> float:
+    """The value of a letter at which the step size ends its natural range.
+
+    It is 0 unless the step size is proportional to the letter, as c/(4*L*H) is to c.
+    """
+
+    def step_size(value: float) -> float:
+        values = dict.fromkeys(_letters(claim), 0.5) | {"L": 1, **point, "t": 0, name: value}
+        for letter, text in claim.lets.items():
+            values[letter] = formula(text)(values)
+        return float(values["gamma"]) * values["L"]
+
+    try:
+        single, double = step_size(1.0), step_size(2.0)
+    except (*NO_VALUE, KeyError):
+        return 0.0
+    return float(f"{NATURAL['gamma'].high / single:.2g}") if double == 2 * single > 0 else 0.0
+
+
+class Exact:
+    """Exact worst cases of few steps."""
+
+    name = "worst case"
+
+    def __init__(self, claim: Claim):
+        self.claim = claim
+        listed = [point for point in claim.grid if point.keys().isdisjoint(UNLIKE)] or list(claim.grid)
+        free = _free(claim)
+        if claim.setting.compressor:
+            free |= {COMPRESSORS[claim.setting.compressor]} - claim.lets.keys()
+        free -= {name for point in listed for key in point for name in OF_THE_WORKERS.get(key, ())}
+        self.domain = self._domain(free, listed)
+
+    def _domain(self, free: set[str], listed: Sequence[Point]) -> Domain:
+        claim = self.claim
+        natural = {name: natural_range(claim, name) for name in free}
+        if spread := self._ignored_spread(free):
+            natural |= {"n": only(1)} | dict.fromkeys(spread, only(0.0))  # one worker does not differ from itself
+        if "rho" in natural and "n" in natural:  # mixing needs two workers
+            natural["n"] = replace(NATURAL["n"], low=2, special=(2, 3, 10))
+        if isinstance(claim.setting.n, int):
+            natural["n"] = only(claim.setting.n)
+        if "N" in free:
+            most = self._most_steps(listed)
+            natural["N"] = replace(COUNT, high=most, special=COUNT.special[:most])
+        shared = free - {"N", "omega", "sigma2"}
+        of_runs = [_with_keys({**run["problem"], **run}, shared) for run in claim.runs]
+        return _domain(claim, natural, listed or of_runs)
+
+    def _ignored_spread(self, free: set[str]) -> set[str]:
+        return SPREAD.intersection(ignored(self.claim, dict.fromkeys(free & SPREAD, 1.0), 2))
+
+    def _most_steps(self, listed: Sequence[Point]) -> int:
+        claim = self.claim
+        steps = int(max((point.get("N", 1) for point in listed), default=1))
+        most = max(STEPS, min(steps + 2, FURTHEST))
+        if claim.free:  # one step implies the rest
+            most = steps + ("N" in _letters(claim))
+        if possible_draws(get_method(claim.method)):  # every toss doubles the program
+            most = min(most, max(steps, 2))
+        return most
+
+    def scout(self, point: Values) -> Check:
+        part = replace(self.claim, partial=True)  # a part needs no certificate
+        check = check_worst_case(part, self.domain.actual(point))
+        vanishes = check.bound is not None and 0 < check.bound < SMALLEST and check.upper < SMALLEST
+        return replace(check, status=State.NOT_APPLICABLE) if vanishes else check
+
+    def confirm(self, point: Values) -> Check:
+        return check_worst_case(self.claim, self.domain.actual(point))
+
+
+class NoisyWorkers(Exact):
+    """Worst cases with much noise and several workers.
+
+    Their functions differ as far as zeta2_star allows.  Under a limit at every point, such as zeta2_sup, they are
+    equal, because only then an instance is known to keep the limit.
+    """
+
+    name = "noisy worst case"
+
+    def _domain(self, free: set[str], listed: Sequence[Point]) -> Domain:
+        claim = self.claim
+        natural = {name: natural_range(claim, name) for name in free}
+        natural |= dict.fromkeys(self._ignored_spread(free), only(0.0))
+        noisy = {name: usual for name, usual in WITH_MUCH_NOISE.items() if name in free or name == "n"}
+        noisy = _with_keys(noisy, noisy.keys() - claim.lets.keys())
+        if "G2" in free:  # it has to cover the noise
+            noisy["G2"] = Range(2, 1e9, (2e8,), unit=2)
+        if isinstance(claim.setting.n, int):
+            noisy["n"] = only(claim.setting.n)
+        kept = free - SPREAD
+        first = {name: letter.marks[0] for name, letter in noisy.items()}
+        return _domain(claim, natural | noisy, [_with_keys(point, kept) | first for point in listed or [{}]])
+
+
+def _with_keys(point: Point, keys: Iterable[str]) -> Values:
+    wanted = set(keys)
+    return {name: value for name, value in point.items() if name in wanted}
+
+
+class Runs:
+    """Runs on a family of problems, whose options are searched like letters.
+
+    Without a family, the runs are on the author's problems.
+    """
+
+    def __init__(self, claim: Claim, family: str):
+        self.name = f"runs on {family or 'the listed problems'}"
+        self.claim = claim
+        self.family = family
+        self.shape = self._shape() if family else {}
+        natural = {name: natural_range(claim, name) for name in _free(claim) - OF_THE_PROBLEM}
+        natural["N"] = Range(1, self._most_steps(), (1, 2, 3, 6, 12, 40), whole=True)
+        listed = [self._on_family(run) if family else dict(run) for run in claim.runs]
+        listed = listed or [_with_keys(point, natural | self.shape) for point in claim.grid]
+        if not claim.runs:
+            listed = [point | _parts_of_runs(claim) for point in listed or [{}]]
+        elif family and claim.setting.compressor == "contractive":  # the author may have run without compression
+            listed += [point | {"compressor": "topk(k=1)"} for point in listed]
+        if not family:
+            natural = {name: usual for name, usual in natural.items() if not _describes_problem(name, listed)}
+        self.domain = _domain(claim, natural | self.shape, listed)
+
+    def _most_steps(self) -> int:
+        claim = self.claim
+        if any("t" in names_in(text) for text in claim.lets.values()):
+            return 100  # each step of a schedule is computed in many digits
+        return 200 if claim.setting.noise or claim.setting.compressor else 1000
+
+    def _shape(self) -> Ranges:
+        """The options of the family."""
+        setting = self.claim.setting
+        apart = setting.n != 1 and not setting.shared_minimiser
+        shape = {"L": NATURAL["L"], "radius": Range(0.01, 30, (1.0,))}
+        shape["n"] = COUNT if setting.n == "any" else only(setting.n)
+        if setting.noise:
+            shape["sigma2"] = NATURAL["sigma2"]
+        if self.family == "quadratic":
+            return shape | {"mu": NATURAL["mu"]} | ({"zeta2_star": NATURAL["zeta2_star"]} if apart else {})
+        return shape | SHAPES[self.family] | ({"shift": Range(0.01, 3, (0.0, 1.0))} if apart else {})
+
+    def _on_family(self, run: Point) -> Values:
+        """An author's run, moved to the family."""
+        moved = _with_keys(run, run.keys() - {"problem", "x0", "seeds", *OF_THE_PROBLEM})
+        if "k=" in str(moved.get("compressor")):  # it may keep more coordinates than there are
+            unbiased = self.claim.setting.compressor == "unbiased"
+            moved["compressor"] = _COMPRESSORS["unbiased" if unbiased else "contractive"]
+        return moved | _with_keys(run["problem"], self.shape)
+
+    def _run(self, point: Values) -> Values:
+        """The point as an entry of ``Claim.runs``."""
+        values = self.domain.actual(point)
+        if not self.family:
+            return values
+        idle = {"zeta2_star", "shift"} if values["n"] == 1 else set()
+        names = {} if self.family == "quadratic" else OPTION_NAMES
+        options = _with_keys(values, self.shape.keys() - idle)
+        problem = {"name": self.family} | {names.get(name, name): value for name, value in options.items()}
+        two_curvatures = values.get("mu", values["L"]) != values["L"]
+        problem["d"] = _COMPRESSED_ENTRIES if values.get("compressor") else 1 + two_curvatures
+        if values.get("sigma2"):
+            problem["noise"] = "two_point"
+        return _with_keys(values, values.keys() - self.shape.keys()) | {"problem": problem}
+
+    def _check(self, point: Values, trials: int) -> Check:
+        run = self._run(point)
+        with np.errstate(all="ignore"):
+            return check_moments(self.claim, run, seed=0) or check_run(self.claim, run, seed=0, trials=trials)
+
+    def scout(self, point: Values) -> Check:
+        """Two standard errors less than the mean, so that the search does not climb on chance."""
+        check = self._check(point, SCOUTS)
+        if not math.isfinite(check.lower):  # an overflow; fewer steps show whether the bound is beaten
+            return replace(check, status=State.NOT_APPLICABLE)
+        if len(check.samples) <= 1:
+            return check
+        standard_error = statistics.stdev(check.samples) / len(check.samples) ** 0.5
+        return replace(check, lower=check.lower - 2 * standard_error, samples=[])
+
+    def confirm(self, point: Values) -> Check:
+        few, many = CONFIRMING
+        check = self._check(point, few)
+        return self._check(point, many) if outcome(check) is Verdict.INCONCLUSIVE else check
+
+
+def _parts_of_runs(claim: Claim) -> Values:
+    """The compressor and the graph for a claim that lists no runs.  A domain needs the compressor's constant."""
+    parts: Values = {}
+    if kind := claim.setting.compressor:
+        constants = get_compressor(_COMPRESSORS[kind]).constants(_COMPRESSED_ENTRIES)
+        parts = {"compressor": _COMPRESSORS[kind], COMPRESSORS[kind]: constants[COMPRESSORS[kind]]}
+    if "gossip" in possible_words(get_method(claim.method)):
+        parts["topology"] = "ring"
+    return _with_keys(parts, parts.keys() - claim.lets.keys())
+
+
+def _describes_problem(name: str, runs: Sequence[Point]) -> bool:
+    """Whether a letter always equals an option of the problem."""
+    return all(name in run and run[name] in run["problem"].values() for run in runs)
+
+
+class Formula:
+    """The claim's own check at any arguments of its declared domain.  An argument called seed needs no declaration."""
+
+    name = "own check"
+
+    def __init__(self, claim: Claim):
+        self.claim = claim
+        arguments = inspect.signature(function_of(claim.check)).parameters
+        if all(argument.kind is not argument.VAR_KEYWORD for argument in arguments.values()):
+            _only_known(claim, claim.domain, set(arguments))
+        listed = {name for point in claim.grid for name in point}
+        in_conditions = (name for text in claim.when for name in names_in(text))
+        _only_known(claim, in_conditions, listed.union(claim.domain))
+        ranges = {"seed": SEEDS} if "seed" in listed else {}
+        ranges |= {name: declared(ends) for name, ends in claim.domain.items()}
+        self.domain = Domain(claim, ranges, claim.grid)
+        if not any(map(self.domain.has, self.domain.own)):
+            raise UsageError(f"claim {claim.id}: no point of its grid meets the conditions {' and '.join(claim.when)}.")
+
+    def confirm(self, point: Values) -> Check:
+        return check_formula(self.claim, self.domain.actual(point))
+
+    scout = confirm
+
+    def arguments(self, stored: Point) -> Values | None:
+        """The arguments that a witness stores as plain data; None where they lie outside of the domain."""
+        for case in range(len(self.domain.cases)):
+            point = self.domain.read({**stored, CASE: case})
+            if point and plain(self.domain.actual(point)) == stored:
+                return self.domain.actual(point)
+        return None

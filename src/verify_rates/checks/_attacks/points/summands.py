@@ -1,0 +1,142 @@
+"""The terms of a bound, and its unknown constants."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import cache
+
+from verify_rates.checks._attacks.points.domain import START
+from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, hides_a_constant, names_in, tree
+from verify_rates.checks._by_worst_case.scope import SQUARES
+from verify_rates.errors import UsageError
+from verify_rates.theory.claims import Claim
+
+MAX_TERMS = 24
+SMALLEST_CONSTANT, LARGEST_CONSTANT = 1e-12, 1e150  # the largest lies far above every error that a search counts
+
+
+class _Order(ast.NodeTransformer):
+    """Replaces ``O(x)`` by ``C*x``."""
+
+    def visit_Call(self, call: ast.Call) -> ast.expr:
+        self.generic_visit(call)
+        match call:
+            case ast.Call(ast.Name("O"), [hidden]):
+                return ast.BinOp(ast.Name("C"), ast.Mult(), hidden)
+        return call
+
+
+@cache
+def spelt_out(bound: str) -> str:
+    """The bound with the constant that each ``O`` hides.
+
+    >>> spelt_out("O(1/N + gamma) + O(H)")
+    'C * (1 / N + gamma) + C * H'
+    """
+    tree(bound)  # refuses what is no formula
+    return ast.unparse(_Order().visit(ast.parse(bound.strip(), mode="eval")))
+
+
+def with_strict_conditions(claim: Claim, share: float) -> Claim:
+    """The claim with a number for each ``O(...)`` of a condition: ``share`` in an upper limit, else its inverse.
+
+    >>> claim = Claim("a.1", "A bound.", "gd", measure="grad_norm", bound="O(1/N)", source="derived")
+    >>> with_strict_conditions(replace(claim, when=("gamma <= O(1/L)", "N >= O(n)")), 0.01).when
+    ('gamma <= 0.01 * (1 / L)', 'N >= 100.0 * n')
+    """
+    if not any(map(hides_a_constant, claim.when)):
+        return claim
+    return replace(claim, when=tuple(_strict(claim, condition, share) for condition in comparisons(claim.when)))
+
+
+def _strict(claim: Claim, condition: str, share: float) -> str:
+    if not hides_a_constant(condition):
+        return condition
+    match ast.parse(condition, mode="eval").body:
+        case ast.Compare(left, [ast.Lt() | ast.LtE() as relation], [right]):
+            sides = _scaled(left, 1 / share), _scaled(right, share)
+        case ast.Compare(left, [ast.Gt() | ast.GtE() as relation], [right]):
+            sides = _scaled(left, share), _scaled(right, 1 / share)
+        case _:
+            raise UsageError(f"claim {claim.id}: O(...) in a condition needs <= or >=, as in gamma <= O(1/L).")
+    strict = ast.unparse(ast.Compare(sides[0], [relation], [sides[1]]))
+    if hides_a_constant(strict):
+        raise UsageError(f"claim {claim.id}: O(...) must be a whole side of its condition, as in gamma <= O(1/L).")
+    return strict
+
+
+def _scaled(side: ast.expr, factor: float) -> ast.expr:
+    match side:
+        case ast.Call(ast.Name("O"), [hidden]):
+            return ast.BinOp(ast.Constant(factor), ast.Mult(), hidden)
+    return side
+
+
+def terms_of(claim: Claim) -> list[str]:
+    """The summands of the bound.  A product is multiplied out over a sum of errors, such as the start and the noise.
+
+    >>> bound = "8*(F0/(gamma*N) + (1 + 1/n)*gamma*sigma2)"
+    >>> terms_of(Claim("a.1", "A bound.", "gd", measure="grad_norm", bound=bound, source="derived"))
+    ['8*(F0/(gamma*N))', '8*((1 + 1/n)*gamma*sigma2)']
+    """
+    errors = {*SQUARES, "sigma"}
+    for name, text in claim.lets.items():
+        if names_in(text) & errors:
+            errors.add(name)
+    terms = [ast.unparse(term) for term in _summands(tree(spelt_out(claim.bound)), errors)]
+    return [re.sub(r" (\*\*|\*|/) ", r"\1", term) for term in terms] if len(terms) <= MAX_TERMS else []
+
+
+def _summands(node: ast.expr, errors: set[str]) -> list[ast.expr]:
+    def has_errors(part: ast.expr) -> bool:
+        return any(isinstance(leaf, ast.Name) and leaf.id in errors for leaf in ast.walk(part))
+
+    match node:
+        case ast.BinOp(left, ast.Add(), right):
+            return _summands(left, errors) + _summands(right, errors)
+        case ast.BinOp(left, ast.Mult() | ast.Div() as sign, right):
+            lefts = _summands(left, errors) if has_errors(left) else [left]
+            rights = _summands(right, errors) if has_errors(right) and isinstance(sign, ast.Mult) else [right]
+            products: list[ast.expr] = [ast.BinOp(a, sign, b) for a in lefts for b in rights]
+            return products[: MAX_TERMS + 1]
+    return [node]
+
+
+def largest_term(claim: Claim, letters: Mapping[str, float]) -> str:
+    """The largest term of the bound at these letters; empty if none is known.  An open start has the size 1."""
+    values = dict.fromkeys(START, 1.0) | {"t": 0, **letters}
+    try:
+        for name, text in claim.lets.items():
+            values[name] = formula(text)(values)
+        size, term = max((formula(term)(values), term) for term in terms_of(claim))
+    except (*NO_VALUE, KeyError):
+        return ""
+    return term if size > 0 else ""
+
+
+def least_constant(claim: Claim) -> Callable[[float, Mapping[str, float]], float]:
+    """A function of a measured value and the letters: the least unknown constant with which the bound covers it."""
+    bound = formula(spelt_out(claim.bound))
+    unknown = claim.unknown_constants
+
+    def least(measured: float, values: Mapping[str, float]) -> float:
+        def bound_with(constant: float) -> float:
+            return bound({**values, **dict.fromkeys(unknown, constant)})
+
+        unit = bound_with(1.0)
+        is_factor = unit > 0 and abs(bound_with(1024.0) / unit - 1024) < 1e-9
+        if is_factor:
+            return min(measured / unit, LARGEST_CONSTANT)
+        low, high = SMALLEST_CONSTANT, LARGEST_CONSTANT
+        while high > low * (1 + 1e-6):
+            middle = (low * high) ** 0.5
+            if bound_with(middle) < measured:
+                low = middle
+            else:
+                high = middle
+        return low
+
+    return least

@@ -1,0 +1,62 @@
+"""The conditions that limit a step size from above, and the condition that it is not much shorter than they allow."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import sympy as sp
+
+from verify_rates.checks._attacks.growth.formulas import tight
+from verify_rates.checks._base.arithmetic import names_in, tree
+from verify_rates.theory._letters.of_claims import parse
+
+
+class Limit(NamedTuple):
+    """``used <= room``, where only the left side vanishes with the step size."""
+
+    used: str
+    room: str
+
+
+def as_upper_limit(condition: str, name: str) -> Limit | None:
+    """None if the condition does not limit this letter from above.
+
+    >>> as_upper_limit("1 > gamma*L", "gamma"), as_upper_limit("1 - gamma*H >= 0", "gamma")
+    (Limit(used='gamma*L', room='1'), Limit(used='H*gamma', room='1'))
+    >>> [as_upper_limit(text, "gamma") for text in ("1/gamma <= N", "gamma > 0", "1 + gamma > 0")]
+    [None, None, None]
+    """
+    if name not in names_in(condition):
+        return None
+    match tree(condition):
+        case ast.Compare(small, [ast.Lt() | ast.LtE()], [large]) | ast.Compare(large, [ast.Gt() | ast.GtE()], [small]):
+            return _limit_between(tight(ast.unparse(small)), tight(ast.unparse(large)), name)
+    return None
+
+
+def _limit_between(smaller: str, larger: str, name: str) -> Limit | None:
+    slack = parse(larger) - parse(smaller)
+    at_zero = {letter: 0 for letter in slack.free_symbols if letter.name == name}
+    room = slack.subs(at_zero)
+    if name in names_in(smaller) and parse(smaller).subs(at_zero) == 0 and room != 0:
+        return Limit(smaller, larger)
+    used = room - slack
+    positive = {letter: sp.Dummy(positive=True) for letter in slack.free_symbols}
+    is_limit = room.xreplace(positive).is_positive and not used.xreplace(positive).is_nonpositive
+    return Limit(str(used), str(room)) if is_limit and slack.is_algebraic_expr() else None
+
+
+def nearly_reached(limits: Sequence[Limit]) -> str:
+    """The condition that half of the room is used, for at least one of the limits.
+
+    >>> nearly_reached([Limit("gamma", "1/L")]), nearly_reached([Limit("gamma", "1/L"), Limit("gamma*H", "2")])
+    ('2*gamma >= 1/L', 'Max(gamma/(1/L), gamma*H/2) >= 0.5')
+    """
+    if len(limits) == 1:
+        text = f"2*({limits[0].used}) >= {limits[0].room}"
+    else:
+        shares = ", ".join(f"({used})/({room})" for used, room in limits)
+        text = f"Max({shares}) >= 0.5"
+    return tight(ast.unparse(tree(text)))

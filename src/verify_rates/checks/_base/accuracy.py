@@ -1,0 +1,101 @@
+"""How accurately a run measures a value, and what rounding does to a bound."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import math
+
+import numpy as np
+import sympy as sp
+
+from verify_rates.checks._base.ignored import ROUNDED
+from verify_rates.errors import UsageError
+from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers.oracle import Oracle
+from verify_rates.theory._letters.numbers import number
+from verify_rates.theory.claims import Point
+
+OF_A_VALUE, OF_A_POINT = 1e-14, 1e-13  # relative rounding
+OF_A_SUM = 1e-9  # relative error of the solution of a sum: its last move, 1e-13, at the slowest rate that gets there
+
+
+def accuracy_on(problem: Oracle, measure: str, value: float, unit: float = 1.0) -> float:
+    """The absolute accuracy of a measured value, given the uncertainty of x* and f* and the rounding of gradients.
+
+    A user's measure may be a gap, a squared gradient or a squared distance, in a unit of its own.  It is granted the
+    largest of their accuracies.
+    """
+    value = value / unit
+    if hasattr(problem, "terms"):
+        return unit * _accuracy_on_sum(problem, value, measure)
+    constants = problem.constants
+    least_value, most_value = constants.f_star
+    size = _size_of_minimiser(problem)
+    rounding = OF_A_VALUE if constants.x_star is None else OF_A_POINT * size
+    cancelled = OF_A_VALUE * math.sqrt(constants.zeta2_star or 0.0)  # gradients cancel at x*, and their rounding stays
+    error_of_minimiser = rounding
+    if constants.mu > 0:
+        error_of_minimiser += math.sqrt(2 * max(0.0, most_value - least_value) / constants.mu)
+        error_of_minimiser += cancelled / constants.mu
+    accuracies = {
+        "function_gap": most_value - least_value + OF_A_VALUE * max(constants.L_max * size**2, abs(most_value)),
+        "grad_norm": _of_square(value, rounding * constants.L_max + cancelled),
+        "distance": _of_square(value, error_of_minimiser),
+    }
+    if size_of_gradient := size_of(measure):
+        error = rounding * constants.L_max + cancelled
+        return unit * (accuracies["grad_norm"] + size_of_gradient.largest(error, problem.d))
+    if ":" in measure and not measure.startswith("verify_rates.solvers."):  # a user's or a paper's
+        return unit * max(accuracies.values())
+    return unit * accuracies.get(measure, accuracies["distance"])
+
+
+def _of_square(square: float, error: float) -> float:
+    """The error of a squared norm, from that of its vector."""
+    return 2 * math.sqrt(max(square, 0.0)) * error + error**2
+
+
+def _size_of_minimiser(problem: Oracle) -> float:
+    x_star = problem.constants.x_star
+    return 1.0 if x_star is None else 1 + float(np.linalg.norm(x_star))
+
+
+def _accuracy_on_sum(problem: Oracle, value: float, measure: str) -> float:
+    """The solution of a sum comes from an iteration, so it gets more room than rounding needs."""
+    slope = 1.0 if measure == "distance" else max(1.0, slope_of(problem))
+    error = OF_A_SUM * slope * _size_of_minimiser(problem)
+    least_value, most_value = problem.constants.f_star
+    if measure == "distance" or not math.isfinite(least_value):
+        return _of_square(value, error)
+    return _of_square(value, error) + (most_value - least_value + error)
+
+
+def slope_of(problem: Oracle) -> float:
+    """The unit of gradients."""
+    if not hasattr(problem, "terms"):
+        return problem.constants.L_max
+    terms = [term for term in itertools.chain(*problem.terms.values()) if not term.within("indicator")]
+    constants = [constant for term in terms for constant in (term.L, term.mu) if math.isfinite(constant)]
+    return max(constants, default=0.0) or 1.0
+
+
+def unit_of(measure: str, size: float, values: Point) -> float:
+    """The unit of a user's measure, at least 1: its size over the smallest of F0, R2 and G0."""
+    of_a_user = ":" in measure and not measure.startswith("verify_rates.")
+    starts = [values[letter] for letter in ("F0", "R2", "G0") if values.get(letter)]
+    return max(1.0, size / min(starts)) if of_a_user and starts and math.isfinite(size) else 1.0
+
+
+def negative_by_rounding(bound: str | sp.Expr, values: Point) -> bool:
+    """Whether a negative bound changes its sign within the rounding of one letter.
+
+    >>> [negative_by_rounding("(1 - gamma*mu)**3", {"gamma": gamma, "mu": 0.1}) for gamma in (10.0, 10.000001)]
+    [True, False]
+    """
+    fractions = [name for name, value in values.items() if value % 1]
+    for name, factor in itertools.product(fractions, (1 - ROUNDED, 1 + ROUNDED)):
+        with contextlib.suppress(UsageError):  # the bound may have no value there
+            if number(bound, {**values, name: values[name] * factor}) >= 0:
+                return True
+    return False

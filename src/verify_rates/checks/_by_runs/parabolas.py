@@ -1,0 +1,331 @@
+"""Evidence from a problem of two parabolas: the exact expectation where gradients are linear, else a sample."""
+
+from __future__ import annotations
+
+import functools
+import math
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+
+import numpy as np
+
+from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
+from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
+from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
+from verify_rates.checks._base.meanings import keep_defaults, without_start
+from verify_rates.checks._base.points import steps_of
+from verify_rates.checks._base.records import Numbers
+from verify_rates.checks._base.statistics import e_value, trials_needed
+from verify_rates.checks._base.ties import impossible
+from verify_rates.checks._base.verdicts import LEVEL, RTOL_RUN, RTOL_SDP, Check, Verdict, outcome
+from verify_rates.checks._by_runs.membership import other_letter
+from verify_rates.checks._by_runs.runs import SIGNED, lowered, ratio_text
+from verify_rates.checks._by_runs.signs import never_negative
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.problems._sums.terms import classes_around
+from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._sampling import samples_means
+from verify_rates.solvers.measures import get_measure
+from verify_rates.solvers.method import get_method
+from verify_rates.theory._quadratic.alike import enclose_alike
+from verify_rates.theory._quadratic.extremes import enclose_best, stays_in_box
+from verify_rates.theory._quadratic.halves import MAX_BEST_STEPS, MAX_READINGS, enclose
+from verify_rates.theory._quadratic.parabolas import Measure, Parabolas, Run, Sample, TooLarge, sample
+from verify_rates.theory._quadratic.radius import radius_of
+from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, Setting, letters_in
+
+KIND = "parabolas"
+CLASSES = ("smooth", "smooth_strongly_convex", "smooth_lojasiewicz")  # that contain parabolas
+START_LETTER = {"distance": "R2", "function_gap": "F0", "grad_norm": "G0"}
+UPPER_BOUNDS = ("G2", "zeta2", "zeta2_affine", "sigma")  # besides those that every run compares
+TRIALS = (2, 16, 24, 32, 40, 48, 64, 128, 512, 2048)  # the sizes that a sample may have
+TELLING_TRIALS = 32  # a mean of fewer trials may be below the bound by chance
+MANY_WORKERS = 100  # for more, the smallest sample says how large the next one must be
+MAX_COST = 1e9  # of a sample, in steps of single workers: about 4 s
+MAX_SCHEDULE = 20_000  # steps
+LONG_DELAY = 20  # from here on a state has too many second moments, and a run goes step by step
+DRAWN_LENGTHS, DRAWN_TRIALS = 14, 8  # of the shorter runs in a picture
+LOOKS = 1000  # an attack draws fewer samples than this, so together they keep the level of one
+NEGLIGIBLE = 1e-18  # a share of the squared size of a problem that the rounding of a step size can cause
+TELLING = 1e3  # a search looks at values that are so many times as large
+FAR_OUT = 1e-10  # times that share, for unknown constants: they grow where errors are tiny, and leave a wide margin
+
+Enclosure = tuple[float, float, float | None]  # the ends of the expected measure, and V0
+
+
+def require_parabolas(claim: Claim) -> None:
+    """Raise Unsupported if parabolas cannot test the claim."""
+    own_measure = claim.measure not in START_LETTER
+    reasons = {
+        "is no upper bound on a measure": claim.relation != "<=" or claim.check or claim.measure == CONTRACTION,
+        "is not about one smooth function": not _admits_parabolas(claim.setting),
+        "starts with gap_to_last": claim.initial == "gap_to_last",
+        "has a measure of its own at the average": claim.take == "average_iterate" and own_measure,
+    }
+    for reason, applies in reasons.items():
+        if applies:
+            raise Unsupported(f"parabolas cannot test a claim that {reason}.")
+
+
+def _admits_parabolas(setting: Setting) -> bool:
+    """Whether the first class contains all functions with a curvature from mu to L, and the others contain 0."""
+    if setting.functions in CLASSES:
+        return True
+    first, *others = setting.terms
+    is_wider = first.kind in classes_around("smooth_strongly_convex")
+    has_own_letters = all(str(text) in (name, "0") for name, text in first.options.items())
+    vanish = all(str(term.options.get("mu", 0)) == "0" and term.kind != "bounded_indicator" for term in others)
+    return first.name == "f" and is_wider and has_own_letters and vanish and setting.objective is None
+
+
+def constants_of(claim: Claim, problem: Parabolas) -> Numbers:
+    """The letters of the problem, as far as the claim's setting has them."""
+    letters = problem.constants()
+    for name in set(COMPRESSORS.values()) - {COMPRESSORS.get(claim.setting.compressor)}:
+        letters.pop(name, None)
+    if claim.setting.noise and "sigma2" not in claim.lets:
+        letters["sigma"] = math.sqrt(problem.sigma2)
+    if claim.initial in START_LETTER:
+        letters["V0"] = letters[START_LETTER[claim.initial]]
+    return letters
+
+
+def negligible(problem: Parabolas, L: float) -> float:
+    """A value below this says nothing."""
+    size = problem.x0**2 + (problem.sigma2 + problem.zeta2_star + problem.bias**2) / L**2
+    return NEGLIGIBLE * max(L, 1 / L) ** 2 * size
+
+
+def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: Numbers, start: bool) -> Run:
+    """What is run at these values of the letters.  ``start`` asks for V0."""
+
+    def with_letters(measure: str | Measure) -> Measure:
+        letters = {name: values[name] for name in letters_in(measure)}
+        return functools.partial(get_measure(measure), **letters) if letters else get_measure(measure)
+
+    method = get_method(claim.method)
+    size = sample_of(claim, values).get("sampled")
+    of_means = size is not None and samples_means(method, hyper, size, problem.n)
+    sampled = size if size != problem.n else None
+    return Run(
+        method=method,
+        hyper=hyper,
+        problem=problem,
+        steps=int(values["N"]),
+        measure=with_letters(claim.measure),
+        take="mean" if claim.take == MEAN_OF_ROUNDS else claim.take,
+        initial=with_letters(claim.initial) if start else None,
+        delta=values.get("delta", math.nan) if claim.setting.compressor else 1.0,
+        sampled=sampled,
+        sampled_means=of_means and sampled is not None,
+        every=stride_of(claim.take, method, dict(zip(method.hyper._fields, hyper, strict=True))),
+    )
+
+
+def needs_start(claim: Claim) -> bool:
+    """Whether V0 matters to the claim."""
+    return "V0" in letters_in_texts(claim) or bool(without_start(claim))
+
+
+def _require_setting(claim: Claim, problem: Parabolas, actual: Mapping[str, float]) -> None:
+    setting = claim.setting
+    if setting.n not in ("any", problem.n):
+        raise NotApplicable(f"the claim is about n = {setting.n}")
+    if problem.sigma2 and not setting.noise:
+        raise NotApplicable("the claim is about exact gradients")
+    if problem.zeta2_star and setting.shared_minimiser:
+        raise NotApplicable("the workers have no common minimiser here")
+    lossless = problem.sent == problem.scale == 1 and not problem.bias
+    in_class = COMPRESSORS[setting.compressor] in actual if setting.compressor else lossless
+    if not in_class:
+        raise NotApplicable("the compressor is of another class")
+
+
+def _values(claim: Claim, problem: Parabolas, point: Point) -> Numbers:
+    """The letters at a point; NotApplicable if the problem does not meet what the claim assumes."""
+    actual = constants_of(claim, problem)
+    _require_setting(claim, problem, actual)
+    if point.get("N", 1) > MAX_SCHEDULE and "t" in letters_in_texts(claim):
+        raise TooLarge(f"a schedule has more than {MAX_SCHEDULE} steps")
+    finite = {name: value for name, value in actual.items() if math.isfinite(value)}
+    values = define(claim, finite | dict(point))
+    if reason := impossible(values):
+        raise NotApplicable(reason)
+    assumed = letters_of(claim) - free_names(claim)
+    for name in sorted(assumed.intersection(UPPER_BOUNDS, actual, values)):
+        if actual[name] > values[name] * (1 + RTOL_RUN):
+            raise NotApplicable(
+                f"the claim assumes {name} = {values[name]:.6g}, and the problem has {actual[name]:.6g}"
+            )
+    if reason := other_letter(claim, point, actual, actual | values):
+        raise NotApplicable(reason)
+    return values
+
+
+def _require_run(claim: Claim, run: Run) -> None:
+    words = check_kinds(run.method, run.hyper, min(run.steps, MAX_READINGS), symbols=True)
+    if "gossip" in words and "rho" not in letters_of(claim) - free_names(claim):
+        raise NotApplicable("the claim does not say by rho which graphs it covers")
+    if math.isfinite(run.problem.radius) and run.sampled:
+        raise NotApplicable("it is not known how far a run with sampled workers gets, and G2 holds within a radius")
+    if math.isfinite(run.problem.radius) and not radius_of(run) <= run.problem.radius:
+        raise NotApplicable(f"the run may leave the radius {run.problem.radius:g}, within which G2 holds")
+
+
+def check_parabolas(
+    claim: Claim, problem: Parabolas, point: Point, *, seed: int = 0, trials: int | None = None
+) -> Check:
+    """Measure a claim on parabolas.  ``point`` has the letters that the problem does not fix.
+
+    Without ``trials``, a sample grows until it decides or becomes too large.
+
+    Raises
+    ------
+    NotApplicable : the problem or the point lies outside of the claim.
+    Unsupported : the step has a word that parabolas do not know, or the value takes too long.
+    """
+    began = time.perf_counter()
+    require_parabolas(claim)
+    problem.check()
+    values = _values(claim, problem, point)
+    hyper = hyper_of(claim, values)
+    steps = steps_of(claim, values)
+    run = run_of(claim, problem, get_method(claim.method).hypers(**hyper), values, needs_start(claim))
+    _require_run(claim, run)
+    keep_defaults(claim, point, hyper)
+
+    where = {**point, "problem": {"name": KIND, **problem.to_dict()}}
+    parameters = where | {"method": claim.method, "hyper": hyper, "steps": steps}
+    blank = Check(KIND, parameters, None, math.nan, math.nan, rtol=RTOL_SDP)
+    if enclosure := _enclosure(claim, run):
+        check = _exact(claim, run, values, blank, enclosure)
+    elif trials is None:
+        check = _sampled_until_decided(claim, run, values, blank, seed)
+    else:
+        check = _of_sample(
+            claim, run, values, replace(blank, seeds=[seed, trials]), sample(run, trials, seed, MAX_COST)
+        )
+
+    witness = {"kind": KIND, "point": where, "value": check.lower, "bound": check.bound, "relation": claim.relation}
+    if check.samples:
+        witness |= {"seed": seed, "trials": len(check.samples)}
+    return replace(check, witness=witness, seconds=time.perf_counter() - began)
+
+
+def _enclosure(claim: Claim, run: Run) -> Enclosure | None:
+    """The expected measure in ball arithmetic; None if it needs a sample."""
+    problem = run.problem
+    has_schedule = run.constant_hyper != run.hyper
+    if claim.take == "run" or (has_schedule and run.steps > MAX_READINGS):
+        return None
+    is_long_best = claim.take == "best" and run.steps > MAX_BEST_STEPS
+    if getattr(run.hyper, "tau", 0) >= LONG_DELAY:
+        with suppress(Unsupported, TypeError, AttributeError):
+            return enclose_alike(run)
+        if not (problem.is_random or run.sampled):
+            return None
+    if not problem.linear:
+        only_a_box = not (problem.kinked or problem.one_sided or has_schedule or math.isfinite(problem.radius))
+        if not (only_a_box and claim.measure in START_LETTER and stays_in_box(run)):
+            return None
+    try:
+        return enclose_best(run) if is_long_best else enclose(run)
+    except (TypeError, AttributeError) as error:
+        raise Unsupported(f"the step of {claim.method} does not work on exact numbers: {error}") from None
+
+
+def _exact(claim: Claim, run: Run, values: Numbers, blank: Check, enclosure: Enclosure) -> Check:
+    lower, upper, V0 = enclosure
+    bound = bound_of_run(claim, values, V0)
+    slack = negligible(run.problem, values["L"])
+    if claim.unknown_constants and lower < TELLING * slack:
+        slack *= FAR_OUT
+    safe = lower - slack if lower < -slack else max(lower - slack, min(upper, 0.0))
+    message = f"exact expectation/bound = {ratio_text(safe, bound)}"
+    return replace(blank, bound=bound, lower=safe, upper=upper + slack, message=message)
+
+
+def _sampled_until_decided(claim: Claim, run: Run, values: Numbers, blank: Check, seed: int) -> Check:
+    """Each sample says how large the next one must be."""
+    check = blank
+    needed: float = TRIALS[0] if run.problem.n > MANY_WORKERS else TELLING_TRIALS
+    for trials in TRIALS:
+        if trials < min(needed, TRIALS[-1]):
+            continue
+        try:
+            drawn = sample(run, trials, seed, MAX_COST)
+        except TooLarge:
+            if check is blank:
+                raise
+            break
+        check = _of_sample(claim, run, values, replace(blank, seeds=[seed, trials]), drawn)
+        if not drawn.random or not _never_negative(run) or outcome(check) is Verdict.REFUTED:
+            break
+        if check.bound is not None and check.lower > check.bound:
+            needed = min(trials_needed(check.samples, check.bound, LOOKS / LEVEL), 4 * max(trials, TELLING_TRIALS))
+        elif trials >= TELLING_TRIALS:
+            break
+    return check
+
+
+def _of_sample(claim: Claim, run: Run, values: Numbers, blank: Check, drawn: Sample) -> Check:
+    bound = bound_of_run(claim, values, drawn.V0)
+    slack = negligible(run.problem, values["L"])
+    safe = lowered(drawn.values, slack)
+    safe = np.where(np.isfinite(safe), safe, math.nan)  # an overflow is no evidence
+    best = safe[np.argmin(safe.mean(axis=1))]
+    mean = float(best.mean())
+    message = f"{len(best)} run{'s' * drawn.random}, measured/bound = {ratio_text(mean, bound)}"
+    check = replace(blank, bound=bound, lower=mean, upper=math.inf, message=message)
+    if not drawn.random:
+        return replace(check, seeds=[])
+    if not _never_negative(run):
+        return replace(check, samples=best.tolist(), evidence_against=0.0, message=message + SIGNED)
+    return replace(check, samples=best.tolist(), evidence_against=min(e_value(row, bound) for row in safe) / LOOKS)
+
+
+def _never_negative(run: Run) -> bool:
+    def of_unknown_states(s, w, h):
+        states = [type(s)(*(w.vector() for _ in s)) for _ in range(run.steps + 1)]
+        return run.measure(states, w, h)
+
+    measure = of_unknown_states if run.take == "run" else run.measure
+    return never_negative(measure, run.method, run.constant_hyper, 1, run.delta)
+
+
+def check_witness(claim: Claim, witness: Point) -> Check:
+    """The check that a witness records."""
+    problem, point = _problem_and_point(witness)
+    return check_parabolas(claim, problem, point, seed=witness.get("seed", 0), trials=witness.get("trials", 1))
+
+
+def shorter_runs(claim: Claim, witness: Point) -> list[Check]:
+    """The checks of a witness with fewer steps, as far as the claim admits them, and last the witness's own."""
+    problem, point = _problem_and_point(witness)
+    last = check_witness(claim, witness)
+    period = point.get("H", 1)
+    rounds = np.unique(np.geomspace(1, max(point.get("N", 1) // period, 1), DRAWN_LENGTHS).astype(int))
+    checks = []
+    for count in rounds[:-1].tolist():
+        with suppress(NotApplicable, Unsupported, UsageError):
+            checks.append(check_parabolas(claim, problem, point | {"N": count * period}, trials=DRAWN_TRIALS))
+    return [*checks, last]
+
+
+def run_of_witness(claim: Claim, witness: Point) -> Run:
+    """What a witness runs."""
+    problem, point = _problem_and_point(witness)
+    values = _values(claim, problem, point)
+    return run_of(claim, problem, get_method(claim.method).hypers(**hyper_of(claim, values)), values, start=False)
+
+
+def values_of_witness(claim: Claim, witness: Point) -> Numbers:
+    """The letters at a witness, with the constants of its problem."""
+    return _values(claim, *_problem_and_point(witness))
+
+
+def _problem_and_point(witness: Point) -> tuple[Parabolas, Numbers]:
+    point = dict(witness["point"])
+    return Parabolas.from_dict(point.pop("problem")), point

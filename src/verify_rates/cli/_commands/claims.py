@@ -1,0 +1,292 @@
+"""``check`` and ``replay``: claims, their verdicts and their witnesses."""
+
+from __future__ import annotations
+
+import dataclasses
+import hashlib
+import json
+import re
+import shutil
+import sys
+import warnings
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from verify_rates._arguments.userfile import load_all, measure
+from verify_rates._support.later import later
+from verify_rates._support.plain import answer_first, plain
+from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NATURAL, OUTPUT
+from verify_rates.cli._common.output import print_json, print_table, say, writable
+from verify_rates.cli._front import main
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._symbolic.vectors.hints import in_shell
+
+with later():
+    from verify_rates._pages.report import write_html
+    from verify_rates.checks import _pipeline as pipeline
+    from verify_rates.checks._base.verdicts import Verdict
+    from verify_rates.checks._pipeline import select
+    from verify_rates.checks.reports import _notes as notes
+    from verify_rates.checks.reports import _store as store
+    from verify_rates.checks.reports import witness
+    from verify_rates.checks.reports._junit import save
+    from verify_rates.checks.reports._store import write_atomically
+    from verify_rates.checks.reports.result import Result
+    from verify_rates.checks.reports.witness import close, read
+    from verify_rates.cli._common.progress import Progress
+    from verify_rates.solvers._kernels.cache import root as cache_folder
+    from verify_rates.theory._worst_case.instances.instance import Instance
+    from verify_rates.theory.claims import collect
+
+SCREEN_ROWS = 20  # after a longer table the answer is repeated
+REPLAYS_SHOWN = 5  # refuted claims whose replay is spelt out
+
+
+@main.command()
+@click.argument("globs", nargs=-1, metavar="[GLOB]...")
+@click.option(
+    "--suite", type=click.Choice(["quick", "full"]), default="quick", show_default=True, help="How much is checked."
+)
+@FROM
+@click.option(
+    "--attack",
+    metavar="TIME",
+    help="Search the claims' whole domains for this time (30s, 5m), or at '200 points' each.",
+)
+@click.option(
+    "--data", metavar="FILE", help="Run on this LIBSVM file (plain, .gz, .bz2 or .xz) in place of the embedded data."
+)
+@click.option(
+    "--json",
+    "json_out",
+    is_flag=False,
+    flag_value="-",
+    metavar="[FILE]",
+    help="Print JSON instead of text, or write it to FILE.",
+)
+@click.option(
+    "--html",
+    type=OUTPUT,
+    metavar="FILE",
+    help="Write the report as one HTML file, with filters and pictures of witnesses.",
+)
+@click.option("--junit", type=OUTPUT, metavar="FILE", help="Write the report as JUnit XML, a testcase per claim.")
+@click.option("--seed", type=NATURAL, default=0, show_default=True, help="Seed of every random draw.")
+@click.option("--jobs", type=COUNT, help="Processes at once (default: all processors).")
+@click.option("--scheduler", metavar="ADDRESS", help="Let this dask cluster check the claims.")
+@click.option(
+    "--strict", is_flag=True, help="Inconclusive verdicts and warnings exit with 1 (not-checkable claims never do)."
+)
+@click.option("--fresh", is_flag=True, help="Compute everything, even what is kept from earlier runs.")
+@click.option(
+    "--witness-dir",
+    metavar="DIR",
+    help="Write the witnesses of refuted claims here, each with a NumPy script, "
+    "and the certificates of claims that are proved for all parameters.",
+)
+def check(globs, suite, files, attack, data, json_out, html, junit, seed, jobs, scheduler, strict, fresh, witness_dir):
+    """Check claims against exact worst cases and runs.
+
+    GLOB is a claim (slowmo.1), a paper (slowmo), a method (ef21) or a pattern ('deco.1*').
+    Without it, the claims of your file are checked, or all claims.
+    Results are kept, so an interrupted check or attack continues where it stopped.
+    """
+    for file in files:
+        if not Path(file).is_file():
+            raise UsageError(f"there is no file {file!r}; give the path of a Python file.")
+    if json_out not in (None, "-") and _names_claims(json_out, files):
+        globs, json_out = (json_out, *globs), "-"
+    writable(json_out)
+    report = _checked(
+        globs,
+        strict,
+        suite=suite,
+        files=files,
+        data=data,
+        seed=seed,
+        jobs=jobs,
+        scheduler=scheduler,
+        fresh=fresh,
+        attack=attack,
+    )
+    _deliver(report, json_out, junit)
+    _keep_witnesses(report, witness_dir, files)
+    if witness_dir:
+        _keep_certificates(report, Path(witness_dir))
+    if html:
+        say(f"The report is in {write_html(report, html)}.")
+    if closing := report.closing():
+        say(closing)
+    return report.exit_code
+
+
+def _names_claims(word: str, files: Sequence[str]) -> bool:
+    """Whether the word after ``--json`` selects claims.  Otherwise it is the file to write."""
+    paper, _, number = word.partition(".")
+    try:
+        return not word.endswith(".json") and bool(select([paper if number.isdigit() else word], files))
+    except UsageError:
+        return False
+
+
+def _checked(globs: Sequence[str], strict: bool, **settings: Any) -> Any:
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("ignore")
+        warnings.simplefilter("always", store.StoreWarning)
+        with Progress() as progress:
+            report = pipeline.check(globs, progress=progress, **settings)
+    told = [*report.warnings, *(str(w.message) for w in caught)]
+    if not report.results and not report.interrupted and not report.errors:
+        wanted = ", ".join(map(repr, globs)) or "what was asked for"
+        say(f"verify-rates: no claim matches {wanted}; 'verify-rates list --kind claims' shows all.")
+    return dataclasses.replace(report, strict=strict, warnings=list(dict.fromkeys(told)))
+
+
+def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
+    is_short = json_out != "-" and len(report) <= notes.MOST_EXPLAINED
+    first = report._answers() if is_short and any(map(notes.is_searched, report)) else []
+    if json_out == "-":
+        click.echo(report.dumps(), nl=False)
+    elif len(report):
+        click.echo(answer_first(report.summary()))
+        for line in first:
+            click.echo(in_shell(line))
+        print_table(report.table(shutil.get_terminal_size().columns if sys.stdout.isatty() else None))
+        click.echo("measured/bound is the largest ratio found; * marks a bound that is claimed to be exact.")
+        for verdict in dict.fromkeys(r.verdict for r in report.results):
+            click.echo(f"'{verdict.value}' means: {verdict.sentence}.")
+        for line in (*report.attacks(), *report.scope()):
+            click.echo(in_shell(line))
+        if len(report) > SCREEN_ROWS:
+            click.echo(report.summary())
+    for line in report._troubles() if first else report.remarks():
+        say(line)
+    if report.interrupted:
+        say("verify-rates: interrupted; what is finished is kept, and the same command goes on from there.")
+    if json_out not in (None, "-"):
+        report.save(json_out)
+    if junit:
+        save(report, junit)
+
+
+def _keep_certificates(results: Iterable[Result], folder: Path) -> None:
+    """Those of proofs for all parameters, as files for ``check-certificate``."""
+    for result in results:
+        for part, certificate in result.certificates.items():
+            path = folder / f"{_file_name(result.claim.id)}.{part}.certificate.json"
+            try:
+                write_atomically(path, json.dumps(certificate) + "\n")
+            except OSError as error:
+                raise UsageError(f"cannot write the certificate {str(path)!r}: {error.strerror or error}.") from None
+
+
+def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> None:
+    """A refuted claim's witness as a file, and the command that replays it."""
+    told = []
+    owners = {
+        c.id: str(Path(f).resolve()) for f, module in zip(files, load_all(files), strict=True) for c in collect(module)
+    }
+    for r in report.results:
+        if r.verdict is Verdict.REFUTED and r.witness:
+            path = Path(folder) / f"{_file_name(r.claim.id)}.json" if folder else _kept(r.claim.id)
+            source = owners.get(r.claim.id, "")
+            made = witness.stored_with_claim(r.claim, r.witness, source)
+            try:
+                write_atomically(path, json.dumps(plain(made), indent=1) + "\n")
+                remark = _keep_script(r, path.with_suffix(".counterexample.py")) if folder else ""
+            except OSError as e:
+                raise UsageError(f"cannot write the witness {str(path)!r}: {e.strerror or e}.") from None
+            given = f" --from {source}" if source and "stated" not in made else ""
+            command = f"verify-rates replay {path if folder else r.claim.id}{given}"
+            told.append(f"{remark}{r.claim.id} is refuted; replay it with: {command}")
+    for line in told[:REPLAYS_SHOWN]:
+        say(line)
+    if len(told) > REPLAYS_SHOWN:
+        say(f"{len(told) - REPLAYS_SHOWN} more are refuted; each replays by its id.")
+
+
+def _keep_script(result: Result, path: Path) -> str:
+    """Write the counterexample's script.  If there is none, remove an earlier one, and return the reason."""
+    try:
+        write_atomically(path, result.script())
+    except Unsupported as reason:
+        path.unlink(missing_ok=True)
+        return f"Not written: {reason}. "
+    return ""
+
+
+def _kept(claim_id: str) -> Path:
+    """Where the witness of a claim lies by default."""
+    return cache_folder() / "witnesses" / f"{_file_name(claim_id)}.json"
+
+
+def _file_name(claim_id: str) -> str:
+    safe = re.sub(r"[^A-Za-z0-9._-]", "_", claim_id).lstrip(".")
+    return safe if safe == claim_id else f"{safe}-{hashlib.sha256(claim_id.encode()).hexdigest()[:8]}"
+
+
+@main.command()
+@click.argument("file", metavar="FILE|CLAIM")
+@FROM
+@AS_JSON
+def replay(file, files, as_json):
+    """Run the witness of a refuted claim again, or an instance written by worst-case.
+
+    CLAIM is the id of a refuted claim, for example tmm.docstring.
+    Give --from for a claim, method or measure of your own.
+    The exit code is 0 if the run reaches the stored value and still refutes the claim, and 1 otherwise.
+    """
+    modules = load_all(files)
+    if not Path(file).exists() and _kept(file).is_file():
+        file = str(_kept(file))
+    by_id = not Path(file).exists() and Path(file).name == file and not file.endswith(".json")
+    made = None if by_id else read(file)
+    if isinstance(made, dict) and "statement" in made:
+        return _replay_instance(made, modules, as_json)
+    found = _replay_claim(file, files) if by_id else witness.replay(file)
+    if as_json:
+        print_json(found.to_json())
+    else:
+        click.echo(answer_first(found.sentence))
+        if not by_id:
+            say(f"The counterexample and its parameters are in {file}.")
+    return 0 if found.reproduced and found.factor == 1 else 1
+
+
+def _replay_claim(name: str, files: Sequence[str]) -> Any:
+    """Check a claim that has no stored witness, and replay the witness that the check finds."""
+    first, *more = chosen = select([name], files)
+    if more:
+        example = next((i for i, c in chosen.items() if c.expect == "fails"), first)
+        raise UsageError(f"{name!r} names {len(chosen)} claims; replay takes one, such as {example}.")
+    return pipeline.check_one(first, {"suite": "quick", "seed": 0, "data": None, "files": list(files)}).replay()
+
+
+def _replay_instance(made: Mapping[str, Any], modules: Sequence[Any], as_json: bool) -> int:
+    recorded = Instance.from_dict(dict(made))
+    try:
+        own = {k: found for k in ("measure", "initial") if callable(found := measure(recorded.statement[k], modules))}
+        value = replace(recorded, **own).replay()
+    except (KeyError, TypeError, ValueError, IndexError, AttributeError) as error:
+        raise (
+            error
+            if isinstance(error, UsageError)
+            else UsageError(f"the instance is damaged: {type(error).__name__} {error}.")
+        ) from None
+    reached = close(value, recorded.value, recorded.value)
+    if as_json:
+        print_json({"value": value, "stored": recorded.value, "reproduced": reached, "statement": recorded.statement})
+    else:
+        what = (
+            f"{recorded.statement['measure']} of {recorded.statement['method']} after "
+            f"{recorded.statement['steps']} steps"
+        )
+        click.echo(
+            f"{'reproduced' if reached else 'NOT reproduced'}: "
+            f"{what} reaches {value:.10g} (stored {recorded.value:.10g})."
+        )
+    return 0 if reached else 1

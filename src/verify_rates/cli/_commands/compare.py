@@ -1,0 +1,146 @@
+"""``compare``: measured, predicted and worst-case times, over a range of networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from verify_rates._arguments.userfile import load_all
+from verify_rates._support.garbage import collected_rarely, skip_last_collection
+from verify_rates._support.later import later
+from verify_rates.cli._common.measured import Measured, _rest_of_network
+from verify_rates.cli._common.options import _DATA, AS_JSON, COUNT, FROM, NATURAL, NUMBER, OUTPUT, PICTURE, Value
+from verify_rates.cli._common.output import print_json, say
+from verify_rates.cli._front import main
+from verify_rates.errors import Unsupported
+
+if TYPE_CHECKING:
+    from verify_rates._compare.answer.comparison import Comparison
+
+with later():
+    from verify_rates._compare import call
+    from verify_rates._plots import figures
+
+EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
+
+
+@main.command()
+@click.argument("methods", nargs=-1)
+@click.option("--latency", type=Measured("latency"), help="One value, or a range as 1ms:10s:5 (the default).")
+@click.option(
+    "--bandwidth", type=Measured("bandwidth"), help="One value, or a range as 100Mbit/s:100Gbit/s:4 (the default)."
+)
+@click.option("--delta", help="Share of the entries sent, as 0.1 or 0.05:1:5 (default: each method's best).")
+@click.option("--compressor", help="As scaled_sign, rounded:8 or low_rank:2 (default: the method's own, or top-k).")
+@click.option("--network", "measured", multiple=True, metavar="FILE", help="A measured link, for what is not given.")
+@click.option("--compute", type=Measured("slowest"), help="Time of one batch, or its distribution (default: 10ms).")
+@click.option("--size", type=Measured("size"), help="One uncompressed vector (default: 50MB, or your model's).")
+@click.option("--workers", type=COUNT, help="How many workers there are (default: 4).")
+@click.option("--collective", metavar="SPEC", help="What carries out an average, as for timeline: ring, direct, ...")
+@click.option("--encode", help="Time of compressing one vector, or 'buckets(4, each=0.1ms)' (default: 0s).")
+@click.option("--link", help="fifo (the default); blocking: the latency holds the link as well.")
+@click.option("--topology", help="The graph of methods that gossip (default: ring).")
+@click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
+@click.option("--problem", multiple=True, help="A problem, or several (default: the logistic and the sigmoid loss).")
+@_DATA
+@click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: by the problem).")
+@click.option("--loss", type=NUMBER, help="Race to this loss instead, on held-out data if there are some.")
+@click.option("--budget", type=COUNT, help="Race to the loss of the first method after so many steps (models: 256).")
+@click.option("--accumulate", metavar="B", help="Batches in a gradient, as 1 or 1,4,16 (default: each method's best).")
+@click.option("--schedule", help="constant, or linear for a warm-up and a decay (the default for a loss).")
+@click.option("--claim", multiple=True, metavar="ID", help="Test and draw this claim instead of the theorem.")
+@click.option("--predict-only", is_flag=True, help="Only predict the times, without runs and bounds; for large data.")
+@click.option("--worst-case/--no-worst-case", default=True, help="Leaving out the bounds saves time.")
+@click.option("--rates", is_flag=True, help="Also ask 'rate' for the parameter values of every point.")
+@click.option(
+    "--formula-seconds", type=Value(least=0), help="Seconds of work to search for each theorem that is not stored."
+)
+@click.option("--details", is_flag=True, help="Also print the theorems and the settings, and explain the gap (slow).")
+@click.option(
+    "--plot",
+    type=PICTURE,
+    metavar="FILE",
+    help="Draw the seconds. The errors and the data go beside it, and FILE.gap.* with --details.",
+)
+@click.option("--venue", default="icml", show_default=True, help="Whose page the figures fit.")
+@click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorems side by side.")
+@click.option("--seeds", type=COUNT, help="Fresh runs that measure a time (default: 8, or 3 for a loss).")
+@click.option("--seed", type=NATURAL, help="The number that all runs share (default: 0).")
+@click.option("--engine", help="numba (the default), numpy or cupy.")
+@click.option("--jobs", type=COUNT, help="Processes at once (default: one for each core).")
+@click.option("--scheduler", metavar="ADDRESS", help="Let this dask cluster do the work.")
+@FROM
+@AS_JSON
+@collected_rarely()
+def compare(
+    methods: Sequence[str],
+    measured: Sequence[str],
+    details: bool,
+    plot: str | None,
+    venue: str,
+    latex: str | None,
+    files: Sequence[str],
+    as_json: bool,
+    **options: Any,  # Any: they are passed on
+) -> int:
+    """Measure, predict and bound the time of methods on slow networks.
+
+    Example: compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.pdf
+
+    A method may fix its parameters, as 'slowmo(beta=0.5)', or tune them, as 'slowmo(beta=[0, 0.5, 0.9])'.
+    The step size, the batch, H, tau and delta are chosen for each network.
+    Finished runs are kept, so the same command continues after an interrupt.
+
+    Exits with 1 if a run contradicts a bound, and with 4 if the verdict is inconclusive.
+    """
+    skip_last_collection()
+    load_all(files)
+    given = {name: value for name, value in options.items() if value not in (None, ())}
+    given |= _rest_of_network(measured, given)
+    if plot:
+        figures.style(venue)  # refuses an unknown one before the work
+    result = call.compare(list(methods), **given)
+    explained = f"\n\n{result.details()}" if details else ""
+    if as_json:
+        print_json(result.to_dict())
+    else:
+        click.echo(f"{result}{explained}")
+    written = [*_figures(result, plot, venue, details), *_theorems(result, latex)]
+    has_verdict = any(study.origin or study.bound_accuracy for study in result.studies)
+    if written and not as_json:
+        verdict = f"The verdict is '{result.verdict}'. " if has_verdict else ""
+        click.echo(f"\n{verdict}Wrote {', '.join(written)}.")
+    return EXIT_CODES[result.verdict] if has_verdict else 0
+
+
+def _figures(result: Comparison, plot: str | None, venue: str, with_gap: bool) -> Iterator[str]:
+    if plot is None:
+        return
+    result.plot(plot, venue=venue)
+    yield plot
+    gap, data = Path(plot).with_suffix(f".gap{Path(plot).suffix}"), Path(plot).with_suffix(".data.json")
+    with suppress(Unsupported):  # there are runs alone, as the verdict says
+        if with_gap:
+            result.plot_gap(gap, venue=venue)
+            yield str(gap)
+    if result.studies[0].is_measured:
+        errors = Path(plot).with_suffix(f".errors{Path(plot).suffix}")
+        result.plot_errors(errors, venue=venue)
+        yield str(errors)
+    data.write_text(result.to_json(), encoding="utf-8")
+    yield str(data)
+
+
+def _theorems(result: Comparison, latex: str | None) -> Iterator[str]:
+    if latex is None:
+        return
+    try:
+        result.latex().save(latex)
+    except Unsupported as why:
+        say(f"warning: no {why}.")
+    else:
+        yield latex

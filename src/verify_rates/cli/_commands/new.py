@@ -1,0 +1,164 @@
+"""``new``: a first file with a method and a claim, or with a theorem."""
+
+from __future__ import annotations
+
+import keyword
+import pkgutil
+import re
+import shlex
+import sys
+from pathlib import Path
+
+import click
+
+from verify_rates._support.later import later
+from verify_rates.cli._common.options import AS_JSON
+from verify_rates.cli._common.output import print_json
+from verify_rates.cli._front import main
+from verify_rates.errors import UsageError
+from verify_rates.solvers.method import methods
+
+with later():
+    from verify_rates.theory import papers
+
+TEMPLATE = '''"""A method and a claim about it.  Edit both."""
+
+from typing import NamedTuple
+
+import verify_rates as vr
+
+
+class State(NamedTuple):
+    """What the method remembers.  The model and its copies start at x0; other fields start at 0."""
+
+    x: vr.PerWorker  # the model, one vector for each worker; it must be called x
+    y: vr.Shared  # the server's model, one vector
+
+
+class Hyper(NamedTuple):
+    gamma: float  # step size of the workers
+    H: int = 2  # local steps of a round
+    alpha: float = 1.0  # step size of the server
+
+
+@vr.method(state=State, hyper=Hyper)
+def {name}(s, w, h, t):
+    """Local gradient steps; every H steps the server moves towards the average model."""
+    # s is the state, h holds the hyper-parameters, and t counts the steps from 0.
+    # Pass w to every operation, such as grad and mean.  `verify-rates list operations` lists them.
+    x, y = s.x - h.gamma * vr.grad(w, s.x), s.y
+    if (t + 1) % h.H == 0:
+        y = y + h.alpha * (vr.mean(w, x) - y)
+        x = vr.spread(w, y)  # every worker gets a copy
+    return State(x=x, y=y)
+
+
+CLAIMS = [
+    vr.Claim(
+        "{name}.1",
+        "If the workers share a minimiser, the method approaches it as fast as gradient descent.",
+        method={name},
+        measure="distance",  # ||x_N - x*||^2; see `verify-rates list measures`
+        bound="(1 - gamma*mu)**(2*N) * V0",  # V0 is ||x_0 - x*||^2; see `verify-rates list symbols`
+        lets={{"gamma": "1/L", "alpha": "1"}},
+        # per_worker: L and mu hold for each worker's function.
+        setting=vr.Setting(per_worker=True, shared_minimiser=True),
+        # If the method compresses, add compressor="contractive" to the setting and delta=0.5 to the grid.
+        grid=vr.product(L=1, mu=0.1, H=2, N=(2, 4)),  # the claim is checked at these values
+        source="derived",
+    )
+]
+'''
+THEOREM = '''"""A theorem as it is printed.  Edit it: `verify-rates list symbols` and `list methods` give the names."""
+
+import verify_rates as vr
+
+CLAIMS = [
+    vr.Claim(
+        "{name}.1",
+        "FedAvg on smooth functions, where each worker takes part with the probability p.",
+        method="fedavg",
+        measure="grad_norm",  # ||grad f||^2 at the mean model; see `verify-rates list measures`
+        take="mean",  # over the steps 0..N-1; or "last", "best", "mean_of_rounds", "average_iterate"
+        # O(...) hides a constant, and so do C, C1, ..., C4.
+        # The check says how large it must be, or which term is missing.
+        # F0 is f(x0) - f*, sigma2 a worker's variance, and zeta2_sup bounds mean_i ||grad f_i - grad f||^2.
+        bound=(
+            "O(F0/(gamma*N) + L*gamma*sigma2/(p*n) + L*gamma*H*(1-p)*zeta2_sup/(p*n)"
+            " + L**2*gamma**2*H*sigma2 + L**2*gamma**2*H**2*zeta2_sup)"
+        ),
+        # To keep the notation of the paper, add for example letters={{"T": "N", "tau": "H"}}.
+        lets={{"alpha": "1"}},  # definitions, such as a step size; whatever is left open may have any value
+        when=("gamma <= 1/(8*L*H)", "gamma <= p*n/(8*L*H)"),
+        # For convex functions, write functions="smooth_strongly_convex".
+        setting=vr.Setting(functions="smooth", noise=True, per_worker=True),
+        # Points are chosen from the conditions.  To add runs: runs=("quadratic(n=4, sigma2=1, zeta2_star=1)",)
+        source="my paper, Theorem 1",
+    )
+]
+'''
+NEXT = (
+    "check",
+    "worst-case {name} gamma=1/L --steps 4",
+    "rate {name} gamma=0.1/L --mu 0.1 --sigma2 1 --workers 4 --formula",
+    "tune {name} --mu 0.1",
+    "simulate {name} gamma=1/L --data digits --workers 4 --steps 200",
+    "timeline {name} H=20 --compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB",
+    "compare {name} gd --latency 1ms:1s:3",
+    "figures --out figures --method '{name}(H=4)' --method gd",
+)
+TAKEN = {
+    "vr",
+    "verify_rates",
+    "numpy",
+    "scipy",
+    "sympy",
+    "numba",
+    *sys.stdlib_module_names,
+}  # such a file would hide a module
+
+
+def _papers() -> set[str]:
+    """The names with which the ids of the catalogue begin."""
+    return {module.name for module in pkgutil.iter_modules(papers.__path__)}
+
+
+@main.command()
+@click.argument("file", metavar="FILE.py")
+@click.option(
+    "--theorem", is_flag=True, help="Write a theorem about a known method instead, as it is printed in a paper."
+)
+@AS_JSON
+def new(file: str, as_json: bool, theorem: bool = False) -> None:
+    """Write a first file with a method and a claim.
+
+    Example: new my_method.py
+
+    The method gets the name of the file. An existing file is never replaced.
+    """
+    what = "theorem" if theorem else "method"
+    path = Path(file if Path(file).suffix else f"{file}.py")
+    name = re.sub(r"[-. ]", "_", path.stem).lower()
+    if path.suffix != ".py" or not re.fullmatch(r"[a-z][a-z0-9_]*", name):
+        raise UsageError(
+            f"{file!r} cannot name a {what}; use letters, digits and _ and end in .py, as in my_method.py."
+        )
+    if name in TAKEN or keyword.iskeyword(name) or name in (_papers() if theorem else methods()):
+        raise UsageError(f"the name {name!r} is taken; choose another, such as my_{name}.py.")
+    try:
+        with path.open("x", encoding="utf-8") as out:
+            out.write((THEOREM if theorem else TEMPLATE).format(name=name))
+    except FileExistsError:
+        raise UsageError(f"{str(path)!r} exists already; choose another name.") from None
+    except OSError as error:
+        raise UsageError(f"cannot write {str(path)!r}: {error.strerror}.") from None
+    commands = [
+        f"verify-rates {line.format(name=name)} --from {shlex.quote(str(path))}"
+        for line in (NEXT[:1] if theorem else NEXT)
+    ]
+    if as_json:
+        return print_json({"file": str(path), what: name, "commands": commands})
+    tries = "this command" if theorem else "these commands"
+    return click.echo(
+        "\n    ".join([f"Wrote the {what} {name} to {path}. Try {tries}, then edit the file:\n", *commands])
+    )

@@ -1,0 +1,139 @@
+"""``plan``: the best method and settings for a network."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from types import ModuleType
+
+import click
+
+from verify_rates._arguments.userfile import load_all
+from verify_rates._arguments.values import hyper, number, split
+from verify_rates._support.later import later
+from verify_rates.cli._commands.times import NETWORK
+from verify_rates.cli._common.measured import Measured, network, network_with_places
+from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NUMBER, PICTURE, Output
+from verify_rates.cli._common.output import say
+from verify_rates.cli._front import main
+from verify_rates.errors import UsageError
+from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers.method import home, methods
+from verify_rates.theory._symbolic.vectors.hints import in_shell
+
+with later():
+    from verify_rates.theory._choose import door
+
+OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
+
+
+@main.command()
+@click.argument("method", required=False)
+@click.option(
+    "--compute",
+    type=Measured("slowest"),
+    required=True,
+    help="Time of one gradient: 50ms, profile:FILE (the slowest worker).",
+)
+@NETWORK
+@click.option("--size", type=Measured("size"), help="Size of the model: 400MB, 7B:bf16, model:FILE.")
+@click.option("--workers", "n", type=COUNT, help="Number of workers in the comparison (default: the places, or 2).")
+@click.option("--sigma2", type=NUMBER, help="Variance of a worker's gradient, for L = 1 and a first distance of 1.")
+@click.option("--zeta2-star", type=NUMBER, help="Mean squared gradient of the workers at x*, in the same units.")
+@click.option("--mu", type=NUMBER, help="Strong convexity in the same units (default: 0.1).")
+@click.option("--problem", help="The problem that stands for the model, as 'logistic(data=breast_cancer, n=4)'.")
+@click.option(
+    "--with", "joining", multiple=True, metavar="SPEC", help="Compare a further method, as 'slowmo(beta=0.5)'."
+)
+@click.option(
+    "--d", type=Measured("d"), help="Size of the model in numbers of 32 bits; plans one METHOD (default: dd_ef_sgd)."
+)
+@click.option(
+    "--target",
+    type=NUMBER,
+    help="Share of the first squared distance to reach (0.01); with METHOD, a value of the claim's measure.",
+)
+@click.option("--claim", metavar="ID", help="Whose bound counts the steps (default: the first about METHOD that can).")
+@click.option(
+    "--letter", "letters", multiple=True, metavar="KEY=VALUE", help="A constant by hand, as L=1; repeat for more."
+)
+@click.option(
+    "--over", multiple=True, metavar="KEY=V|V|...", help="Values to try, as 'tau=0|2|4'; repeat for H and delta."
+)
+@click.option(
+    "--accumulate",
+    type=COUNT,
+    metavar="B",
+    help="Batches in each gradient (default: tuned for each method; 1 with METHOD).",
+)
+@click.option("--compressor", help="With METHOD: topk (the default) or randk, of which k = delta*d entries are kept.")
+@click.option("--collective", metavar="SPEC", help="What carries out an average among the n workers, as ring.")
+@click.option("--plot", type=PICTURE, metavar="FILE", help="Seconds to accuracy as a picture (PDF or PNG).")
+@click.option(
+    "--sensitivity",
+    type=Output(picture=True, data=True),
+    metavar="FILE",
+    help="The best choice over bandwidth and latency: a picture, or the data (.json).",
+)
+@FROM
+@AS_JSON
+def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensitivity, files, as_json, **options):
+    """Choose the method, local steps, compression and delay for a network.
+
+    Without METHOD it gives one answer: H, the batch, bits and overlap. Of the settings within 25 % of the best
+    guarantee, that one computes most. The guarantees are proved rates of local SGD, SCAFFOLD and DiLoCo, and the
+    methods of a --from file join them.
+    With METHOD it finds the settings for which a claim about that method guarantees the shortest time.
+
+    For example: plan --latency 80ms --bandwidth 1Gbit/s --size 1B:bf16 --compute 500ms --sigma2 1 --workers 8
+    """
+    modules = load_all(files)
+    joining = options.pop("joining")
+    options = {name: value for name, value in options.items() if value is not None}
+    options["over"] = {name: [number(v, {}, name) for v in text.split("|")] for name, text in split(over).items()}
+    if (size is None) == ("d" not in options):
+        raise UsageError("say how large the model is with one of --size and --d.")
+    if method is None and size is not None:
+        if letters or sensitivity or options.keys() & {"claim", "compressor"}:
+            raise UsageError(
+                "--letter, --claim, --compressor and --sensitivity are about one method; name it, as in plan dd_ef_sgd."
+            )
+        options |= network_with_places(measured, latency=latency, bandwidth=bandwidth)
+        answer = door.plan(size=size, methods=_joining(joining, modules), **options)
+    else:
+        options |= network(measured, None, latency=latency, bandwidth=bandwidth)
+        if joining or options.keys() & OF_THE_COMPARISON:
+            raise UsageError("--with, --mu, --sigma2 and --zeta2-star are for the comparison; a METHOD takes --letter.")
+        if "target" not in options or "n" in options:
+            raise UsageError(
+                "the plan of one method needs --target, and takes its workers from --problem or --letter n=4."
+            )
+        answer = door.plan(method, size=size, letters=hyper(letters), **options)
+    if plot:
+        answer.plot(plot)
+    click.echo(answer.to_json(indent=1) if as_json else in_shell(str(answer)))
+    if sensitivity:
+        survey = answer.sensitivity()
+        if sensitivity.endswith(".json"):
+            Path(sensitivity).write_text(survey.to_json(indent=1) + "\n", encoding="utf-8")
+        else:
+            survey.plot(sensitivity)
+        click.echo(str(survey), err=as_json)
+
+
+def _joining(specs: Sequence[str], modules: Sequence[ModuleType]) -> list[str]:
+    """The methods of ``--with``, and those of the files that need nothing but a step size and H."""
+    files = {module.__file__ for module in modules}
+    named = {split_spec(spec, "method")[0] for spec in specs}
+    joining = list(specs)
+    for name, method in methods().items():
+        if name in named or home(method.step) not in files:
+            continue
+        needed = set(method.hyper._fields) - {*method.hyper._field_defaults, "gamma", "H"}
+        if "gamma" not in method.hyper._fields:
+            say(f"note: {name} is not compared, as it has no step size gamma.")
+        elif needed:
+            say(f"note: {name} is not compared; add --with '{name}({', '.join(f'{k}=...' for k in sorted(needed))})'.")
+        else:
+            joining.append(name)
+    return joining

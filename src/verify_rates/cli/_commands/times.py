@@ -1,0 +1,493 @@
+"""``timeline``, ``trace``, ``fit``, ``traffic`` and ``collective``: what a step costs in seconds and in bits."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+import click
+
+import verify_rates
+from verify_rates._arguments.userfile import load_all
+from verify_rates._arguments.values import hyper, split, without_constants
+from verify_rates._support.later import later
+from verify_rates.cli._common.measured import Measured, file_and_rest, network, profile
+from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NUMBER, OUTPUT, PAIRS, PICTURE
+from verify_rates.cli._common.output import print_json, writable
+from verify_rates.cli._front import main
+from verify_rates.errors import UsageError
+from verify_rates.theory._symbolic.vectors.hints import in_shell
+
+with later():
+    from verify_rates.theory._inputs import measured, traces
+    from verify_rates.theory._inputs.traces import outage
+    from verify_rates.theory._timeline import collectives, pipelines
+    from verify_rates.theory._timeline.coins import expected_time
+    from verify_rates.theory._timeline.line import _has_letters
+    from verify_rates.theory._timeline.line import timeline as read
+    from verify_rates.theory._timeline.networks import run_along
+    from verify_rates.theory._timeline.question import asked
+    from verify_rates.theory._timeline.stragglers import stragglers, varies
+    from verify_rates.theory._timeline.traffic import traffic as count_traffic
+
+if TYPE_CHECKING:
+    from verify_rates.theory._timeline.question import Question
+
+
+VALUE_BITS = click.option(
+    "--value-bits", type=COUNT, help="Bits of a number that a compressor keeps (default: as in the model)."
+)
+
+
+_SAMPLED = click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
+
+
+def _buckets(ctx: click.Context, param: click.Parameter, text: str) -> int | str | list[str]:
+    return text.split("|") if "|" in text else text if text[-1:].isalpha() else COUNT.convert(text, param, ctx)
+
+
+def _hyper(pairs: Sequence[str]) -> dict[str, Any]:
+    return hyper(without_constants(split(pairs)))
+
+
+def SENT(command: Callable[..., object]) -> Callable[..., object]:
+    """The options that describe messages, workers and the collective."""
+    carried = "ring, direct, 'hierarchical(per_node=8, local_latency=5us, local_bandwidth=450GB/s)'"
+    for option in (
+        click.option(
+            "--workers", "n", type=COUNT, help="How many workers there are, for --collective, drawn times and gossip."
+        ),
+        click.option(
+            "--collective",
+            metavar="SPEC",
+            help=f"What carries out an average: {carried}; a gossip: pairwise, gossip (by matchings).",
+        ),
+        click.option(
+            "--buckets",
+            default="1",
+            callback=_buckets,
+            help="Send a gradient in parts, as DDP does: 8, 25MB, or '1MB|25MB|50MB'.",
+        ),
+        click.option(
+            "--backward",
+            type=NUMBER,
+            default=2 / 3,
+            help="Share of a gradient's time in which its buckets come out (2/3).",
+        ),
+        click.option("--topology", help="A graph for gossip."),
+        click.option("--encode", default="0s", show_default=True, help="Time of compressing one vector."),
+        VALUE_BITS,
+        click.option("--bytes-share", type=NUMBER, help="Share of the bytes that is sent, instead of a compressor."),
+        click.option("--compressor", help="A compressor, as topk:1000 or topk:1%. See 'list compressors'."),
+    ):
+        command = option(command)
+    return command
+
+
+def NETWORK(command: Callable[..., object]) -> Callable[..., object]:
+    """The link, as numbers or from measured files."""
+    files = (
+        "A measured file: ping, iperf, osu_bw, nccl-tests, a table, or FILE:PLACE,PLACE. Repeat it to join two files."
+    )
+    for option in (
+        click.option("--network", "measured", multiple=True, metavar="FILE", help=files),
+        click.option(
+            "--bandwidth",
+            type=Measured("bandwidth"),
+            help="Bandwidth of a link: 1Gbit/s, fit:FILE, links:FILE:PLACE,PLACE.",
+        ),
+        click.option(
+            "--latency",
+            type=Measured("latency"),
+            help="One-way latency of a link: 100ms, fit:FILE, links:FILE:PLACE,PLACE.",
+        ),
+    ):
+        command = option(command)
+    return command
+
+
+@main.command()
+@click.argument("method")
+@PAIRS
+@click.option(
+    "--compute",
+    type=Measured("compute"),
+    multiple=True,
+    required=True,
+    help=(
+        "Time of one gradient, as 50ms; several: one a worker; profile:FILE; "
+        "or a distribution, as 'lognormal(mean=50ms, sigma=0.3)'."
+    ),
+)
+@NETWORK
+@click.option(
+    "--links", metavar="FILE[:PLACE,PLACE]", help="A worker at every place of a table of links, instead of alike links."
+)
+@click.option("--size", type=Measured("size"), required=True, help="One uncompressed vector: 400MB, model:FILE.")
+@SENT
+@click.option(
+    "--link",
+    default="fifo",
+    show_default=True,
+    help="fifo; blocking: the latency holds the link as well; fair: simulated.",
+)
+@_SAMPLED
+@click.option("--steps", type=COUNT, help="Steps of which the events are shown in the figure and in JSON.")
+@click.option("--plot", type=PICTURE, metavar="FILE", help="Draw the events (png, pdf or svg).")
+@click.option("--html", "page", type=OUTPUT, metavar="FILE", help="The events as an interactive page.")
+@click.option(
+    "--chrome", type=OUTPUT, metavar="FILE", help="The events as a Chrome trace for Perfetto (.json or .json.gz)."
+)
+@click.option(
+    "--outage",
+    metavar="START:DURATION",
+    help="The links fail once, as 10s:30s; shows what that costs over --steps (100).",
+)
+@click.option(
+    "--stragglers",
+    "spread",
+    metavar="SPEC",
+    help="Also with times that vary: 'lognormal(mean=50ms, spread=0.3)', profile:FILE.",
+)
+@FROM
+@AS_JSON
+@click.option(
+    "--expected",
+    is_flag=True,
+    help="Of a method that tosses coins: the seconds of a step to be expected, nothing else.",
+)
+def timeline(
+    method,
+    pairs,
+    compute,
+    latency,
+    bandwidth,
+    measured,
+    links,
+    plot,
+    page,
+    chrome,
+    spread,
+    files,
+    as_json,
+    expected,
+    outage,
+    **given,
+):
+    """Find the time per step of a method on a network, and what limits it.
+
+    For example: timeline dd_ef_sgd tau=2 --compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB --bytes-share
+    0.01. Plain data-parallel training (DDP) is METHOD gd with --buckets.
+
+    H=H, tau=tau and --compressor topk:delta leave these parameters open, and give the seconds of a round as a formula.
+    """
+    load_all(files)
+    times = list(compute) if len(compute) > 1 else compute[0]
+    given |= network(measured, links, latency=latency, bandwidth=bandwidth)
+    if _has_letters(split(pairs), given):
+        if plot or page or chrome or spread or expected or outage:
+            raise UsageError("with open parameters, a time line is only a formula; give their values for more.")
+        line = verify_rates.timeline(method, split(pairs), compute=times, **given)
+        return print_json(line.to_dict()) if as_json else click.echo(in_shell(str(line)))
+    if outage:
+        if plot or spread or expected or links or varies(times) or given.pop("link") != "fifo":
+            raise UsageError(
+                "--outage needs fixed compute times and alike fifo links, and draws with --html or --chrome only."
+            )
+        return _outage(method, _hyper(pairs), outage, page, chrome, as_json, compute=times, **given)
+    if expected:
+        if plot or page or chrome or spread or varies(times) or given.pop("steps") is not None:
+            raise UsageError("--expected has no events to show and goes with times that do not vary.")
+        mean = expected_time(method, _hyper(pairs), compute=times, **given)
+        if as_json:
+            print_json(mean.to_dict())
+        else:
+            click.echo(f"{method}: {mean}")
+            _print_charged(method, _hyper(pairs), given | {"compute": times})
+        return
+    if varies(times) and (plot or page or chrome or spread):
+        raise UsageError(
+            "--compute says times that vary already: --stragglers says no more, and there is no one time line to show."
+        )
+    found = read(method, _hyper(pairs), compute=times, **given)
+    for path, write in ((plot, "plot"), (page, "to_html"), (chrome, "to_chrome")):
+        if path:
+            getattr(found, write)(path)
+    more = _stragglers(method, _hyper(pairs), spread, given) if spread else None
+    if as_json and more:
+        print_json({**found.to_dict(), "stragglers": more.to_dict()})
+    elif as_json:
+        click.echo(found.to_json(indent=1))
+    else:
+        click.echo(in_shell(f"{found}\n{more}" if more else str(found)))
+        if varies(times) or given["link"] == "fair":
+            _print_charged(method, _hyper(pairs), given | {"compute": times})
+
+
+def _question(method: str, hyper: Mapping[str, object], given: Mapping[str, Any]) -> Question:
+    """The question without its times and rates.  What is sent does not depend on them."""
+    sent: dict[str, Any] = {"latency": 0, "bandwidth": 1} | {
+        k: v for k, v in given.items() if k not in ("steps", "link")
+    }
+    sent["compute"] = [1] * len(given["compute"]) if isinstance(given["compute"], (list, tuple)) else 1
+    return asked(method, hyper, **sent)
+
+
+def _print_charged(method: str, hyper: Mapping[str, object], given: Mapping[str, Any]) -> None:
+    """Print what is charged, under a result that does not say it."""
+    click.echo(in_shell("\n".join(_question(method, hyper, given).charged())))
+
+
+def _outage(
+    method: str,
+    hyper: Mapping[str, object],
+    spec: str,
+    page: str | None,
+    chrome: str | None,
+    as_json: bool,
+    **given: Any,
+) -> None:
+    """The first steps with an outage, and how much later they end than without it."""
+    start, _, duration = spec.partition(":")
+    costs = _question(method, hyper, given).costs
+    rate, late = costs.bandwidth, costs.latency
+    del given["bandwidth"], given["latency"]
+    given["steps"] = given["steps"] or 100
+    run, calm = (run_along(method, hyper, outage(rate, start, length, late), **given) for length in (duration, 0))
+    for path, write in ((chrome, run.to_chrome), (page, run.to_html)):
+        if path:
+            write(path)
+    lost = run.seconds - calm.seconds
+    if as_json:
+        return print_json(run.to_dict() | {"seconds_lost": lost})
+    click.echo(f"{run.method}: {run.steps} steps take {run.seconds:.6g} s. The outage costs {lost:.6g} s of that.")
+    return _print_charged(method, hyper, given)
+
+
+def _stragglers(method: str, hyper: Mapping[str, object], spec: str, given: Mapping[str, Any]) -> Any:
+    """The same time line with compute times that vary."""
+    kind, _, name = spec.partition(":")
+    compute = profile(name) if kind == "profile" else spec
+    return stragglers(method, hyper, compute=compute, **{k: v for k, v in given.items() if k != "steps"})
+
+
+@main.command()
+@click.argument("file", metavar="FILE")
+@PAIRS
+@click.option(
+    "--latency",
+    type=Measured("latency"),
+    default="0s",
+    show_default=True,
+    help="Of all rows where the file has no column for it.",
+)
+@click.option(
+    "--gaps",
+    default="hold",
+    show_default=True,
+    help="What long intervals are: hold (the values go on), zero (outages) or error.",
+)
+@click.option(
+    "--generate",
+    metavar="SPEC",
+    help="Write FILE first: markov(levels=1Mbit/s|9Mbit/s, stay=5s, length=100), periodic, measured_like.",
+)
+@click.option("--method", help="Also the time of this method along the trace, with KEY=VALUE for its hyper-parameters.")
+@click.option("--compute", type=Measured("compute"), help="Time of one gradient: 50ms, profile:FILE.")
+@click.option("--size", type=Measured("size"), help="One uncompressed vector: 400MB, model:FILE.")
+@SENT
+@click.option("--steps", type=COUNT, default=100, show_default=True, help="Steps of the method.")
+@click.option(
+    "--chrome",
+    type=OUTPUT,
+    metavar="FILE",
+    help="The method's events along the trace, for Perfetto (.json or .json.gz).",
+)
+@click.option(
+    "--html", "page", type=OUTPUT, metavar="FILE", help="The method's events along the trace as an interactive page."
+)
+@click.option("--plot", type=PICTURE, metavar="FILE", help="Bandwidth and latency over time (png, pdf or svg).")
+@FROM
+@AS_JSON
+def trace(file, pairs, latency, gaps, generate, method, steps, chrome, page, plot, files, as_json, **given):
+    """Describe a bandwidth trace, and time a method along it.
+
+    FILE is the output of iperf, a mahimahi trace, or a table time_s,bandwidth_bit_per_s[,latency_s][,until_s].
+
+    For example: trace lte.csv --latency 50ms --method dd_ef_sgd tau=2 --compute 50ms --size 1MB --bytes-share 0.1
+    """
+    if generate:
+        writable(file)
+    if method is None and (pairs or chrome or page or given["compute"] is not None or given["size"] is not None):
+        raise UsageError("KEY=VALUE, --compute, --size, --chrome and --html are about a method; name it by --method.")
+    load_all(files)
+    if generate:
+        traces.write_trace(file, traces.generate(generate))
+    read = traces.read_trace(file, latency, gaps=gaps)
+    facts = read.summary()
+    if plot:
+        read.plot(plot)
+    run = None
+    if method is not None:
+        if given["compute"] is None or given["size"] is None:
+            raise UsageError("the time of a method needs --compute and --size.")
+        run = run_along(method, _hyper(pairs), read, steps=steps, **given)
+        facts["run"] = run.to_dict()
+        for path, write in ((chrome, run.to_chrome), (page, run.to_html)):
+            if path:
+                write(path)
+    if as_json:
+        print_json(facts)
+    else:
+        click.echo(f"{run}\n{read}" if run else str(read))
+        if run:
+            _print_charged(method, _hyper(pairs), given)
+
+
+@main.command()
+@click.argument("file", metavar="FILE")
+@click.option(
+    "--plot", type=PICTURE, metavar="FILE", help="Times against bytes, with the fitted line (png, pdf or svg)."
+)
+@AS_JSON
+def fit(file, plot, as_json):
+    """Find the latency and the bandwidth of a link from a measured file.
+
+    FILE is the output of ping, iperf, osu_bw or nccl-tests, a trace, a table of places,
+    or a table with the header bytes,seconds.
+    Such a table holds one-way times; otherwise write FILE:round_trip or FILE:all_reduce:8.
+    FILE:Ohio,Tokyo chooses places.
+
+    The exit code is 4 if the times do not grow with the bytes.
+
+    For example: fit all_reduce.txt. Other commands take the same file as --network all_reduce.txt.
+    """
+    name, rest = file_and_rest(file)
+    found = measured.fit(name, rest or None)
+    if plot:
+        if not isinstance(found, measured.Fit):
+            raise UsageError(
+                f"--plot draws times against sizes, and {name} has none; the command trace draws a bandwidth over time."
+            )
+        found.plot(plot)
+    click.echo(found.to_json(indent=1) if as_json else in_shell(str(found)))
+    return 4 if found.bandwidth == math.inf else 0
+
+
+@main.command()
+@click.argument("method")
+@PAIRS
+@click.option("--d", type=COUNT, required=True, help="Dimension.")
+@click.option("--workers", "n", type=COUNT, required=True, help="Number of workers.")
+@click.option("--compressor", help="A compressor, as topk:1000 or topk:1%. See 'list compressors'.")
+@click.option("--topology", help="A graph for gossip.")
+@click.option("--dtype-bits", type=COUNT, default=32, show_default=True, help="Bits of one number of a dense vector.")
+@_SAMPLED
+@VALUE_BITS
+@FROM
+@AS_JSON
+def traffic(method, pairs, files, as_json, **given):
+    """Count the bits that a worker sends and receives, indices included.
+
+    For example: traffic ef_sgd --d 123 --workers 10 --compressor topk:12
+    """
+    load_all(files)
+    found = count_traffic(method, _hyper(pairs), **given)
+    click.echo(found.to_json(indent=1) if as_json else in_shell(str(found)))
+
+
+@main.command()
+@click.argument("kinds", nargs=-1, metavar="[KIND]...")
+@click.option("--workers", "ns", type=COUNT, multiple=True, help="Number of workers; repeat for a table.")
+@click.option(
+    "--size",
+    "sizes",
+    type=Measured("size"),
+    multiple=True,
+    required=True,
+    help="As 400MB, model:FILE; repeat for a table.",
+)
+@NETWORK
+@click.option(
+    "--links", metavar="FILE[:PLACE,PLACE]", help="A worker at every place of a table of links, instead of alike links."
+)
+@click.option(
+    "--link", default="fifo", show_default=True, help="fifo, blocking (the latency holds a side as well), or fair."
+)
+@click.option("--chunks", type=COUNT, help="tree, chain_broadcast, in_network: parts that follow one another.")
+@click.option("--servers", type=COUNT, help="parameter_server, dedicated_servers: how many servers share the vector.")
+@click.option("--per-node", type=COUNT, help="hierarchical: workers of a node.")
+@click.option("--local-latency", help="hierarchical: within a node.")
+@click.option("--local-bandwidth", help="hierarchical: within a node.")
+@click.option("--topology", help="gossip, pairwise: the graph.")
+@click.option(
+    "--plot", type=PICTURE, metavar="FILE", help="The transfers over time, or busbw against size (png, pdf or svg)."
+)
+@click.option(
+    "--chrome", type=OUTPUT, metavar="FILE", help="The transfers as a Chrome trace for Perfetto (.json or .json.gz)."
+)
+@AS_JSON
+def collective(kinds, ns, sizes, latency, bandwidth, measured, links, plot, chrome, as_json, **given):
+    """Find the time and the bus bandwidth of an all-reduce or another collective.
+
+    KIND is ring (the default), tree, direct, hierarchical, in_network, dedicated_servers, all_to_all, bruck_all_to_all,
+    reduce, ...
+
+    For example: collective ring --workers 8 --size 400MB --latency 1ms --bandwidth 10Gbit/s
+    """
+    chosen = {k: v for k, v in given.items() if v is not None} | network(
+        measured, links, latency=latency, bandwidth=bandwidth
+    )
+
+    if len(kinds) > 1 or len(ns) > 1 or len(sizes) > 1:
+        if chrome:
+            raise UsageError("--chrome is about one collective; give one kind, one --workers and one --size.")
+        counts = ns or ((len(chosen["latency"]),) if links else ())
+        found: Any = collectives.collective_table(sizes, counts, kinds or collectives.TABLE_KINDS, **chosen)
+    else:
+        found = collectives.collective(*kinds, n=ns[0] if ns else None, size=sizes[0], **chosen)
+    if plot:
+        found.plot(plot)
+    if chrome:
+        found.to_chrome(chrome)
+    click.echo(found.to_json(indent=1) if as_json else in_shell(str(found)))
+
+
+@main.command()
+@click.argument("schedule", default="1f1b")
+@click.option("--stages", type=COUNT, required=True, help="Number of stages.")
+@click.option("--micro-batches", type=COUNT, required=True, help="Micro-batches of one step.")
+@click.option(
+    "--forward",
+    type=Measured("slowest"),
+    multiple=True,
+    required=True,
+    help="Time of one forward pass; or repeat for every stage.",
+)
+@click.option(
+    "--backward",
+    type=Measured("slowest"),
+    multiple=True,
+    help="Time of one backward pass (default: twice the forward pass).",
+)
+@click.option(
+    "--size", type=Measured("size"), required=True, help="Activations of one micro-batch between two stages, as 16MB."
+)
+@NETWORK
+@click.option(
+    "--chrome", type=OUTPUT, metavar="FILE", help="The events as a Chrome trace for Perfetto (.json or .json.gz)."
+)
+@AS_JSON
+def pipeline(schedule, backward, latency, bandwidth, measured, chrome, as_json, **given):
+    """Find the time per step of a pipeline with the schedule gpipe or 1f1b.
+
+    For example: pipeline 1f1b --stages 4 --micro-batches 16 --forward 20ms --size 2MB --latency 30ms
+    --bandwidth 1Gbit/s
+    """
+    found = pipelines.pipeline(
+        schedule, backward=backward or None, **given, **network(measured, None, latency=latency, bandwidth=bandwidth)
+    )
+    if chrome:
+        found.to_chrome(chrome)
+    click.echo(found.to_json(indent=1) if as_json else in_shell(str(found)))

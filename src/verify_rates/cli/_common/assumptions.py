@@ -1,0 +1,54 @@
+"""The options that state assumptions.  They follow from the table of assumptions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+import click
+from click.core import ParameterSource
+
+from verify_rates._support.ignored import Default
+from verify_rates.cli._common.options import COUNT, HETEROGENEITY, NUMBER, WORKERS
+from verify_rates.theory._symbolic.assumptions.table import Analysis, Declared, Written, taken_by
+
+Command = TypeVar("Command", bound=Callable[..., object])
+TYPES = {
+    Written.NUMBER: NUMBER,
+    Written.NUMBER_OR_ANY: HETEROGENEITY,
+    Written.COUNT: COUNT,
+    Written.COUNT_OR_ANY: WORKERS,
+}
+
+
+def option_name(row: Declared) -> str:
+    """As it is typed."""
+    return row.option or f"--{row.name.replace('_', '-')}"
+
+
+def _option(row: Declared) -> Callable[[Command], Command]:
+    names = (option_name(row), row.name)
+    if row.written is Written.FLAG:
+        return click.option(*names, is_flag=True, default=None, help=row.help)
+    if row.written is Written.TEXTS:
+        return click.option(*names, multiple=True, help=row.help)
+    return click.option(
+        *names, type=TYPES.get(row.written), default=row.default, show_default=True, help=row.help, callback=_marked
+    )
+
+
+def _marked(context: click.Context, option: click.Parameter, value: object) -> object:
+    """A class that ignores a constant warns only if it was typed."""
+    is_default = context.get_parameter_source(str(option.name)) is ParameterSource.DEFAULT
+    return Default(value) if is_default and isinstance(value, float) else value
+
+
+def assumptions_of(analysis: Analysis) -> Callable[[Command], Command]:
+    """Give a command an option for every assumption that the analysis takes."""
+
+    def add(command: Command) -> Command:
+        for row in reversed(taken_by(analysis).values()):
+            command = _option(row)(command)
+        return command
+
+    return add

@@ -1,0 +1,139 @@
+"""Output of the commands.  Data go to stdout as text, tables or JSON.  Everything else goes to stderr."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import stat
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, redirect_stdout
+from pathlib import Path
+from typing import Any, TextIO
+
+import click
+
+from verify_rates._support.later import later
+from verify_rates._support.plain import plain
+from verify_rates.cli._common.meanings import explained
+from verify_rates.errors import UsageError
+from verify_rates.theory._symbolic.vectors.hints import in_shell
+
+with later():
+    from rich import box
+    from rich.console import Console
+    from rich.padding import Padding
+    from rich.table import Table
+    from rich.text import Text
+
+SHORT_CELL, LEAST_TEXT = (
+    20,
+    24,
+)  # cells up to so long are never cut; the longest text of a row gets at least so much room
+
+
+def say(sentence: str) -> None:
+    """One line on stderr.  The work goes on if nobody reads it any more."""
+    try:
+        click.echo(" ".join(sentence.split()), err=True)
+    except BrokenPipeError:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
+
+
+@contextmanager
+def _answer_after_files() -> Iterator[None]:
+    """Hold back what goes into a pipe until the block ends.  The reader may leave after one line, as ``head`` does."""
+    if not _is_pipe(sys.stdout):
+        yield
+        return
+    answer = io.StringIO()
+    try:
+        with redirect_stdout(answer):
+            yield
+    finally:
+        click.echo(answer.getvalue(), nl=False)
+
+
+def _is_pipe(stream: TextIO) -> bool:
+    try:
+        return not (stream.isatty() or stat.S_ISREG(os.fstat(stream.fileno()).st_mode))
+    except (OSError, ValueError):  # it is no stream of the system
+        return False
+
+
+def writable(path: str | None) -> None:
+    """Raise UsageError if the file cannot be written.  Commands call this before their work."""
+    if path in (None, "-"):
+        return
+    folder = Path(str(path)).parent
+    if not folder.is_dir():
+        raise UsageError(f"cannot write {path!r}: the folder {str(folder)!r} does not exist.")
+    if Path(str(path)).is_dir() or not os.access(folder, os.W_OK):
+        raise UsageError(f"cannot write {path!r}: it is a folder, or its folder cannot be written.")
+
+
+def print_json(data: Any) -> None:
+    click.echo(json.dumps(plain(data), indent=1, ensure_ascii=False, allow_nan=False))
+
+
+def print_table(table: Any) -> None:
+    """Print a table.  Outside a terminal it is as wide as it needs, and has no trailing blanks."""
+    console = Console(highlight=False)
+    if console.is_terminal:
+        return console.print(table)
+    wide = Console(highlight=False, width=200, no_color=True)
+    with wide.capture() as capture:
+        wide.print(table)
+    return click.echo("\n".join(line.rstrip() for line in capture.get().splitlines()))
+
+
+def print_rows(rows: Sequence[Mapping[str, Any]], title: str = "") -> None:
+    """Print rows as a table, or as paragraphs if the terminal is too narrow."""
+    names = list(rows[0] if rows else ())
+    widest = {name: max(len(str(row[name])) for row in rows) for name in names}
+    console = Console(highlight=False)
+    whole = {name: k == 0 or widest[name] <= SHORT_CELL for k, name in enumerate(names)}
+    least = sum(max(len(name), widest[name] if whole[name] else SHORT_CELL // 2) + 2 for name in names)
+    if console.is_terminal and least + LEAST_TEXT > console.width and len(names) > 2:
+        return _print_paragraphs(console, rows, title)
+    table = Table(
+        box=box.SIMPLE_HEAD,
+        padding=(0, 1, 0, 0),
+        pad_edge=False,
+        show_edge=False,
+        title=title or None,
+        title_justify="left",
+    )
+    for name in names:
+        table.add_column(name, no_wrap=whole[name], overflow="fold")
+    for row in rows:
+        table.add_row(*(Text(str(v)) for v in row.values()))
+    return print_table(table)
+
+
+def _print_paragraphs(console: Any, rows: Sequence[Mapping[str, Any]], title: str) -> None:
+    if title:
+        console.print(Text(title, style="italic"))
+    for row in rows:
+        (_, first), *others = row.items()
+        *told, (_, last) = others
+        console.print(Text(str(first), style="bold"), Text("; ".join(f"{k} {v}" for k, v in told if v != "-")))
+        console.print(Padding(Text(str(last)), (0, 0, 0, 4)))
+
+
+def print_facts(facts: Mapping[str, Any]) -> None:
+    table = Table(box=None, show_header=False, pad_edge=False)
+    table.add_column(no_wrap=True, style="bold")
+    table.add_column()
+    for name, value in facts.items():
+        table.add_row(name, Text(str(value)))
+    print_table(table)
+
+
+def tell(found: Any, as_json: bool) -> None:
+    """A :class:`verify_rates.theory._letters.told.Told`: as JSON, or as text with its facts."""
+    if as_json:
+        return print_json(found.to_dict())
+    click.echo(in_shell(str(found)))
+    return print_facts(explained(found))

@@ -1,0 +1,243 @@
+"""The command itself: every way to fail ends in one sentence on stderr and an exit code."""
+
+from __future__ import annotations
+
+import io
+import os
+import re
+import sys
+import tempfile
+import traceback
+from collections.abc import Sequence
+from contextlib import nullcontext
+from itertools import pairwise
+from typing import Any
+
+import click
+
+from verify_rates import __version__
+from verify_rates._arguments.userfile import loaded
+from verify_rates._support.ignored import as_sentences
+from verify_rates._support.later import later
+from verify_rates._support.limits import memory
+from verify_rates.cli._common.help import HELP_ALL, shows_all
+from verify_rates.cli._common.options import Output
+from verify_rates.cli._common.output import _answer_after_files, say
+from verify_rates.cli._common.waiting import waiting
+from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers.method import methods
+
+with later():
+    from verify_rates.solvers._own import fault
+
+INTERNAL_ERROR, USAGE, INTERRUPTED, BROKEN_PIPE = 3, 2, 130, 141
+EXIT_CODES = """Exit codes: 0 all verdicts are as expected, 1 a verdict is not, 2 wrong input, 3 internal error, \
+4 a result is
+inconclusive, 5 nothing was selected, 130 interrupted."""
+SECTIONS = {  # of the help; the last one also takes every command that is not named here
+    "Main commands": (
+        "compare",
+        "new",
+        "rate",
+        "worst-case",
+        "tune",
+        "simulate",
+        "timeline",
+        "plan",
+        "check",
+        "conforms",
+        "prove",
+    ),
+    "More on methods": ("contraction", "sweep", "figures", "read"),
+    "More on claims and proofs": ("theorems", "replay", "check-certificate"),
+    "More on networks": ("traffic", "trace", "collective", "pipeline", "fit"),
+    "Look things up": ("list", "show"),
+}
+WRITING = ("check", "docs", "figures", "new", "trace")  # they write files that no option of the type Output names
+_NAME_WHAT_IS_STUDIED = ("problem", "compressor", "topology", "model", "claim")
+_CONTEXT = {"help_option_names": ["-h", "--help"], "max_content_width": 110}
+
+
+_PYTHON = re.compile(
+    r"\b(?P<name>\w+)=(?:'(?P<text>[^']*)'|\{'(?P<key>\w+)': \.\.\.\})|(?<= or )\{'(?P<other>\w+)': "
+    r"\.\.\.\}|(?<=give )(?P<bare>\w+)\b"
+)
+
+
+class Command(click.Command):
+    """A command whose errors name its options: ``--d`` where Python says ``d``."""
+
+    def make_parser(self, ctx: click.Context) -> Any:
+        """``--n`` is read wherever ``--workers`` is shown."""
+        parser = super().make_parser(ctx)
+        for p in self.params:
+            if isinstance(p, click.Option) and "--workers" in p.opts:
+                parser.add_option(p, ["--n"], p.name, action="append" if p.multiple else "store")
+        return parser
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            self._look_for_repeats(ctx, args)
+            return super().parse_args(ctx, list(args))
+        except click.NoSuchOption as error:
+            name = error.option_name.lstrip("-")
+            others = [k for k, c in main.commands.items() if any(error.option_name in p.opts for p in c.params)]
+            if others and not error.possibilities and not _is_hyper(name):
+                raise UsageError(
+                    f"{self.name} has no option {error.option_name}; it belongs to {', '.join(sorted(others))}."
+                ) from None
+            if any(p.name == "pairs" for p in self.params) and (not error.possibilities or _is_hyper(name)):
+                value = next(
+                    (b for a, b in pairwise("\0".join(args).replace("=", "\0").split("\0")) if a == error.option_name),
+                    "...",
+                )
+                raise UsageError(
+                    f"there is no option --{name}; a parameter of the method is written {name}={value}, "
+                    "without hyphens."
+                ) from None
+            raise
+
+    def _look_for_repeats(self, ctx: click.Context, args: list[str]) -> None:
+        """Click keeps only the last value of an option that takes one."""
+        *_, given = self.make_parser(ctx).parse_args(list(args))
+        for option in self.params:
+            if option.multiple or given.count(option) < 2:
+                continue
+            if option.name == "data":
+                raise UsageError(f"{self.name} takes --data once; for one file a client, name their folder.")
+            if option.name in _NAME_WHAT_IS_STUDIED:
+                say(f"warning: {option.opts[0]} is given several times, and only the last one counts.")
+
+    def invoke(self, ctx: click.Context) -> Any:
+        try:
+            with (
+                _answer_after_files() if self._writes_files(ctx) else nullcontext(),
+                waiting(str(self.name)),
+                as_sentences(),
+            ):
+                return super().invoke(ctx)
+        except (UsageError, Unsupported) as error:
+            error.args = (self.typed(str(error)), *error.args[1:])
+            raise
+
+    def _writes_files(self, ctx: click.Context) -> bool:
+        named = any(isinstance(p.type, Output) and ctx.params.get(str(p.name)) for p in self.params)
+        return named or self.name in WRITING
+
+    def typed(self, sentence: str) -> str:
+        """Replace Python's arguments in a sentence by the options."""
+        options = {p.name: max(p.opts, key=len) for p in self.params if isinstance(p, click.Option)}
+
+        options |= {shown.lstrip("-"): shown for shown in options.values()}
+        if (wrong := re.match(r"unknown hyper-parameter of \w+ '(\w+)'", sentence)) and wrong[1] in options:
+            return f"{wrong[0]}; write it as the option {options[wrong[1]]}."
+        if sentence.startswith("unknown method") and "from" in options:
+            sentence = sentence.replace(";", " (your own needs --from FILE.py);", 1)
+
+        def spelt(found: re.Match[str]) -> str:
+            option = options.get(found["key"] or found["other"] or found["name"] or found["bare"] or "")
+            if option is None:
+                return found[0]
+            return f"{option} {found['text']!r}" if found["text"] is not None else option
+
+        return _PYTHON.sub(spelt, re.sub(r"over=\{'(\w+)': '(\S+)'\}", r"--over \1=\2", sentence))
+
+
+def _is_hyper(name: str) -> bool:
+    """Whether some method has a hyper-parameter of that name."""
+    return any(name in m.hyper._fields for m in methods().values())
+
+
+def _write_any_sign() -> None:
+    """Windows gives a redirected output an old code page, which lacks our signs.  Files and pipes get UTF-8."""
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper) and stream.encoding.lower() not in ("utf-8", "utf8"):
+            stream.reconfigure(encoding=stream.encoding if stream.isatty() else "utf-8", errors="backslashreplace")
+
+
+class Front(click.Group):
+    """The command group; every way to fail ends in one sentence and an exit code."""
+
+    command_class = Command
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        sections = {title: [name for name in names if name in self.commands] for title, names in SECTIONS.items()}
+        sections["Look things up"] += sorted(set(self.commands).difference(*sections.values()))
+        width = max(map(len, self.commands))
+        _, *more, _ = sections
+        hidden = [] if shows_all(ctx) else [name for title in more for name in sections.pop(title)]
+        with formatter.section("Commands"):
+            for title, names in sections.items():
+                with formatter.section(title):
+                    formatter.write_dl(
+                        [(name.ljust(width), self.commands[name].get_short_help_str(limit=200)) for name in names]
+                    )
+            if hidden:
+                formatter.write_paragraph()
+                formatter.write_text(f"--help-all also explains {', '.join(hidden)}.")
+
+    def invoke(self, ctx: click.Context) -> Any:
+        try:
+            return super().invoke(ctx)
+        except BrokenPipeError:  # Click would exit with 1, which here means a verdict
+            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # Python flushes stdout once more at its end
+            return BROKEN_PIPE
+
+    def main(self, args: Sequence[str] | None = None, prog_name: str | None = None, **extra: Any) -> Any:  # type: ignore[override]
+        extra.pop("standalone_mode", None)
+        _write_any_sign()
+        try:
+            code = super().main(args, "verify-rates", standalone_mode=False, **extra)
+        except click.ClickException as e:
+            code = self._usage(e.format_message())
+        except UsageError as e:
+            code = self._usage(str(e))
+        except Unsupported as e:
+            code = self._usage(f"not supported: {e}")
+        except MemoryError:
+            code = self._usage(f"the job passes the limit of memory, {memory() / 1e9:.3g} GB; ask for a smaller one.")
+        except (KeyboardInterrupt, click.Abort):
+            say("verify-rates: interrupted.")
+            code = INTERRUPTED
+        except Exception as e:  # the last resort: the user gets a sentence, the developer a file
+            sentence = fault(e, loaded)
+            code = self._usage(sentence) if sentence else self._internal(e)
+        sys.exit(code if isinstance(code, int) else 0)
+
+    @staticmethod
+    def _usage(sentence: str) -> int:
+        say(f"verify-rates: {sentence}")
+        return USAGE
+
+    @staticmethod
+    def _internal(e: Exception) -> int:
+        with tempfile.NamedTemporaryFile("w", prefix="verify-rates-", suffix=".txt", delete=False) as f:
+            traceback.print_exception(e, file=f)
+        say(f"verify-rates: internal error, {type(e).__name__}: {e}; the traceback is in {f.name}.")
+        return INTERNAL_ERROR
+
+    def resolve_command(self, ctx: click.Context, args: list[str]) -> Any:
+        if args and args[0] not in self.commands and not args[0].startswith("-"):
+            raise nearest(args[0], self.commands, "command")
+        return super().resolve_command(ctx, args)
+
+
+@click.group(cls=Front, epilog=EXIT_CODES, invoke_without_command=True, context_settings=_CONTEXT)
+@click.version_option(__version__, message="verify-rates %(version)s")
+@HELP_ALL
+@click.pass_context
+def main(ctx: click.Context) -> int | None:
+    """Compare distributed optimisation methods on slow networks, predict their times,
+    prove their rates, and check the rates that papers claim.
+
+    \b
+    Begin with one of these:
+      verify-rates compare gd ef_sgd  compares two methods on slow networks
+      verify-rates check slowmo.1     checks a published theorem
+      verify-rates new my_method.py   writes a first method for you to edit
+      verify-rates list symbols       explains L, mu, delta and the other symbols
+    """
+    if ctx.invoked_subcommand is not None:
+        return None
+    click.echo(ctx.get_help(), err=True)
+    return USAGE

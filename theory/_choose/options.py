@@ -1,0 +1,421 @@
+"""The answer of :func:`verify_rates.plan` without a method."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator
+from dataclasses import asdict, dataclass, field
+from decimal import ROUND_CEILING, ROUND_HALF_EVEN
+from fractions import Fraction
+from pathlib import Path
+from typing import TYPE_CHECKING, NotRequired, TypedDict
+
+from verify_rates._support import views
+from verify_rates.theory._choose.layout import Table, as_html, as_text
+from verify_rates.theory._choose.pace import TWICE_ROUNDED
+from verify_rates.theory._choose.rows import ROUNDED, Compression
+from verify_rates.theory._choose.utilisation import Utilisation, percent
+from verify_rates.theory._letters.told import Told
+from verify_rates.theory._letters.units import FLOAT_BYTES
+from verify_rates.theory._lyapunov.rounds.rounding import printed
+from verify_rates.theory._symbolic.vectors.hints import Hint
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+CONSTANT_DIGITS = 4  # a problem's constants are rounded outwards to so many, and printed with all of them
+TIME_DIGITS = 3
+NEAR = 1.25  # times the best guarantee
+SAME_PACE = 9  # digits to which two steps take equally long
+MARK = "*"
+NOT_TRIED = f"not tried, as another H or outer step of this method is faster; {Hint.ROUND_LENGTH}"
+COLUMNS = ("method", "inner", "H", "outer step", "compression", "delay", "a step", "guarantee", "step size", "run")
+SETTING = COLUMNS[:6]
+SHOWN = ("method", "H", "outer step", "compression", "delay", "computing", "guarantee", "step size", "run")
+CASES = ("easier", "as given", "harder")
+# In these methods alpha and beta, with 1 and 0 if they are missing, are the outer rate and momentum.
+KNOWN_OUTER_STEPS = frozenset(
+    {"gd", "local_sgd", "scaffold", "fedavg", "slowmo", "co2", "outer_nesterov", "muloco"}
+    | {"diloco", "streaming_diloco", "hierarchical_diloco"}
+)
+WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
+# Outer rates and momenta for neural networks.  docs/findings/outer.md has the runs from which they come.
+USUAL_OUTER = (0.7, 0.9)
+OUTER_IF_LATE = ((0.4, 0.7), (0.2, 0.9))
+
+Inputs = TypedDict(
+    "Inputs",
+    {
+        "compute": float,
+        "latency": float,  # of the slowest link
+        "bandwidth": float,
+        "size": float,
+        "bits": NotRequired[int],  # of a number of the model
+        "n": int,
+        "collective": str,
+        "places": NotRequired[list[str]],
+        "H": list[int],
+        "tau": list[int],
+        "B": NotRequired[list[int]],
+        "target": float,
+        "problem": str,
+        "mu/L": float,
+        "L": float,
+        "mu": float,
+        "sigma2": float | None,
+        "zeta2_star": float | None,
+        "D": float,
+    },
+)
+
+
+@dataclass(frozen=True)
+class Option:
+    """One way to train.  ``run`` and ``guarantee`` are seconds to the target, or None where it is not reached.
+
+    Attributes
+    ----------
+    alpha, beta : the hyper-parameters of these names; in DiLoCo and its relatives, the outer rate and momentum.
+    tau : rounds by which an average is late; steps for Streaming DiLoCo.
+    alike : the guarantee by the same proof if the workers share a minimiser.
+    gamma, steps : the step size of the guarantee, and its steps.
+    why : the reason where there is no guarantee.
+    run_gamma : the step size of the run.
+    step, hyper : the method's name and settings for :func:`verify_rates.simulate` and :func:`verify_rates.rate`.
+    B : the batches that are averaged for each gradient, so that its variance is sigma2/B.
+    collective : what carries out its averages.
+    """
+
+    method: str
+    H: int
+    alpha: float
+    beta: float
+    compression: str
+    tau: int
+    seconds_per_step: float
+    run: float | None
+    guarantee: float | None
+    alike: float | None
+    gamma: float | None = None
+    steps: int | None = None
+    why: str = ""
+    run_gamma: float | None = None
+    step: str = ""
+    hyper: dict[str, float] = field(default_factory=dict, compare=False)
+    B: int = 1
+    collective: str = ""
+
+    @property
+    def _is_streamed(self) -> bool:
+        return self.step == "streaming_diloco"
+
+    @property
+    def _has_known_outer_step(self) -> bool:
+        return (self.step or self.method) in KNOWN_OUTER_STEPS
+
+    @property
+    def inner(self) -> str:
+        """The optimiser of the local steps; "own" for a method that has no such part, or whose part is not known."""
+        if (self.step or self.method) == "muloco":
+            return "Muon"
+        if not self._has_known_outer_step:
+            return "own"
+        has_adam = (self.step or self.method).endswith("diloco") and self.hyper.get("adam", 1)
+        return "AdamW" if has_adam else "SGD"
+
+    @property
+    def kind(self) -> str:
+        """The method with its compression and its delay of rounds."""
+        parts = [self.method]
+        if self.compression != Compression.NONE:
+            parts.append(self.compression if self.compression in ROUNDED else f"{self.compression} compression")
+        if self.tau and not self._is_streamed:
+            parts.append(f"delay {self.tau}")
+        return ", ".join(parts)
+
+    @property
+    def label(self) -> str:
+        """The kind with its local steps."""
+        return self.kind if self.H == 1 and self.method != "diloco" else f"{self.kind}, H = {self.H}"
+
+    def _message(self, own_bits: int) -> str:
+        """What it sends, as the table of shares names it."""
+        if self.compression == Compression.NONE:
+            return f"{own_bits} bits"
+        return f"{self.compression} compression" if self.compression == Compression.NATURAL else self.compression
+
+    @property
+    def _batches(self) -> str:
+        return f", B = {self.B} batches a gradient" if self.B > 1 else ""
+
+    def _advice(self, message: str) -> str:
+        overlap = {0: "no overlap", 1: "overlap"}.get(self.tau, f"overlap of {self.tau} rounds")
+        parts = [f"H = {self.H}{self._batches}", message, "overlap" if self._is_streamed else overlap]
+        return f"{self.method} with {', '.join(parts)}"
+
+    def cells(self) -> list[str]:
+        """Its line in the table."""
+        outer = f"{self.alpha:g}/{self.beta:g}" if self._has_known_outer_step else "-"
+        delay = f"{self.tau} step{'s' * (self.tau != 1)}" if self._is_streamed else str(self.tau)
+        gamma = "-" if self.gamma is None else f"{self.gamma:g}"
+        settings = [self.method, self.inner, str(self.H), outer, self.compression, delay]
+        guarantee = duration(self.guarantee, ROUND_CEILING)
+        return [*settings, duration(self.seconds_per_step), guarantee, gamma, duration(self.run)]
+
+    def __str__(self) -> str:
+        outer = f", outer rate {self.alpha:g}, momentum {self.beta:g}" if self._has_known_outer_step else ""
+        inner = f", {self.inner} inside" * self._has_known_outer_step
+        return f"{self.kind}, H = {self.H}{self._batches}{inner}{outer}; a step takes {duration(self.seconds_per_step)}"
+
+
+def duration(seconds: float | None, way: str = ROUND_HALF_EVEN) -> str:
+    """Three digits in a fitting unit.
+
+    >>> duration(1.234), duration(3000), duration(1e6), duration(None)
+    ('1.23 s', '50 min', '11.6 d', '-')
+    >>> duration(1.234, ROUND_CEILING), duration(0.1 * 3, ROUND_CEILING)
+    ('1.24 s', '0.3 s')
+    """
+    if seconds is None:
+        return "-"
+    for below, unit, length in ((600, "s", 1), (7200, "min", 60), (360_000, "h", 3600)):
+        if seconds < below:
+            return f"{_rounded(seconds / length, way, TIME_DIGITS)} {unit}"
+    return f"{_rounded(seconds / 86400, way, TIME_DIGITS)} d"
+
+
+def _rounded(value: float, way: str, digits: int) -> str:
+    """As text.  The last digits of a double do not count."""
+    return f"{float(printed(Fraction(f'{value:.12g}'), way, digits)):g}"
+
+
+class _Case(TypedDict):
+    """The constants that nobody knows well."""
+
+    mu: float
+    sigma2: float
+
+
+@dataclass(frozen=True)
+class _Setting:
+    """An option that was proved in all cases of a plan.
+
+    ``nearness`` is its guarantee over the best one of each case; None where it has no guarantee.
+    """
+
+    option: Option
+    nearness: tuple[float | None, ...]
+
+    def ratios(self) -> list[str]:
+        """In the easier and in the harder case."""
+        easier, _, harder = self.nearness
+        return ["none" if ratio is None else f"{_rounded(ratio, ROUND_CEILING, 2)}x" for ratio in (easier, harder)]
+
+
+@dataclass(frozen=True)
+class Decision(Told):
+    """The options, with the fastest run first.
+
+    Attributes
+    ----------
+    notes : how the network and the model were read.
+    utilisation : the share of the time spent computing, by H and by the bits that are sent.
+    to_try : the answer, and at most two settings that do better on an easier or a harder problem.
+        Each has its ``option`` and its ``nearness`` to the best guarantee.
+    cases : mu and sigma2 of an easier problem, the given one and a harder one.
+    compared : the number of options that were proved in all these cases.
+    """
+
+    options: tuple[Option, ...]
+    inputs: Inputs
+    notes: tuple[str, ...] = ()
+    utilisation: Utilisation | None = None
+    to_try: tuple[_Setting, ...] = ()
+    cases: tuple[_Case, ...] = ()
+    compared: int = 0
+
+    @property
+    def fastest(self) -> Option:
+        """The option with the fastest simulated run."""
+        return self.options[0]
+
+    @property
+    def safest(self) -> Option | None:
+        """The option with the shortest guaranteed time."""
+        return min((o for o in self.options if o.guarantee), key=lambda o: o.guarantee or 0, default=None)
+
+    @property
+    def answer(self) -> Option:
+        """Of the options within 25 % of the best guarantee, the one that computes most; else the fastest run."""
+        if self.safest is None:
+            return self.fastest
+        near = [o for o in self.options if o.guarantee and o.guarantee <= NEAR * (self.safest.guarantee or 0)]
+        return min(near, key=lambda o: (float(f"{o.seconds_per_step / o.B:.{SAME_PACE}g}"), o.guarantee))
+
+    @property
+    def recommended(self) -> list[Option]:
+        """The answer, and of each kind the best guarantee and the fastest run."""
+        tried = [o for o in self.options if o.why != NOT_TRIED]
+        by_guarantee = sorted(tried, key=lambda o: o.guarantee or math.inf)
+        best_guarantees = {o.kind: o for o in reversed(by_guarantee)}
+        best_runs = {o.kind: o for o in reversed(tried) if o.run}
+        return [o for o in by_guarantee if o in (best_guarantees[o.kind], best_runs.get(o.kind), self.answer)]
+
+    def to_dict(self) -> dict[str, object]:
+        """Plain data."""
+        named = {"answer": self.answer, "fastest": self.fastest, "safest": self.safest}
+        return asdict(self) | {name: option and asdict(option) for name, option in named.items()}
+
+    def plot(self, path: str | Path | None = None) -> Figure:
+        """The share of computing, guarantees and runs against H; also written to ``path`` if given."""
+        return views.figure(self, path)
+
+    def __str__(self) -> str:
+        return as_text(self._blocks())
+
+    _repr_pretty_ = Told._repr_pretty_  # IPython would take this class's own repr before an inherited method
+
+    def _repr_html_(self) -> str:
+        more = [Table([*COLUMNS, "B"], [self._marked(o, [*o.cells(), str(o.B)]) for o in self.recommended])]
+        folded = f"<summary>The best rows of each kind</summary>{as_html([*more, *_reasons(self.recommended)])}"
+        return f"{as_html(self._blocks())}<details>{folded}</details>"
+
+    def _blocks(self) -> Iterator[str | Table]:
+        yield from self._advice()
+        if self.utilisation:
+            yield ""
+            yield from self.utilisation.blocks()
+        yield ""
+        yield from self._rivals()
+        yield ""
+        yield from self._assumptions()
+
+    @property
+    def _message(self) -> str:
+        return self.answer._message(self._bits)
+
+    @property
+    def _bits(self) -> int:
+        return self.inputs.get("bits", 8 * FLOAT_BYTES)
+
+    @property
+    def _headline(self) -> str:
+        return f"Use {self.answer._advice(self._message)}."
+
+    def _computing(self, option: Option) -> float:
+        """The share of the time."""
+        seconds = option.seconds_per_step
+        return min(1.0, option.B * self.inputs["compute"] / seconds) if seconds else 1.0
+
+    def _advice(self) -> Iterator[str]:
+        answer, safest = self.answer, self.safest
+        share = percent(self._computing(answer))
+        yield self._headline
+        if answer.guarantee is None or safest is None or safest.guarantee is None:
+            yield f"  No option has a guarantee here. This one has the fastest run, and computes {share} of the time."
+        else:
+            near = f"within {100 * (NEAR - 1):g} % of the best guarantee"
+            yield f"  Of the settings {near}, it computes most: {share} of the time."
+            ratio = f"{_rounded(answer.guarantee / safest.guarantee, ROUND_CEILING, TIME_DIGITS)} times the best one"
+            gd = next((o.guarantee for o in self.recommended if o.method == "gd" != answer.method), None)
+            against_gd = f"; that of gd is {float(f'{gd / answer.guarantee:.3g}'):g} times as long" if gd else ""
+            yield f"  Its guaranteed time is {'the best one' if answer == safest else ratio}{against_gd}."
+        if answer.method == "gd":
+            yield "  This is plain SGD: local steps, compression and overlap do not pay here."
+        elif answer.H == 1 and any(o.H > 1 for o in self.options if o.method == answer.method):
+            yield "  Local steps do not pay here: the best H is 1."
+        yield from self._warning()
+        yield from self._on_neural_networks()
+
+    def _warning(self) -> Iterator[str]:
+        """If the answer has no guarantee on the harder problem."""
+        if_harder = {setting.option: setting.nearness[-1] for setting in self.to_try}
+        if self.answer not in if_harder or if_harder[self.answer]:
+            return
+        proved = {option: ratio for option, ratio in if_harder.items() if ratio}
+        safer = min(proved, key=proved.__getitem__, default=None)
+        warning = "  Warning: no guarantee was found for it on the harder problem below"
+        if safer is None:
+            yield f"{warning}, nor for its rivals."
+        else:
+            yield f"{warning}. If yours may be that hard,"
+            yield f"    use {safer._advice(safer._message(self._bits))}."
+
+    def _on_neural_networks(self) -> Iterator[str]:
+        answer = self.answer
+        caveat = (
+            "  All times are for convex problems, not for your model. A neural network needs other numbers of steps"
+        )
+        if answer.step not in WITH_OUTER_OPTIMISER:
+            yield f"{caveat},"
+            yield "  so check by a short run."
+            return
+        is_late = answer.tau and not answer._is_streamed
+        pairs = dict.fromkeys([(answer.alpha, answer.beta), *(OUTER_IF_LATE if is_late else [USUAL_OUTER])])
+        listed = ", ".join(f"{rate:g}/{momentum:g}" for rate, momentum in pairs)
+        risk = " With overlap, the usual {:g}/{:g} can diverge.".format(*USUAL_OUTER) if is_late else ""
+        yield f"{caveat}."
+        yield f"  On yours, try the outer rate/momentum {listed}.{risk}"
+
+    def _marked(self, option: Option, cells: list[str]) -> list[str]:
+        return [f"{cells[0]} {MARK}", *cells[1:]] if option == self.answer else cells
+
+    def _rivals(self) -> Iterator[str | Table]:
+        """The answer, the settings to try, the runner-up, the best without compression, and each other method."""
+        ratios = {setting.option: setting.ratios() for setting in self.to_try}
+        others = [o for o in self.recommended if o.guarantee and o.kind != self.answer.kind]
+        whole = [o for o in self.recommended if o.guarantee and o.compression == Compression.NONE]
+        shown = list(dict.fromkeys([self.answer, *ratios, *filter(None, [self.safest]), *others[:1], *whole[:1]]))
+        for option in self.recommended:
+            if all(option.method != other.method for other in shown):
+                shown.append(option)
+        columns = list(SHOWN)
+        if any(option.B > 1 for option in shown):
+            columns.insert(columns.index("H") + 1, "B")
+        rows = []
+        for option in shown:
+            cells = dict(zip(COLUMNS, option.cells(), strict=True))
+            cells |= {"B": str(option.B), "computing": percent(self._computing(option))}
+            rows.append(self._marked(option, [*map(cells.__getitem__, columns), *ratios.get(option, ["", ""])]))
+        yield f"The answer ({MARK}) and its rivals. The outer step is rate/momentum, and a delay of 1 round is overlap:"
+        yield Table([*columns, CASES[0], CASES[-1]], rows)
+        if self.to_try:
+            easier, _, harder = (f"mu = {case['mu']:g}, sigma2 = {case['sigma2']:g}" for case in self.cases)
+            yield f"  Easier ({easier}), harder ({harder}): the guarantee over the best of {self.compared} rows there."
+        yield from _reasons(shown)
+
+    def _assumptions(self) -> Iterator[str]:
+        inputs, answer = self.inputs, self.answer
+        constants = {name: inputs.get(name) for name in ("L", "mu", "sigma2", "zeta2_star", "D")}
+        values = ", ".join(
+            f"{name} = {_rounded(value, ROUND_CEILING, CONSTANT_DIGITS)}"  # a larger D only helps
+            for name, value in constants.items()
+            if isinstance(value, (int, float))
+        )
+        target = f"the expected squared distance of the mean model to x* is at most {inputs['target']:g} of its start D"
+        yield f"Guarantee: after this time, {target},"
+        yield f"  on all problems with {values}."
+        inner = " The local steps are SGD." * (answer.inner == "SGD")
+        yield f"  Every worker's own function must have its curvature between mu and L.{inner}"
+        accumulates = max(inputs.get("B", [1])) > 1
+        if accumulates:
+            yield "  B batches divide the noise's variance by B, also in the run. In the first table, read H B for H."
+        yield f"Run: one seed on {inputs['problem']}."
+        places = f" in {', '.join(inputs['places'])}" if "places" in inputs else ""
+        averages = f"; the answer averages by {answer.collective}" if answer.collective else ""
+        yield f"Network: {inputs['n']} workers{places}{averages}. Compressing takes no time."
+        if inputs["collective"] != TWICE_ROUNDED:
+            yield (
+                f"  Whole vectors go by {inputs['collective']}. "
+                f"Rounded ones go by {TWICE_ROUNDED}, an all-to-all that uses every link, also the slowest."
+            )
+        if len(inputs.get("B", ())) > 1 and inputs["B"][-1] == answer.B:
+            yield f"Note: B = {answer.B} is the largest that was tried; a larger one may be faster."
+        longest = max(*inputs["H"], *(option.H for option in self.options if option.kind == answer.kind))
+        if longest in (answer.H, (self.safest or answer).H):
+            yield f"Note: H = {longest} is the largest that was tried; a larger one may be faster."
+        yield from (f"Note: {note}" for note in self.notes)
+
+
+def _reasons(options: Iterable[Option]) -> Iterator[str]:
+    return (f"  No guarantee for {option.kind}: {option.why}." for option in options if option.guarantee is None)

@@ -1,0 +1,16 @@
+"""Rates: bounds for every number of rounds, each proved by a Lyapunov function V.
+
+The doors are ``rate``, and for exact gradients the older ``contraction``, ``neighbourhood``, ``sublinear`` and
+``ef21_groups``.  No door imports another.  A question passes these rooms, and none imports a later one:
+
+=========  ===================================================================================================
+reading    ``rounds/`` writes one round as scripts, and says what V may read.  ``adam/`` reads Adam's squares.
+program    ``proof/`` poses the inequalities that V must meet, and checks a solver's numbers in fractions.
+search     ``find_theorem/`` proposes a theorem in letters, and ``prove_theorem/`` proves it.
+           ``long/`` takes long rounds.  ``numerical/`` searches in doubles, where scripts refuse the question.
+statement  ``state_theorem/`` words what the checker accepted.  ``readable/`` writes V for the page.
+answer     ``_job`` chooses the prover, and ``rate_answer`` makes the ``Rate`` of ``rate_result``.
+           ``_gate`` has the independent checker accept it, and words it from what was accepted.
+           ``schedules/`` answers for steps that change with t, and ``noiseless/`` for the older doors.
+=========  ===================================================================================================
+"""

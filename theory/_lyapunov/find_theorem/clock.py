@@ -1,0 +1,106 @@
+"""The time of a search, and the stages in which it ran out.
+
+Time is counted work, so the theorem does not depend on the speed of the machine.
+"""
+
+from __future__ import annotations
+
+import copy
+import enum
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from verify_rates._support.progress import doing
+from verify_rates.theory._formulas import work
+from verify_rates.theory._formulas.field import time_limit
+
+GAVE_UP = "gave up after"
+RESERVE = 0.25  # of the whole time
+
+
+class Stage(enum.StrEnum):
+    """What a part of the search looks for."""
+
+    EXACT_FACTOR = "an exact factor"
+    EVERY_H = "a theorem for every H"
+    PARAMETERS = "a theorem with as many parameters as possible"
+    FLOOR = "a lower floor"
+    STEP = "a longer step"
+    DRIFT = "the terms that vanish at H = 1"
+    SEVERAL = "theorems at other values of H or tau"
+    SERVER_STEP = "a theorem for every step size of the server"
+    CONSTANTS = "better constants"
+    VANISHING = "the terms that vanish without compression, gossip or sampling"
+
+
+class Clock:
+    """The time of a search, or of a part of it.  All parts share the list ``cut_short``."""
+
+    def __init__(self, seconds: float) -> None:
+        self.seconds = seconds
+        self.cut_short: list[Stage] = []
+        self._stage = Stage.PARAMETERS
+        self._whole = self
+        self.start()
+
+    def start(self) -> None:
+        """Count from now on."""
+        self._budget = work.Budget(self.seconds)
+
+    @property
+    def left(self) -> float:
+        """In seconds."""
+        return self._budget.left
+
+    def during(self, stage: Stage) -> Clock:
+        """The same time, for this stage."""
+        own = copy.copy(self)
+        own._stage = stage
+        return own
+
+    def part(self, share: float) -> Clock:
+        """For a part of the search, which gets at most this share of the whole time."""
+        part = copy.copy(self)
+        part.seconds = min(self.left, share * self.seconds)
+        part.start()
+        return part
+
+    def with_reserve(self) -> Clock:
+        """For a stage that gets some time even if the earlier ones have left none."""
+        own = copy.copy(self)
+        own._budget = work.Budget(max(self.left, RESERVE * self._whole.seconds))
+        return own
+
+    def share_of_rest(self, share: float) -> Clock:
+        """For a part that gets this share of the time that is left."""
+        return self.part(share * self.left / self.seconds if self.seconds else 0)
+
+    def stops(self) -> bool:
+        """Whether the time is over.  Ask this before work that would then be skipped, so that its stage is recorded."""
+        if self.left:
+            return False
+        if self._stage not in self.cut_short:
+            self.cut_short.append(self._stage)
+        return True
+
+    @contextmanager
+    def limit(self, share: float = 1.0) -> Iterator[None]:
+        """Arithmetic raises OutOfTime after this share of the time that is left.
+
+        The stage is recorded even if the block catches that error.
+        """
+        own = self.share_of_rest(share)
+        try:
+            with time_limit(own.left):
+                yield
+        finally:
+            own.stops()
+
+    @property
+    def gave_up(self) -> str:
+        """The reason, once the time is over."""
+        return f"the search {GAVE_UP} {self._whole.seconds:g} s"
+
+    def report(self, what: str) -> None:
+        """For the progress bar."""
+        doing(what, 1 - self._whole.left / self._whole.seconds)

@@ -1,0 +1,177 @@
+"""From the proofs that a search proposes to the answer of :func:`verify_rates.rate`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from fractions import Fraction
+
+from verify_rates.solvers._kinds import every_word
+from verify_rates.solvers._operators.declared import Operator, name_of
+from verify_rates.solvers._traits import traits_of
+from verify_rates.theory._lyapunov.answers import Status
+from verify_rates.theory._lyapunov.gate import (
+    GAP_WITH_NORM,
+    TO_FIXED_POINT,
+    WITH_NORM,
+    counted_states,
+    through_the_checker,
+)
+from verify_rates.theory._lyapunov.proof.rate_choice import Bounds
+from verify_rates.theory._lyapunov.proof.rate_on_quadratics import Disagreement, QuadraticRound
+from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._lyapunov.rounds.copies import start_them_at_the_model
+from verify_rates.theory._lyapunov.rounds.round_question import statement_of as statement_of
+from verify_rates.theory._lyapunov.rounds.rounding import at_least
+from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory._symbolic.assumptions.of_operators import rows_of_norm, told_of
+from verify_rates.theory._symbolic.assumptions.record import Key
+from verify_rates.theory._symbolic.assumptions.setting import Setting
+from verify_rates.theory._symbolic.scripts.random_round import Letter
+from verify_rates.theory._symbolic.vectors.algebra import ZERO
+from verify_rates.theory._symbolic.vectors.hints import Hint
+
+OFFSET_INTO_FLOOR = Fraction(1, 1000)  # an offset below this share of the floor is added to it
+AS_IF_ALIKE = ", as it would be if each worker's own gradients at x* added up to 0"
+MASKS_ARE_ANY = (
+    "A smaller step size may have one. The proof takes outside(w, m, v) for any mask on v, whatever was sent; "
+    "so write a residual as v - m, as dgc_residual does."
+)
+
+
+def rate_of(
+    bounds: Bounds, hyper: dict[str, object], proofs: Iterable[Proof | None], merge_offset: bool = True
+) -> Rate:
+    """The bound of the first proof that the independent checker accepts."""
+    if norm := bounds.round.setting.norm:
+        rows_of_norm(bounds.round.operators, norm)
+    refused = None
+    for proof in (proof for proof in proofs if proof and proof.holds):
+        answer = through_the_checker(_proposed(bounds, hyper, proof, merge_offset))
+        if answer.ok:
+            return answer
+        refused = answer
+    return refused or _without_proof(bounds, hyper)
+
+
+def _without_proof(bounds: Bounds, hyper: dict[str, object]) -> Rate:
+    statement = statement_of(bounds.round.question, bounds.take)
+    slowest = bounds.quadratics.slowest if bounds.quadratics.give_lower_ends else None
+    if slowest and slowest.factor > 1:
+        why = f"{_instance(slowest)}, the squared distance grows by the factor {slowest.factor:.6g} in a round."
+        return Rate(Status.DIVERGES, why, statement, hyper, factor_lower=slowest.factor)
+    why = f"no Lyapunov function was found, which does not show divergence. {advice(bounds)}"
+    return Rate(Status.NO_BOUND, why, statement, hyper)
+
+
+def _proposed(bounds: Bounds, hyper: dict[str, object], proof: Proof, merge_offset: bool) -> Rate:
+    """The answer as the search sees it."""
+    floors = _terms(proof, proof.of_floor)
+    offsets = _terms(proof, proof.of_start)
+    if merge_offset and sum(offsets.values()) <= OFFSET_INTO_FLOOR * proof.floor:
+        floors = {letter: floors.get(letter, ZERO) + offsets.get(letter, ZERO) for letter in floors | offsets}
+        offsets = {}
+    has_lower_factor = bounds.take is Take.LAST and bounds.quadratics.give_lower_ends
+    return Rate(
+        status=Status.SOLVED,
+        why="a Lyapunov function proves it; its inequalities were checked in fractions",
+        statement=_statement(bounds, proof),
+        hyper=hyper,
+        factor=at_least(proof.factor),
+        constant=at_least(proof.of_start[Letter.D]),
+        offset=at_least(sum(offsets.values(), ZERO)),
+        floor=at_least(sum(floors.values(), ZERO)),
+        floor_parts={str(letter): at_least(floors[letter]) for letter in Letter if letter in floors},
+        factor_lower=bounds.quadratics.slowest.factor if has_lower_factor else None,
+        floor_lower=bounds.floor_lower,
+        first_round=proof.program.first_round,
+        proof=proof,
+    )
+
+
+def _statement(bounds: Bounds, proof: Proof) -> dict[str, object]:
+    scripted = bounds.round
+    statement = statement_of(scripted.question, bounds.take) | told_of(scripted.operators, scripted.setting.d)
+    if (replace(scripted, long_run=False) if scripted.long_run else scripted).states_conditions:
+        statement[Key.STATED] = True
+    if scripted.initial:
+        pays_heterogeneity = not (scripted.is_shifted or scripted.world().heterogeneity.is_zero)
+        statement["D"] = TO_FIXED_POINT + AS_IF_ALIKE * pays_heterogeneity
+    elif scripted.copies:
+        statement[Key.COPIES] = list(scripted.copies)
+        statement["D"] = WITH_NORM if scripted.setting.minimiser else GAP_WITH_NORM
+    if scripted.measures_moves:
+        statement[Key.RESIDUAL_OF] = scripted.moving_fields
+    return statement | counted_states(bounds.take, proof.program.shape.lag, scripted.period)
+
+
+def advice(bounds: Bounds) -> str:
+    """What may stand in the way of a bound."""
+    setting = bounds.round.setting
+    if (disagreement := bounds.quadratics.slowest_agreement) and disagreement.grows:
+        return _advice_on_drift(disagreement, setting)
+    if _masks_beside_a_compressor(bounds.round):
+        return MASKS_ARE_ANY
+    if bounds.round.operators:
+        return _advice_on_operators(setting, bounds.round.operators)
+    if setting.functions.name.startswith("smooth_lojasiewicz"):
+        return str(Hint.LOJASIEWICZ)
+    if bounds.round.offsets and not bounds.round.first_steps:
+        fields = " and ".join(dict.fromkeys(bounds.round.names[k] for k in bounds.round.offsets))
+        return (
+            f"At the fixed point, {fields} follows each worker's own gradient, but it starts at 0, so the bound "
+            "depends on how the workers differ. Fill it in a first step ('if t == 0'), or bound that. "
+            f"{Hint.BOUND_EVERYWHERE}"
+        )
+    if bounds.round.workers_differ_freely and setting.G2 is None:
+        hint = Hint.BOUND_AT_MINIMISER if setting.minimiser else Hint.BOUND_EVERYWHERE
+        return f"The workers' functions may differ without limit, which few methods bear. {hint}"
+    if bounds.take is Take.LAST and not any(mu > 0 for mu, _ in bounds.round.world().curvatures):
+        return str(Hint.STRONG_CONVEXITY)
+    if copies := bounds.round.copies:
+        return f"A smaller step size may have one. Or perhaps {start_them_at_the_model(bounds.round.method, copies)}."
+    return "A smaller step size may have one."
+
+
+def _masks_beside_a_compressor(scripted: ScriptedRound) -> bool:
+    return {"outside", "compress"} <= set(every_word(scripted.question.method, scripted.question.hyper))
+
+
+def _advice_on_drift(drift: Disagreement, setting: Setting) -> str:
+    mixing = f", with the mixing eigenvalue {float(drift.eigenvalue):.6g}" if setting.mixing else ""
+    remedy = "A smaller step size may mend that."
+    if drift.grows_without_gradients:
+        remedy = "They do so without gradients too, so a smaller step size is no cure; weaken the step of consensus."
+    return (
+        f"But the workers drift apart: {_instance(drift.member)}{mixing}, their squared differences grow "
+        f"by the factor {drift.factor:.4g} in a round. {remedy}"
+    )
+
+
+def _advice_on_operators(setting: Setting, operators: Iterable[tuple[Operator, int]]) -> str:
+    all_scale = all(traits_of(name_of(one), one.numbers, count).scales for one, count in operators)
+    if setting.minimiser or setting.pl:
+        if all_scale:
+            return "A smaller step size, or a bound on how the workers differ, may give one."
+        return "A step of bounded length has no rate of this form far from x*; functions='smooth' bounds the gradient."
+    if setting.n != 1 and setting.zeta2_sup is None and setting.G2 is None:
+        return f"A nonlinear operation at each worker needs similar functions. {Hint.BOUND_EVERYWHERE}"
+    if setting.G2 is None and not all_scale:
+        return "Unbounded steps before a nonlinear operation, or two of these in a row, need a gradient bound G2."
+    return "A smaller step size may have one."
+
+
+def _instance(member: QuadraticRound) -> str:
+    compressor = "" if member.scaling == 1 else f", and a compressor that multiplies by {float(member.scaling):.6g}"
+    if member.server_scaling != 1:
+        compressor += f", and a downlink that multiplies by {float(member.server_scaling):.6g}"
+    return f"on a quadratic of curvature {float(member.curvature):g}{compressor}"
+
+
+def _terms(proof: Proof, multiples: Mapping[Letter, Fraction]) -> dict[Letter, Fraction]:
+    """What each constant of noise and heterogeneity adds."""
+    letters = proof.program.letters
+    return {
+        letter: c * letters[letter] for letter, c in multiples.items() if letters[letter] and letter is not Letter.D
+    }

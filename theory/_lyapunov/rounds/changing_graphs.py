@@ -1,0 +1,88 @@
+"""A topology that changes from step to step, as the class of matrices that a rate assumes."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from fractions import Fraction
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates.errors import Unsupported, UsageError, whole
+from verify_rates.solvers._kinds import words_at
+from verify_rates.theory._symbolic.vectors.rationals import finite_number
+from verify_rates.theory._worst_case.question import Question
+
+if TYPE_CHECKING:
+    from verify_rates.solvers.topologies.switching import Switching
+
+with later():
+    import scipy.linalg
+
+    from verify_rates.solvers.topologies import get_topology
+
+EXACT_DIGITS = 12  # of an eigenvalue in doubles
+SHOWN_DIGITS = 6  # after the point; the constants are rounded outwards to these
+FIRST_STEPS = 32  # may differ from the later ones
+
+
+def changing_topology(problem: Mapping[str, object]) -> Switching | None:
+    """The topology that ``mixing`` names or is, if it changes."""
+    mixing, n = problem.get("mixing"), problem.get("n", "any")
+    if not (isinstance(mixing, str) or hasattr(mixing, "members")):
+        return None
+    topology = get_topology(mixing, None if n == "any" else whole(n, "n"))
+    if not hasattr(topology, "chances"):
+        return None
+    if problem.get("consensus") is not None:
+        raise UsageError(f"the topology {topology.name} gives the constant of consensus by itself; leave that out.")
+    return topology
+
+
+def overshoot(problem: Mapping[str, object]) -> tuple[Fraction, Fraction] | None:
+    """The range of ``mixing``, if it begins below -1.  A matrix that is drawn may do so, as those of MATCHA."""
+    ends = problem.get("mixing")
+    if not isinstance(ends, (tuple, list)) or np.shape(ends) != (2,):
+        return None
+    low, high = (finite_number("mixing", end) for end in ends)
+    return (low, high) if low < -1 else None
+
+
+def _upwards(value: float) -> Fraction:
+    scale = 10**SHOWN_DIGITS
+    return Fraction(math.ceil(Fraction(f"{value:.{EXACT_DIGITS}f}") * scale), scale)
+
+
+def spectrum_of_all(topology: Switching) -> tuple[Fraction, Fraction]:
+    """A range that holds the eigenvalues of all its matrices on deviations."""
+    deviations = scipy.linalg.null_space(np.ones((1, topology.n)))
+    eigenvalues = np.linalg.eigvalsh(deviations.T @ topology.members @ deviations) if topology.n > 1 else np.zeros(1)
+    return -_upwards(-eigenvalues.min()), _upwards(eigenvalues.max())
+
+
+def consensus_of(topology: Switching, question: Question) -> tuple[Fraction, int]:
+    """p, and the rounds that contract the deviations by ``1 - p``.  A periodic topology takes whole periods."""
+    period = len(topology.members)
+    window = 1 if topology.random else period // math.gcd(period, question.steps)
+    steps = window * question.steps
+    factors = []
+    for first in range(0, FIRST_STEPS + 2 * steps, steps):
+        times = [t for t in range(first, first + steps) if "gossip" in words_at(question.method, question.hyper, t)]
+        if times:
+            factors.append(topology.rho ** len(times) if topology.random else _of_product(topology, times))
+    left = _upwards(max(factors, default=0.0))
+    if left >= 1:
+        raise Unsupported(
+            f"a rate on the topology {topology.name}: the matrices of the steps in which {question.method.name} "
+            "gossips leave some deviation as it is"
+        )
+    return 1 - left, window
+
+
+def _of_product(topology: Switching, times: list[int]) -> float:
+    product = np.eye(topology.n) - 1 / topology.n
+    for t in times:
+        product = topology.members[t % len(topology.members)] @ product
+    return float(np.linalg.norm(product, 2)) ** 2

@@ -1,0 +1,78 @@
+"""What the checker says of a certificate.  All that a theorem prints comes through this file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from fractions import Fraction
+from typing import cast
+
+import sympy as sp
+
+from verify_rates.errors import Unsupported
+from verify_rates.proofs_check._checker.algebra.formulas import names_in, value_of
+from verify_rates.proofs_check._checker.check import accepted, unproved
+from verify_rates.proofs_check._checker.clauses import CLAUSES, PARTS
+from verify_rates.proofs_check._checker.decreasing import Decreasing
+from verify_rates.proofs_check._checker.sentence import Accepted
+from verify_rates.proofs_check._checker.steps.assumed import Assumed
+from verify_rates.proofs_check._writers.stating import expression, stated, statement_of
+from verify_rates.proofs_check._writers.theorems import Data, Measure, Refused, require_subject, with_decreasing_steps
+from verify_rates.solvers.method import Method
+from verify_rates.theory._lyapunov.prove_theorem.statement import RateStatement, symbol
+from verify_rates.theory._worst_case.question import Question
+
+__all__ = [
+    "CLAUSES",
+    "PARTS",
+    "Accepted",
+    "Assumed",
+    "Data",
+    "Decreasing",
+    "Measure",
+    "Refused",
+    "checked",
+    "conjectured",
+    "evaluate",
+    "names_in",
+    "read",
+    "with_decreasing_steps",
+]
+
+
+def checked(certificate: Data, method: str | Method | None, measure: Measure | None) -> tuple[Accepted, Question]:
+    """What is proved, and the method at one point of the region.  Refused unless it is proved of that method."""
+    said = accepted(certificate)
+    if not said.in_letters:
+        raise Refused("it certifies a rate for given parameter values, and not a theorem for all parameters")
+    statement = statement_of(certificate, method, measure)
+    require_subject(certificate, lambda: statement)
+    return said, statement.question
+
+
+def conjectured(statement: RateStatement) -> tuple[Accepted, Question]:
+    """The same without a proof, and with 1 for each unknown constant.  Unsupported if no certificate could state it."""
+    fields = stated(statement.with_constants(dict.fromkeys(statement.constants, Fraction(1))))
+    try:
+        said = unproved(fields)
+    except Refused as why:
+        raise Unsupported(f"a theorem for all L, since {why}") from None
+    return said, statement_of(fields, statement.question.method, statement.question.measure).question
+
+
+class _Symbols(dict[str, sp.Expr]):
+    def __contains__(self, name: object) -> bool:
+        return True
+
+    def __missing__(self, name: str) -> sp.Expr:
+        return symbol(name)
+
+
+def evaluate(formula: str, values: Mapping[str, float]) -> float:
+    """The value of a formula of the checker, by the checker's own parser."""
+    exact = {name: Fraction(values[name]) for name in names_in(formula) if name in values}
+    return float(cast(Fraction, value_of(formula, exact)))
+
+
+def read(formula: str) -> sp.Expr:
+    """A formula of the checker, in SymPy."""
+    return expression(formula, _Symbols())

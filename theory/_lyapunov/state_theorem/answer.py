@@ -1,0 +1,292 @@
+"""The answer of ``Rate.formula()`` with noise: a theorem for all parameters, a conjecture, or the reason for none."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+import sympy as sp
+
+from verify_rates._support.later import later
+from verify_rates._support.threads import one_thread
+from verify_rates.errors import Unsupported, UsageError, real
+from verify_rates.theory._formulas.formula import Standing
+from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._lyapunov.find_theorem.fixed_integers import integer_of
+from verify_rates.theory._lyapunov.find_theorem.order import Found, search
+from verify_rates.theory._lyapunov.find_theorem.search import Data, Finding
+from verify_rates.theory._lyapunov.find_theorem.sketch import SHARE
+from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
+from verify_rates.theory._lyapunov.prove_theorem.proof import LetterProof
+from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
+from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_covered, require_round
+from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory._lyapunov.state_theorem.accepted import Refused, with_decreasing_steps
+from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement
+from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
+from verify_rates.theory._lyapunov.state_theorem.integers import laws_of
+from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
+from verify_rates.theory._lyapunov.state_theorem.proof_page import proof_of_page
+from verify_rates.theory._lyapunov.state_theorem.shortcomings import about_time, what_to_try, why_empty
+from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, conjecture_of, theorem_of
+from verify_rates.theory._lyapunov.state_theorem.tightness import better_orders, remarks
+from verify_rates.theory._symbolic.assumptions.sentences import listed
+from verify_rates.theory._symbolic.assumptions.statement import Statement
+from verify_rates.theory._typeset.text import Latex
+from verify_rates.theory._worst_case.question import Question
+
+with later():  # they rest on this folder
+    from verify_rates.theory._seconds import answer as seconds_answer
+    from verify_rates.theory._seconds import proved
+    from verify_rates.theory._seconds.network import Network
+
+MAX_SECONDS = 60.0  # of counted work
+FILL_MEMORIES = "if a memory of gradients starts at 0, let the first step fill it, as in v = g if t == 0 else s.v"
+
+
+class FalseTheorem(RuntimeError):
+    """A theorem that the checker accepted is false as it would be printed.  That is a fault of this package."""
+
+
+@dataclass(frozen=True)
+class RateFormula:
+    """A rate with its floor, for all values of the parameters.
+
+    Attributes
+    ----------
+    standing : "proved" if the independent checker has accepted the certificate; else "conjectured" or "no formula".
+    why : what that rests on.
+    stated : the theorem or the conjecture.  Its text was tried on parabolas.
+    statement : the question at numbers that led here.  Nothing is worded from it.
+    cut_short : the stages of the search in which the time ran out.
+    """
+
+    standing: Standing
+    why: str
+    stated: Theorem | None = field(default=None, repr=False)
+    found: Found | None = field(default=None, repr=False)
+    statement: Statement | None = field(default=None, repr=False)
+    cut_short: tuple[Stage, ...] = ()
+
+    @property
+    def ok(self) -> bool:
+        """Whether there is a formula, proved or not."""
+        return self.stated is not None
+
+    @property
+    def finding(self) -> Finding | None:
+        """What the search has left."""
+        return self.found.finding if self.found else None
+
+    @property
+    def theorem(self) -> LetterProof | None:
+        """The proof, if there is one."""
+        return self.finding.proof if self.finding else None
+
+    @property
+    def certificate(self) -> Data | None:
+        """The proof as plain data.  ``check-certificate`` takes it as a JSON file."""
+        return self.stated.certificate if self.stated else None
+
+    @cached_property
+    def several(self) -> Mapping[int, RateFormula]:
+        """The theorems at several values of H or tau, by the value."""
+        findings = self.found.several if self.found else {}
+        return {value: formula_from(Found(finding, {})) for value, finding in findings.items()}
+
+    @property
+    def _required(self) -> Theorem:
+        if self.stated is None:
+            raise UsageError(f"there is no formula: {self.why}.")
+        return self.stated
+
+    @property
+    def expression(self) -> sp.Expr:
+        """The bound after k rounds, in SymPy.  All its symbols are positive ones."""
+        return self._required.expression
+
+    @property
+    def limit(self) -> sp.Expr:
+        """The longest step size of the theorem, in SymPy."""
+        return self._required.limit
+
+    @property
+    def region(self) -> list[str]:
+        """The conditions on the parameters."""
+        return self.stated.region if self.stated else []
+
+    @property
+    def inequality(self) -> str:
+        """The bound on the measure."""
+        return self._required.inequality
+
+    @property
+    def complexity(self) -> str:
+        """The rounds to the accuracy eps with the best step size, as O(...)."""
+        return self._required.complexity
+
+    def _for_every_count(self) -> list[str]:
+        """The first conjecture in H or tau that parabolas support, or else why the last one is not shown."""
+        if not (self.found and (name := integer_of(self.found.finding.sketch.question))):
+            return []
+        objection = ""
+        for law in laws_of(name, self.found.several):
+            line = _law_line(name, law)
+            if not (objection := self._required.objection([line])):
+                return [
+                    line,
+                    *[f"conjectured for every {name}: {self._required.complexity_of(law)}"] * bool(law.rounds),
+                ]
+        return [f"no conjecture for every {name}: the bound that fits these values {objection}"] * bool(objection)
+
+    @property
+    def _about_time(self) -> list[str]:
+        return [about_time(self.cut_short)] if self.cut_short else []
+
+    @cached_property
+    def _notes(self) -> list[str]:
+        stated, found = self._required, self.found
+        assert found is not None
+        notes = list(filter(None, [why_empty(stated)]))
+        is_linear = not (stated.said.operators or stated.said.states_conditions or stated.said.scale)
+        if stated.certificate and is_linear and not stated.said.every_H:
+            notes += remarks(found.finding.statement, stated.bound)
+        if stated.certificate and is_linear and self.statement:  # not again for each value of H or tau
+            with one_thread():
+                notes += better_orders(found.finding, {name: one.unit for name, one in stated.parameters.items()})
+        notes += _kept_numbers(found, stated)
+        if len(found.several) > 1:
+            values = listed(list(map(str, found.several)))
+            notes += [f"proved at {integer_of(found.finding.sketch.question)} = {values}, each with its own constants"]
+        return notes + self._for_every_count()
+
+    def __str__(self) -> str:
+        if self.stated is None:
+            return "\n  ".join([f"{self.standing}: {self.why}", *self._about_time])
+        return f"{self.stated.text([*self._notes, *self._about_time])}\n  {self.why}"
+
+    def to_dict(self) -> dict[str, object]:
+        """Plain data, without the certificate."""
+        data: dict[str, object] = {"standing": str(self.standing), "why": self.why}
+        stages = list(map(str, self.cut_short))
+        data["cut short"] = {"stages": stages, "option": "--formula-seconds"} if stages else None
+        if self.stated is None:
+            return data
+        several = {str(value): one.to_dict() for value, one in self.several.items()}
+        more = {"empty": bool(why_empty(self.stated)), "notes": self._notes, "several": several}
+        return data | self.stated.to_dict() | more
+
+    def latex(self, proof: bool | None = None) -> Latex:
+        """One page: the rule, the assumptions, the theorem, its complexity, V and the inequality of one round.
+
+        ``proof=False`` leaves out the last two.  A conjecture has none.
+        """
+        stated, finding = self._required, self.finding
+        theorem = theorem_of_page(stated)
+        if proof is False or not (finding and finding.proof):
+            return Latex.of([theorem])
+        return Latex.of([theorem, proof_of_page(stated, finding.proof, finding.sketch)])
+
+    def in_seconds(self, **network: object) -> seconds_answer.InSeconds:
+        """The rounds times the seconds of a round, at the best step size, H, tau and delta.
+
+        The arguments are those of :func:`verify_rates.timeline`.  The result has the order with its regimes, the
+        settings that reach it, ``latex()``, and ``best(constants, eps)`` for the numbers.
+        """
+        law = proved.law_of_theorem(self._required)
+        if self.finding and (name := self._required.server_step):
+            law = law.with_hyper({name: getattr(self.finding.sketch.question.hyper, name)}) or law
+        return seconds_answer.InSeconds(law, Network(**network))
+
+    def _repr_markdown_(self) -> str | None:
+        return self.latex(proof=False).markdown if self.ok else None
+
+
+def _kept_numbers(found: Found, stated: Theorem) -> list[str]:
+    """What has kept numbers from becoming letters, and a conjecture in which they are."""
+    by_reason: dict[str, list[str]] = {}
+    for name, why in found.kept.items():
+        by_reason.setdefault(why.rstrip("."), []).append("share of sampled workers" if name == SHARE else name)
+    notes = [f"proved only for the given {listed(names)}: {why}" for why, names in by_reason.items()]
+    notes += what_to_try(found)
+    wider = formula_from(Found(found.conjecture, {})) if found.conjecture else None
+    if wider and wider.stated:
+        own = [line for line in wider.stated.assumptions[1:] if line not in stated.assumptions]
+        notes.append(f"conjectured for all {', '.join(wider.region)}: {wider.inequality}")
+        notes.append(f"that conjecture is about {'; '.join([wider.stated.assumptions[0], *own])}")
+    elif wider:
+        notes.append(f"with more parameters: {wider.why}")
+    return notes
+
+
+def _law_line(name: str, law: LetterBound) -> str:
+    return f"conjectured for every {name}: the bound {' + '.join(law.terms())} if gamma <= {law.limit()}"
+
+
+def formula_from(found: Found) -> RateFormula:
+    """Word what the search has found, and try that text on parabolas."""
+    finding = found.finding
+    question = finding.sketch.question
+    if finding.certificate:
+        try:
+            theorem = theorem_of(finding.certificate, question.method, question.measure)
+        except Disagreement as why:
+            raise FalseTheorem(f"a proved theorem was worded wrongly, and we refuse {why}") from None
+        if instance := theorem.counterexample():
+            raise FalseTheorem(f"a proved theorem is false as it would be printed, on {instance}: {theorem}")
+        return RateFormula(Standing.PROVED, finding.why, theorem, found)
+    if finding.statement.scale:  # no parabola could test a conjecture
+        return RateFormula(Standing.NONE, f"nothing was proved: {finding.why.partition('; ')[2]}")
+    try:
+        conjecture = conjecture_of(finding.statement)
+    except Unsupported as why:
+        return RateFormula(Standing.NONE, f"not supported: {why}")
+    if objection := conjecture.objection():
+        reason = finding.why.partition("; ")[2]
+        lacking = f"nothing was proved ({reason}), and the bound that fits the solves {objection}"
+        return RateFormula(Standing.NONE, lacking)
+    return RateFormula(Standing.CONJECTURED, finding.why, conjecture, found)
+
+
+def rate_formula(proof: Proof, seconds: float | None = None) -> RateFormula:
+    """The theorem behind a proof at numbers.  The search ends after so many seconds of work."""
+    return _searched(proof.program.round, proof.program.shape.take, seconds)
+
+
+def decreasing_formula(question: Question, seconds: float | None = None) -> RateFormula:
+    """The linear rate for all constant steps, with the bound that follows for steps that decrease like 1/k."""
+    return _searched(ScriptedRound(question), Take.LAST, seconds, decreases=True)
+
+
+def _searched(round: ScriptedRound, take: Take, seconds: float | None, decreases: bool = False) -> RateFormula:
+    seconds = MAX_SECONDS if seconds is None else real(seconds)
+    if not seconds > 0:
+        raise UsageError(f"the time for a formula must be a positive number of seconds, not {seconds:g}.")
+    require_covered(RateKind.LETTERS, round.question)
+    require_round(RateKind.LETTERS, round)
+    if round.setting.others and round.initial:
+        raise RateKind.LETTERS.refusal("a sum whose rate counts D from the method's fixed point", FILL_MEMORIES)
+    clock = Clock(seconds)
+    try:
+        found = search(round.question, take, round.one_matrix, clock, decreases)
+    except NoProof as why:
+        return RateFormula(Standing.NONE, str(why), cut_short=tuple(clock.cut_short))
+    formula = _for_decreasing_steps(found) if decreases else formula_from(found)
+    return replace(formula, cut_short=tuple(clock.cut_short))
+
+
+def _for_decreasing_steps(found: Found) -> RateFormula:
+    finding = found.finding
+    if not finding.certificate:
+        reason = finding.why.partition("; ")[2]
+        return RateFormula(Standing.NONE, f"decreasing steps need a theorem for constant steps, but {reason}")
+    try:
+        certificate = with_decreasing_steps(finding.certificate)
+    except Refused as why:
+        return RateFormula(
+            Standing.NONE,
+            f"the theorem for constant steps was not extended to decreasing ones, since {str(why).rstrip('.')}; "
+            "give a constant step size to see that theorem",
+        )
+    return formula_from(Found(finding._replace(certificate=certificate), {}, found.kept))

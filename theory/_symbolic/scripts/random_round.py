@@ -1,0 +1,317 @@
+"""Scripts on unknown random vectors, and the conditions that every problem of the class satisfies.
+
+The state at the start of a round is settled.  The record of the past says on which draws of the round a vector depends.
+Every condition holds for each outcome, and so it holds in expectation.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from fractions import Fraction
+from typing import NamedTuple
+
+from verify_rates.errors import UsageError
+from verify_rates.theory._symbolic.assumptions.setting import Setting
+from verify_rates.theory._symbolic.interpreters.operator_calls import Unknown
+from verify_rates.theory._symbolic.interpreters.sample import SampleMap
+from verify_rates.theory._symbolic.scripts.matrix_facts import Mixing
+from verify_rates.theory._symbolic.scripts.mixing import MixedPoints
+from verify_rates.theory._symbolic.scripts.points import Point
+from verify_rates.theory._symbolic.scripts.products import (
+    NOTHING,
+    SETTLED_DEVIATIONS,
+    Condition,
+    Letter,
+    Name,
+    Products,
+    coordinates,
+    product,
+    square,
+)
+from verify_rates.theory._symbolic.scripts.script import (
+    COMPRESSIONS,
+    FREEING,
+    GRADIENTS,
+    MIXINGS,
+    OWN,
+    SAMPLES,
+    STATING,
+    Call,
+    Script,
+    Word,
+    combined,
+    deviations,
+    means,
+    substituted,
+)
+from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Vec
+
+__all__ = [
+    "NOTHING",
+    "SETTLED_DEVIATIONS",
+    "Condition",
+    "Letter",
+    "Mixing",
+    "Name",
+    "Point",
+    "Products",
+    "RandomRound",
+    "coordinates",
+    "product",
+    "square",
+]
+
+
+class _Noise(NamedTuple):
+    """The noise of a gradient, its point, and the number of its draw."""
+
+    vector: Vec
+    point: int
+    draw: int
+
+
+class RandomRound(MixedPoints):
+    """Runs scripts, and collects the conditions of their calls."""
+
+    def __init__(self, setting: Setting, one_matrix: bool = False) -> None:
+        super().__init__(setting, one_matrix)
+        self.sample: SampleMap | None = None  # the last one
+        self._noise: _Noise | None = None  # the latest
+        self._proximal: dict[tuple[int, Fraction, Hashable], Vec] = {}  # the proximal points that V reads
+        self._reads_features = False
+        self._local = (NOTHING, NOTHING)  # the latest mean of local gradients without noise, and one of them
+        self.queues: list[tuple[Vec, Vec, Vec]] = []  # of each call of delay: the sum in flight, the item, the arrival
+
+    def _draw(self, at: Vec, shared: bool) -> Vec:
+        if not shared and self.setting.n is None:
+            raise UsageError("independent draws leave a term that depends on the number n of workers; give it.")
+        with self.past.drawing(at, shared):
+            return self.unknown(deviation=not shared)
+
+    def everything_drawn(self) -> Vec:
+        """A vector that depends on all draws of all workers.  Only its past is of use."""
+        with self.past.knowing_all():
+            return self.unknown(deviation=False)
+
+    def _for_operator(self, wanted: Unknown) -> Vec:
+        after = [*wanted.after, self.everything_drawn()] if wanted.sees_all else wanted.after
+        new = self.unknown(*after, deviation=not wanted.common)
+        return self._draw(new, wanted.common) if wanted.is_draw else new
+
+    def _operated(self, number: int, call: Call, v: Vec) -> Vec:
+        assert call.operator is not None
+        noise = self._latest_noise(v, call.more)
+        u = self.operator_calls.result(self._for_operator, number, call.operator, [v, *call.more], call.argument.shared)
+        if noise:
+            self.operator_calls.add_noisy(self._for_operator, number, call.operator, u, *noise)
+        return u
+
+    def _latest_noise(self, v: Vec, more: Sequence[Vec]) -> tuple[Vec, Fraction] | None:
+        """A centre and a variance, if v is the latest noise of the gradients plus something that was known before."""
+        if self._noise is None or self._noise.draw != len(self.past.draws) - 1:
+            return None
+        noise = self._noise.vector
+        (k,) = noise.mean
+        a, b = v.mean.get(k, ZERO), v.dev.get(k, ZERO)
+        centre = v - a * means(noise) - b * deviations(noise)
+        if not a or b not in (0, a) or self.past.of(centre, *more).own > self._noise.draw:
+            return None
+        return centre, a * a * self.setting.sigma2 / (1 if b else self.setting.n or 1)
+
+    # --- scripts -----------------------------------------------------------------------------------------------------
+
+    def answer(self, call: Call, v: Vec) -> Vec:
+        """The result of a call whose argument is v."""
+        number = self._next_call()
+        if call.word in MIXINGS and self.setting.consensus:
+            return self._mixed_by_changing(number, v, is_new=call.word is Word.NEW_GOSSIP)
+        if call.word is Word.GOSSIP:
+            return self._mixed(number, v)
+        if call.word in SAMPLES:
+            if call.word is Word.SAMPLE:
+                self.sample = self._new_sample(call.p)
+            return self._sampled(number, v)
+        if call.drift:
+            return self._summed(number, call, v)
+        if call.word in STATING:
+            return self._stated(number, call, v)
+        if call.word is Word.DELAY:  # an item that is late by a round or more has seen no draw of this one
+            with self.past.knowing_all() if self.setting.any_delays else self.past.reading():
+                arrived = self.unknown(mean=bool(call.argument.mean), deviation=bool(v.dev))
+            self.queues.append((call.more[0], v, arrived))
+            return arrived
+        if call.operator:
+            return self._operated(number, call, v)
+        if call.word in COMPRESSIONS:
+            return self._compressed(number, v, shared=call.word is Word.COMPRESS_SHARED)
+        if call.word is Word.MASKED:
+            return self._masked(number, v)
+        if call.word is Word.PROX:
+            return self._proximal_point(call, v)
+        g = self.points[self.point(v, call.function)].g
+        if call.word is Word.VALUE:
+            return NOTHING
+        if call.word is Word.FULL_GRAD:
+            return g
+        if call.word is Word.SAME_GRAD:
+            noise = self._same_noise(number, self.point(v))
+        else:
+            noise = self._draw(v, shared=False)
+            self._noise = _Noise(noise, self.point(v), len(self.past.draws) - 1)
+        self.conditions.append(Condition(("noise", number), square(noise), Letter.SIGMA2))
+        return g + noise
+
+    def _summed(self, number: int, call: Call, v: Vec) -> Vec:
+        """The words of local steps.  Their mean gradient is ``mean + noise``, and a random one ``mean + pick``."""
+        assert call.drift is not None
+        weights, of_gradient, variance, loop = call.drift
+        result = u = self.unknown(v, self._local[0] if call.word is Word.LOCAL_REST else NOTHING, *call.more)
+        if call.word is Word.LOCAL_GRAD:
+            noise = self._draw(u, shared=False) if variance else NOTHING
+            mean = self._new_gradient(u + noise, OWN)
+            with self.past.drawing(u, shared=False):
+                pick = self.unknown()
+            result, u, self._local = mean + noise, self.unknown(pick), (mean, mean + pick)
+            self.asked.add(self._store(v + u, mean + pick))
+            if variance:
+                self.conditions.append(Condition(("local noise", number), square(noise), Letter.SIGMA2, size=variance))
+        form = (1 - 8 * (loop * self.setting.L) ** 2) * square(u)
+        for c, b, still in zip(weights, of_gradient, call.more, strict=True):
+            form -= c * square(still + b * self._local[1])
+        size = variance * sum(c * b * b for c, b in zip(weights, of_gradient, strict=True))
+        self.conditions.append(Condition(("drift", number), form, Letter.SIGMA2 if size else None, size=size))
+        return result
+
+    def _stated(self, number: int, call: Call, v: Vec) -> Vec:
+        if call.word in FREEING:
+            has_slope = call.word is Word.FREE_GRADIENT and self.setting.minimiser
+            with self.past.knowing_all():
+                return self.unknown() + (self.points[call.function].g if has_slope else NOTHING)
+        if call.stated is None:
+            self._store(v, call.more[0], call.function)
+            return NOTHING
+        squares = tuple((c, u, u) for c, u in call.stated.squares(call.more))
+        values = tuple((c, self.point(x, function)) for c, function, x in call.stated.values(call.more))
+        form, bound = Products(squares, values), call.stated.bound
+        if call.stated.is_equation:
+            self.matrix_conditions.append(Condition(("stated equal", number), form, signed=False))
+        else:
+            self.conditions.append(Condition(("stated", number), form, Letter.UNIT if bound else None, size=bound))
+        return NOTHING
+
+    def _same_noise(self, call: int, point: int) -> Vec:
+        """The noise of the latest draw at a second point.  A convex sample ties both to its gradient at x* too."""
+        assert self._noise is not None
+        first = self._noise
+        noises = {first.point: first.vector}
+        for k in (point, 0) if self.setting.minimiser else (point,):
+            if k not in noises:
+                with self.past.widening(self.points[k].x):
+                    noises[k] = self._other_noise(first.vector)
+        self.conditions += self._of_one_sample(call, noises)
+        return noises[point]
+
+    def _other_noise(self, first: Vec) -> Vec:
+        """The new unknown is the change from the first, which keeps digits."""
+        return first + self.unknown()
+
+    def _of_one_sample(self, call: int, noises: Mapping[int, Vec]) -> Iterator[Condition]:
+        """The inequalities of the drawn function between its points, in expectation."""
+        smoothness = self.setting.L_sample
+        assert smoothness is not None
+        for i, j in itertools.permutations(noises, 2):
+            p, q = self.points[i], self.points[j]
+            change = square(p.g + noises[i] - q.g - noises[j])
+            if self.setting.minimiser:
+                rise = product(q.g, p.x - q.x) + 1 / (2 * smoothness) * change
+                yield Condition(("convex sample", call, i, j), self.value(j) - self.value(i) + rise)
+            elif i < j:
+                yield Condition(("smooth sample", call, i, j), change - smoothness**2 * square(p.x - q.x))
+
+    def _proximal_point(self, call: Call, v: Vec) -> Vec:
+        key = (call.function, call.step_size, v.key)
+        if key in self._proximal:
+            return self._proximal[key]
+        g = self._new_gradient(v, call.function)
+        x = v - call.step_size * g
+        self._store(x, g, call.function)
+        if self._reads_features:
+            self._proximal[key] = x
+        return x
+
+    def _compressed(self, call: int, v: Vec, shared: bool) -> Vec:
+        setting = self.setting.compressing(shared)
+        relative_errors = [] if setting.omega is None else [setting.omega]
+        if setting.delta is not None:
+            relative_errors.append(1 - setting.delta)
+        if relative_errors and not (v.mean or v.dev):
+            return v
+        error = self.unknown(v, deviation=not shared) if setting.omega is None else self._draw(v, shared)
+        if relative_errors:
+            self.conditions.append(Condition(("compressor", call), square(error) - min(relative_errors) * square(v)))
+        if setting.Delta2 is not None:
+            self.conditions.append(Condition(("absolute", call), square(error), Letter.DELTA2))
+        return v + error
+
+    def _masked(self, call: int, v: Vec) -> Vec:
+        """A mask may depend on all earlier draws."""
+        share = self.setting.mask
+        if share is None or share == 1 or not v.dev:
+            return v
+        with self.past.knowing_all():
+            error = self.unknown(mean=False)
+        self.conditions.append(Condition(("mask", call), square(error) - (1 - share) * square(v)))
+        return v + error
+
+    # --- sampled workers ---------------------------------------------------------------------------------------------
+
+    def _new_sample(self, p: Fraction) -> SampleMap:
+        size_of_all = self.setting.n if self.setting.sampled else None
+        return SampleMap(self.past, p, size_of_all, lambda like, has_mean: self.unknown(like, mean=has_mean))
+
+    def _sampled(self, call: int, v: Vec) -> Vec:
+        assert self.sample is not None
+        image, identities = self.sample.applied(call, v)
+        self.matrix_conditions += [Condition(name, Products(terms), signed=False) for name, terms in identities]
+        return image
+
+    def _sample_state(self, places: Sequence[Vec]) -> None:
+        """A vector that depends on the sample meets the state only through Z's symmetry, so Z must be known there."""
+        if self.sample and self.sample.precedes_an_argument:
+            at_minimiser = [self.points[0].g] if self.setting.minimiser else []
+            for v in (*places, *at_minimiser):
+                self.answer(Call(Word.SAME_SAMPLE, NOTHING), deviations(v))
+        self.sample = None
+
+    def run(self, script: Script, places: Sequence[Vec]) -> list[Vec]:
+        """The places after a step."""
+
+        def answer(call: Call, v: Vec) -> Vec:
+            if call.word in GRADIENTS and call.function == OWN:
+                self.asked.add(self.point(v))
+            return self.answer(call, v)
+
+        after = script.run(self.origin, places, answer)
+        self._sample_state(places)
+        return after
+
+    def read(self, script: Script, places: Sequence[Vec], anchored: bool = False) -> tuple[list[Vec], list[Products]]:
+        """The vectors and the forms of a script that draws nothing."""
+        self.operator_calls.anchoring = self._reads_features = anchored
+        registers = script.registers(self.origin, places, self.answer)
+        self.operator_calls.anchoring = self._reads_features = False
+        points = {
+            register: self.point(substituted(call.argument, registers), call.function)
+            for register, call in enumerate(script.calls, 1 + len(places))
+            if call.word not in (Word.GOSSIP, Word.OPERATE, Word.PROX)
+        }
+        if anchored:
+            self.anchors.update(points.values())
+            self.anchors.update(self._numbers[function, x.key] for (function, *_), x in self._proximal.items())
+        forms = []
+        for form in script.forms:
+            squares = [(c, substituted(v, registers)) for c, v in form.squares]
+            values = combined((c, {points[register]: ONE}) for register, c in form.f.items())
+            forms.append(Products(tuple((c, v, v) for c, v in squares), tuple((c, k) for k, c in values.items())))
+        return [substituted(v, registers) for v in script.vectors], forms

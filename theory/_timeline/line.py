@@ -1,0 +1,408 @@
+"""``timeline``: seconds per step of any method from its step function, the cycle that sets the pace,
+and its events as data.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from verify_rates._support import views
+from verify_rates._support.later import later
+from verify_rates.errors import UsageError, nearest, whole
+from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory._letters.told import Told
+from verify_rates.theory._timeline.delays import delays_in
+from verify_rates.theory._timeline.exchange import Exchange, Link, too_long
+from verify_rates.theory._timeline.graph import EventGraph, steps_shown
+from verify_rates.theory._timeline.question import LINKS, Question, asked, takes
+from verify_rates.theory._timeline.tasks import replay, simulate
+from verify_rates.theory._timeline.tasks.events import CHANGING
+from verify_rates.theory._timeline.tasks.load import NOTES_ON_SIZES
+from verify_rates.theory._timeline.tasks.long_rounds import LONG, short_round
+from verify_rates.theory._timeline.tasks.periods import constants, period_steps
+from verify_rates.theory._timeline.tasks.rounds import task_names
+from verify_rates.theory._timeline.tasks.simulate import Event
+from verify_rates.theory._timeline.walk import walk_on_cycle
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+    from sympy import Expr
+
+with later():  # they need SymPy or NumPy
+    from verify_rates.theory._timeline.algorithms import get_algorithm
+    from verify_rates.theory._timeline.in_letters import in_letters
+    from verify_rates.theory._timeline.shared import shared_time_line
+    from verify_rates.theory._timeline.stragglers import stragglers, varies
+    from verify_rates.theory._timeline.tasks import chrome
+
+ENGINES = ("steps", "tasks")
+NAMED = (
+    "T_mean is how long an average holds its link, and lat_mean is its latency; "
+    "there are too many transfers for a closed form"
+)
+
+
+@dataclass(frozen=True)
+class TimeLine(Told):
+    """Steady-state pace of a method and the first events.
+
+    Attributes
+    ----------
+    seconds_per_step, seconds_per_round : in the steady state.
+    steps_per_round : steps of one communication round.
+    limit : "compute", "link" or "feedback loop": what the limiting cycle consists of.
+    cycle : names of the tasks on the limiting cycle, in order;
+        ``rounds_under_way`` is the number of rounds that it spans.
+    sentence : the same in words.
+    gap : relative distance between the cycle's ratio and a proved upper bound (rounding only).
+    link : the rule of the link, in words.
+    inputs : what was asked, in SI units (bytes_sent: per averaging).
+    notes : inputs without effect and assumptions.
+    events : the first tasks as they run (seconds).
+    question : what was asked, with the tasks of a round.
+    """
+
+    method: str
+    seconds_per_step: float
+    seconds_per_round: float
+    steps_per_round: int
+    limit: str
+    cycle: tuple[str, ...]
+    rounds_under_way: int
+    sentence: str
+    gap: float
+    link: str
+    inputs: dict[str, Any]
+    notes: tuple[str, ...]
+    events: tuple[Event, ...] = field(repr=False)
+    question: Question = field(repr=False)
+
+    @cached_property
+    def graph(self) -> EventGraph:
+        """The event graph of one round."""
+        return EventGraph(self.question.tasks, self.question.costs)
+
+    @cached_property
+    def _formula(self) -> tuple[Expr | None, str]:
+        carried = self.question.costs.exchange
+        if carried is None or carried.forms:
+            return self.graph.formula(self.steps_per_round)
+        if too_long(carried.transfers) or self.steps_per_round > LONG:
+            return self.graph.formula(self.steps_per_round)[0], NAMED
+        q = self.question.by_transfers()  # at other costs an average may not act as a single task
+        return EventGraph(q.tasks, q.costs).formula(self.steps_per_round)
+
+    @property
+    def formula(self) -> Expr | None:
+        """Seconds per step as a SymPy expression in T_comp, T_tx (size / bandwidth) and lat.
+
+        Names with ``_local`` belong to links within a node.
+        If there is no formula, this is None and ``formula_reason`` says why.
+        """
+        return self._formula[0]
+
+    @property
+    def formula_reason(self) -> str:
+        return self._formula[1]
+
+    @property
+    def delays(self) -> list[int]:
+        """For each step of the events, by how many steps its message is late.  ``simulate`` takes this list."""
+        return delays_in(self.events)
+
+    def _told(self) -> str:
+        """The formula and its remark, as text."""
+        parts = self._formula if self.question.carried else self.graph.formula(self.steps_per_round, as_text=True)
+        return "; ".join(str(part) for part in parts if part not in (None, ""))
+
+    def __str__(self) -> str:
+        lines = [f"{self.method}: {self.seconds_per_step:.6g} s per step, {self.seconds_per_round:.6g} s per round"]
+        formula = self._told()
+        lines += [f"limit: {self.sentence}", f"formula: {formula}"]
+        used = set(re.findall(r"\w+", formula))
+        if letters := [f"{name} = {meaning}" for name, meaning in self.graph.letters().items() if name in used]:
+            lines.append(f"  This is the time per step, with {'; '.join(letters)}.")
+        lines += self.question.charged()
+        return "\n".join([*lines, f"link: {self.link}", *(f"note: {note}" for note in self.notes)])
+
+    def to_dict(self) -> dict[str, Any]:
+        """Plain data; the formula as text, events with named columns."""
+        return super().to_dict() | {
+            "formula_reason": self.formula_reason,
+            "formula": None if self.formula is None else str(self.formula),
+        }
+
+    @property
+    def walk(self) -> list[int]:
+        """The numbers of the events along the limiting cycle, in order of time; empty if they do not reach it.
+
+        >>> line = timeline("gd", compute=1, latency=2, bandwidth=8, size=4, steps=2)
+        >>> [(line.events[i].word, line.events[i].step) for i in line.walk]
+        [('grad', 0), ('mean', 0), ('grad', 1), ('mean', 1)]
+        """
+        return walk_on_cycle(self.graph, self.events, self.steps_per_round)
+
+    def plot(self, path: str | Path | None = None) -> Figure:
+        """Gantt chart of the events, with the walk that sets the pace.  It is also written to ``path`` if given."""
+        return views.figure(self, path)
+
+    def to_html(self, path: str | Path) -> None:
+        """Write the Gantt chart as one interactive HTML page that needs no network."""
+        Path(path).write_text(views.page(self), encoding="utf-8")
+
+    def to_chrome(self, path: str | Path) -> None:
+        """Write the events and the walk as Chrome trace JSON for Perfetto (compressed for ``.gz``)."""
+        chrome.write(path, self.events, walk=self.walk, about={"method": self.method, **self.inputs})
+
+
+@takes(asked, "exact", "apart")
+def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = None, **given: Any) -> Any:
+    """The time per step of a method, from the data dependencies of its step function.
+
+    ``grad`` holds a worker's compute stream for ``compute``. ``mean`` holds one link for ``T_tx = bytes/bandwidth`` and
+    arrives ``latency`` later. ``gossip`` holds each worker's link for one message per neighbour. ``delay`` lets later
+    work start earlier. An average of shared values is free.
+    The pace is the maximum cycle ratio of the event graph of one round.
+
+    Guarantee: exact for FIFO streams. The result names the cycle that attains the pace.
+
+    Parameters
+    ----------
+    method : a method or its name.
+    hyper : the method's hyper-parameters. Those without effect on time, such as gamma, may be left out.
+        ``{"H": "H", "tau": "tau"}`` leaves these two open, and ``compressor="topk:delta"`` or
+        ``bytes_share="delta"`` the compression.  The result is then a formula alone.
+    compute : seconds of one gradient, a text such as "50ms", or a list with one time for each worker. A distribution
+        such as "lognormal(mean=50ms, sigma=0.3)" draws every time independently. The result is then a simulated
+        :class:`.stragglers.Stragglers`.
+    latency : seconds from the end of a transfer to its arrival.
+        An (n, n) table from row to column needs a ``collective``.
+    bandwidth : bit/s, a text such as "1Gbit/s", or such a table.
+    size : bytes of one uncompressed vector (float32), or a text such as "400MB".
+    compressor, bytes_share : the size of a message, from the compressor's exact bits or as a share of ``size``.
+        The default is all of it.  A sum of a compressor's messages is as long as all of them, up to a whole vector.
+    value_bits : bits of a number that a compressor keeps; by default those of the model, as 16 for "7B:bf16".
+    encode : seconds to compress one vector on the compute stream.  With "buckets(4, each=0.1ms, whole=2ms)", each of
+        4 buckets is compressed and sent as soon as it is ready.  That takes ``each``, and its share of ``whole``.
+    topology : the graph of ``gossip``. Without it, every worker has one neighbour.
+    n : the number of workers, unless ``topology`` or ``compute`` gives it.
+    collective : the algorithm of ``mean``, such as "ring" or "tree(chunks=4)"; :func:`verify_rates.collective` lists
+        all. It holds the link until the next collective can start. A FIFO ring holds it for
+        ``2(n-1)/n*T_tx + (2n-3)*latency``. If no such time exists, every transfer is its own task. "gossip" and
+        "pairwise" carry out the operation ``gossip`` by matchings of the topology.
+    buckets : send a gradient in parts while it is computed, as DDP does. Give a number of equal buckets, a list of
+        sizes (the rest is one more bucket), or the size of a full bucket, such as "25MB". Only an average of the
+        gradient itself uses buckets, unless ``encode`` names them.
+    backward : the last share of a gradient's time, in which the buckets become ready in proportion to their bytes.
+    link : "fifo"; "blocking" (the latency also holds the link); or "fair" (transfers share the link). "fair" gives a
+        simulated :class:`.shared.SharedTimeLine` without cycle or formula.
+    sampled : every step draws so many of the n workers.  If the workers are alike, an average involves only these.
+    steps : the number of steps that the events show, or that a simulated run has.
+
+    Returns
+    -------
+    A ``TimeLine`` with ``seconds_per_step``, ``seconds_per_round``, the ``limit`` that sets the pace, its ``formula``
+    and ``plot()``.  Random compute times and fair links give the simulated results that are named above.
+
+    Raises
+    ------
+    UsageError for bad input, Unsupported for random branches.
+
+    Limits: without ``collective``, an average is one transfer, as long as its download. With it, an average starts
+    when the last worker is ready and ends when the last worker has it. This is exact for identical workers and links if
+    the collective ends everywhere at once (ring, direct, and the two doubling algorithms for 2**q workers).
+    Otherwise it is an upper bound.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> network = {"latency": "100ms", "bandwidth": "1Gbit/s"}
+    >>> t = vr.timeline("dd_ef_sgd", {"tau": 2}, compute="50ms", **network, size="400MB", bytes_share=0.01)
+    >>> round(t.seconds_per_step, 6), t.limit, str(t.formula)
+    (0.060667, 'feedback loop', 'Max(T_comp, T_tx, T_comp/3 + T_tx/3 + lat/3)')
+    >>> vr.timeline("local_sgd", {"H": "H"}, compute="50ms", **network, size="400MB").formula
+    (H*T_comp + T_tx + lat)/H
+    """
+    if _has_letters(hyper, given):
+        if steps is not None:
+            raise UsageError("a time line with open parameters has no events; give their values, or leave steps out.")
+        return in_letters(method, hyper._asdict() if hasattr(hyper, "_asdict") else dict(hyper or {}), given)
+    if varies(given.get("compute")):
+        return stragglers(method, hyper, **given, **({} if steps is None else {"steps": steps}))
+    if given.get("link") == "fair":
+        return shared_time_line(method, hyper, steps=steps, **{k: v for k, v in given.items() if k != "link"})
+    q, n_steps, events, shortened = _of_a_long_round(method, hyper, steps, given) or _of_a_round(
+        method, hyper, steps, given
+    )
+    graph = EventGraph(q.tasks, q.costs)
+    found = graph.pace()
+    per_round = found.ratio
+    limit, sentence, rounds = graph.words(found)
+    names = task_names(q.tasks)
+    hyper = {k: v for k, v in q.hyper._asdict().items() if k != "gamma"}
+    link = "blocking" if q.costs.blocking else "fifo"
+    carried = f"; averages by {q.carried.name} among {q.carried.n} workers" if q.carried else ""
+    return TimeLine(
+        method=q.method.name,
+        seconds_per_step=per_round / n_steps,
+        seconds_per_round=per_round,
+        steps_per_round=n_steps,
+        limit=limit,
+        cycle=tuple(names[i] for i in found.nodes),
+        rounds_under_way=rounds,
+        sentence=sentence,
+        gap=(found.upper - found.ratio) / found.ratio if found.ratio else 0.0,
+        link=LINKS[link] + carried,
+        inputs=q.inputs | {"hyper": hyper, "workers": len(q.workers.neighbours), "link": link},
+        notes=(*_notes(q, given), *shortened),
+        events=tuple(events),
+        question=q,
+    )
+
+
+def _has_letters(hyper: object, given: Mapping[str, object]) -> bool:
+    texts = [given.get("bytes_share"), given.get("compressor")]
+    if any(isinstance(text, str) and text.rpartition(":")[2] == "delta" for text in texts):
+        return True
+    return isinstance(hyper, Mapping) and any(_is_letter(name, value) for name, value in hyper.items())
+
+
+def _is_letter(name: str, value: object) -> bool:
+    return name in ("H", "tau") and isinstance(value, str) and value == name
+
+
+class _Round(NamedTuple):
+    """The question with the tasks of one round, the steps of that round, and the first events."""
+
+    question: Question
+    steps: int
+    events: Sequence[Event]
+    notes: tuple[str, ...] = ()
+
+
+def _of_a_round(method: str | Method, hyper: object, steps: int | None, given: Mapping[str, Any]) -> _Round:
+    q = asked(method, hyper, **given)
+    check_kinds(q.method, q.hyper)
+    per_round = period_steps(q.method, q.hyper)
+    shown = steps_shown(steps, per_round, int(getattr(q.hyper, "tau", 0)))
+    return _Round(q, per_round, replay.run(q.method, q.hyper, shown, q.costs, q.workers))
+
+
+def _of_a_long_round(method: str | Method, hyper: object, steps: int | None, given: Mapping[str, Any]) -> _Round | None:
+    """The same from a short round; None if the round is short already, or if its steps do not repeat."""
+    method = get_method(method)
+    h = constants(method, hyper)
+    short = short_round(method, h._asdict())
+    if short is None or (steps is not None and whole(steps, "steps") > short.true_steps):
+        return None
+    q, per_round, events, _ = _of_a_round(method, short.hyper, steps or short.true_steps, given)
+    tasks = short.stretched(q.tasks) if per_round == len(short.counts) else None
+    if tasks is None:
+        return None
+    q = replace(q, hyper=h)
+    vars(q)["tasks"] = tasks
+    note = (
+        "equal local steps are taken as one task, "
+        f"and the events show only the first {steps or short.true_steps} steps."
+    )
+    return _Round(q, sum(short.counts), events, (note,))
+
+
+@takes(asked, "apart")
+def round_seconds_by_simulation(
+    method: str | Method, hyper: Hyper = None, *, engine: str = "tasks", exact: bool = False, **given: Any
+) -> Any:
+    """Seconds per round, from an event simulation that runs until it is periodic.  Arguments as in :func:`timeline`.
+
+    Guarantee: exact up to rounding; with ``exact`` a fraction, without any rounding.
+
+    Parameters
+    ----------
+    engine : "tasks" repeats the tasks of one round.  "steps" runs the step function on clocks;
+        it is slower but independent of the graph.
+    exact : times, rates and sizes are read as fractions (text and Decimal as they are written,
+        floats as the binary numbers they are).
+
+    >>> round_seconds_by_simulation("gd", compute=1.0, latency=2.0, bandwidth=8.0, size=4.0)
+    7.0
+    >>> round_seconds_by_simulation("gd", compute="0.1", latency="0.2", bandwidth="3", size="1", exact=True)
+    Fraction(89, 30)
+    """
+    if engine not in ENGINES:
+        raise nearest(str(engine), ENGINES, "engine")
+    q = asked(method, hyper, exact=exact, **given)
+    if engine == "steps":
+        return simulate.seconds_per_round(q.method, q.hyper, q.costs, q.workers)
+    return replay.pace(EventGraph(q.tasks, q.costs).pattern())
+
+
+def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
+    """Inputs without effect and assumptions."""
+    compresses, costs, compressed = (
+        "compress" in q.words or "masked" in q.words,
+        q.costs,
+        given.keys() & {"compressor", "bytes_share"},
+    )
+    said = any(given[name] is not None for name in compressed)
+    topology = given.get("topology") is not None
+    notes = {
+        "the compressor has no effect: the method compresses nothing.": said and not compresses,
+        "no compressor and no bytes_share: whole vectors are sent.": compresses and not said,
+        "encode has no effect: the method compresses nothing.": costs.encode > 0 and "compress" not in q.words,
+        "latency, bandwidth and size have no effect: the method sends nothing.": not any(task.load for task in q.tasks),
+        "no collective: the time of an average is the same, however many workers there are.": not q.carried
+        and q.workers.senders == 1
+        and any(task.word == "mean" for task in q.tasks)
+        and (given.get("n") is not None or len(q.costs.compute) > 1),
+        "a gradient over all samples is assumed to last as long as any other.": "full_grad" in q.words,
+        "an average is timed as if all workers take part, so the time is an upper bound.": any(
+            task.load and task.load.chance < 1 for task in q.tasks
+        )
+        and "waits for" not in q.inputs,
+        "a proximal step is assumed to last as long as a gradient.": "prox" in q.words,
+        (
+            "an average within a group is one transfer; "
+            "collective='hierarchical(...)' gives it a link of its own speed."
+        ): "group_mean" in q.words,
+        "tree_mean is timed as one message; collective='binomial_tree' gives its merges and its broadcast.": (
+            "tree_mean" in q.words and not q.carried
+        ),
+        **{note: word in q.words for word, note in NOTES_ON_SIZES.items()},
+        "no topology: every worker exchanges with one neighbour.": "gossip" in q.words and not topology,
+        CHANGING: q.workers.changing and compresses,
+        "the topology has no effect: the method does not gossip.": "gossip" not in q.words and topology,
+        "buckets have no effect: the method does not send its gradients as they are.": bool(q.workers.parts)
+        and not any(task.load and task.load.part for task in q.tasks),
+        "the collective has no effect: the method does not average.": given.get("collective") is not None
+        and not q.carried
+        and not q.workers.carriers,
+    }
+    return (*(note for note, holds in notes.items() if holds), *(_of_collectives(q, q.carried) if q.carried else ()))
+
+
+def _of_collectives(q: Question, carried: Exchange) -> list[str]:
+    """The assumptions about averages by a collective."""
+    costs, notes = q.costs, []
+    adds_messages = any(t.load and t.load.grows and not costs.grows(t.load) for t in q.tasks if t.word == "mean")
+    if adds_messages and get_algorithm(carried.name).operation == "all_reduce":
+        notes.append(
+            f"{carried.name} adds messages on their way: their sum is assumed to be as long as one; "
+            "a compressor's sums grow, and ring_all_gather sends all as they are."
+        )
+    if len(set(costs.compute)) > 1:
+        notes.append(
+            "workers of different speed: every average begins when the last is ready, "
+            "which may be later than its transfers need."
+        )
+    if costs.links or not carried.held(costs.dense_bits, Link(costs.latency, costs.bandwidth)).together:
+        notes.append(
+            f"{carried.name} ends at different moments; every worker is assumed to go on when the last has its result."
+        )
+    return notes

@@ -1,0 +1,629 @@
+"""The arguments of a time line, checked and converted to SI units."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from functools import cached_property, lru_cache
+from typing import Any, NamedTuple, TypeVar
+
+from verify_rates._support.later import later
+from verify_rates.errors import Unsupported, UsageError, nearest, whole
+from verify_rates.solvers._sampling import sample_size, with_sampled_means
+from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory._inputs.bends import BY_ROWS, at_own_size
+from verify_rates.theory._letters.units import (
+    FLOAT_BYTES,
+    bits_per_second,
+    number_bytes,
+    seconds,
+    size_bytes,
+    with_prefix,
+)
+from verify_rates.theory._symbolic.vectors.hints import Hint
+from verify_rates.theory._timeline.arguments import (
+    Amount,
+    Buckets,
+    CompressorSpec,
+    LinkValue,
+    Size,
+    Times,
+    TopologySpec,
+)
+from verify_rates.theory._timeline.encoding import in_buckets
+from verify_rates.theory._timeline.exchange import (
+    Exchange,
+    Link,
+    local_link,
+    matchings_of,
+    options_of,
+    plain,
+    refuse_hubs,
+    spelled,
+    table,
+    unlike_links,
+    workers_of,
+)
+from verify_rates.theory._timeline.tasks.events import Stream, Workers
+from verify_rates.theory._timeline.tasks.load import Load, format_note, mask_entries, message_bits
+from verify_rates.theory._timeline.tasks.periods import constants, words_used
+from verify_rates.theory._timeline.tasks.rounds import Task, periodic_tasks
+from verify_rates.theory._timeline.tasks.simulate import Cost
+from verify_rates.theory._timeline.tasks.transfers import CROSS, Transfer
+
+with later():  # they need NetworkX or SymPy
+    from verify_rates.solvers.compressors import get_compressor
+    from verify_rates.solvers.topologies import get_topology
+    from verify_rates.solvers.topologies.switching import Switching
+    from verify_rates.theory._timeline.algorithms import ALGORITHMS, Algorithm, get_algorithm, transfers
+
+LINKS = {
+    "fifo": (
+        "first in, first out; a transfer holds the link for bytes/bandwidth, "
+        "and the next one need not wait for its latency"
+    ),
+    "blocking": "first in, first out; a transfer holds the link for bytes/bandwidth plus latency",
+}
+MOST_BUCKETS = 10_000
+_BACKWARD = 2 / 3  # the usual share of the backward pass in a gradient's time
+ONE = Fraction(1)
+SENDS = {"compress", "masked"}  # the words that make messages
+# The words that a collective carries out.
+AVERAGES = {"mean", "mean_sent", "gathered", "low_rank_mean", "total", "tree_mean", "factor_mean"}
+
+
+@dataclass(frozen=True)
+class Costs:
+    """The seconds of every kind of task.  They are fractions in an exact question."""
+
+    compute: tuple[float, ...]
+    encode: float
+    latency: float
+    bandwidth: float  # bit/s
+    message_bits: float
+    dense_bits: float
+    blocking: bool
+    values_bits: int | None = None  # bits of a message without indices
+    exchange: Exchange | None = None  # the collective, if an average is one task
+    local: Link | None = None  # within a node
+    links: tuple[tuple[Link, ...], ...] | None = (
+        None  # from row to column; ``latency`` and ``bandwidth`` are then the worst
+    )
+    width: int = 8 * FLOAT_BYTES  # bits of one number of the model
+    sums_grow: bool = False  # whether a sum of messages is as long as all of them, up to a whole vector
+    replies: tuple[tuple[Load, int], ...] = ()  # bits an entry that a server returns in place of these loads' sums
+    complete: int = 0  # the summands of a sum that a reply replaces
+
+    def bits(self, load: Load) -> float:
+        """What a load puts on its link."""
+        bits = load.bits(self.message_bits, self.dense_bits, self.values_bits, self.width)
+        return bits if load.summands == 1 else bits * self.growth(load)
+
+    def grows(self, load: Load) -> bool:
+        """Whether the sums of this load count as longer than one message."""
+        return load.coarse or (self.sums_grow and load.grows)
+
+    def growth(self, load: Load) -> Fraction:
+        """The length of the load's sum over that of one worker's message."""
+        if not (self.grows(load) and load.summands > 1):
+            return ONE
+        message = load.whole.bits(self.message_bits, self.dense_bits, self.values_bits, self.width)
+        longest = Fraction(self.dense_bits)
+        reply = dict(self.replies).get(load.whole._replace(summands=1))
+        if reply is not None and load.summands == self.complete:
+            longest *= min(ONE, Fraction(reply, self.width))
+        return max(ONE, min(Fraction(load.summands), longest / Fraction(message)))
+
+    def exchange_of(self, load: Load) -> Exchange:
+        """The collective, with the sizes that the sums of this load have on their way."""
+        assert self.exchange is not None
+        if not self.grows(load) or get_algorithm(self.exchange.name).operation != "all_reduce":
+            return self.exchange
+        sizes = tuple(self.growth(load._replace(summands=count)) for count in range(1, self.exchange.n + 1))
+        return replace(self.exchange, sizes=sizes)
+
+    def link(self, load: Load) -> Link:
+        """The link that carries the load."""
+        if self.links and load.between:
+            return self.links[load.between[0]][load.between[1]]
+        return self.local if load.local and self.local else Link(self.latency, self.bandwidth)
+
+    def transfer(self, load: Load, copies: int) -> float:
+        return copies * self.bits(load) / self.link(load).bandwidth
+
+    def __call__(self, word: str, stream: Stream, load: Load | None = None, copies: int = 1) -> Cost:
+        if load is None:
+            return Cost(copies * (self.encode if word == "compress" else self.compute[stream[1]]), 0 * self.latency)
+        if self.links and load.between is None:
+            raise Unsupported(f"the time line of a {word} over a table of links: its route is not known")
+        if self.exchange and word == "mean" and load.share is None:
+            found = self.exchange_of(load).held(self.bits(load), self.link(load)).cost
+            if found is None:
+                raise Unsupported(
+                    f"an average by {self.exchange.name} as one task: "
+                    "at these costs its repetitions end at uneven intervals"
+                )
+            return found
+        tx, late = self.transfer(load, copies), self.link(load).latency
+        return Cost(tx + late, 0 * late) if self.blocking else Cost(tx, late)
+
+
+@dataclass(frozen=True)
+class Question:
+    """The checked arguments, in SI units.
+
+    Attributes
+    ----------
+    words : the words of one whole period.
+    workers : one stands for all if they are identical.
+    carried : the collective that carries out the averages, where one was named.
+    notes : how the sizes and the link were read.
+    """
+
+    method: Method
+    hyper: Hyper
+    words: tuple[str, ...]
+    workers: Workers
+    costs: Costs
+    inputs: dict[str, object]
+    carried: Exchange | None = None
+    notes: tuple[str, ...] = ()
+
+    @cached_property
+    def tasks(self) -> list[Task]:
+        """The tasks of one period in the steady state."""
+        return periodic_tasks(self.method, self.hyper, self.workers)
+
+    def charged(self) -> list[str]:
+        """Lines that say how large a message is, and what is charged in each direction."""
+        c, words = self.costs, set(self.words)
+        sizes = {"a whole vector has {}": c.dense_bits}
+        if compressed := "compress" in words and c.message_bits != c.dense_bits:
+            sizes["a compressed message has {}, with any indices"] = c.message_bits
+        if "masked" in words:
+            sizes["a message on a shared mask has {}"] = c.values_bits or c.message_bits
+        lines = ["size: " + "; ".join(text.format(with_prefix(bits / 8, "B")) for text, bits in sizes.items())]
+        if "gossip" in words:
+            lines.append("charged: a gossip costs one upload for each neighbour; the downloads run at the same time.")
+        compressed = compressed and words & AVERAGES != {"tree_mean"}  # whose sums do not grow
+        if self.carried:
+            lines.append(f"charged: an average costs every transfer of {self.carried.name}, up and down.")
+            if compressed and c.sums_grow:
+                lines.append(f"  A sum of messages grows on its way, up to a whole vector. {Hint.ONE_MESSAGE}")
+        elif words & AVERAGES:
+            lines += self._charged_as_one_transfer(compressed or "seldom" in words or self.workers.senders > 1)
+        if reply := max((bits for _, bits in c.replies), default=0):
+            lines.append(
+                f"  But the workers need only the server's {reply}-bit result for each entry, "
+                "which returns in place of a longer sum."
+            )
+        return lines + [f"note: {note}" for note in self.notes]
+
+    def _charged_as_one_transfer(self, compressed: bool) -> list[str]:
+        if compressed and self.workers.senders > 1:
+            return [
+                f"charged: an average costs the download of {self.workers.senders} messages, "
+                "at most a whole vector, and one latency.",
+                f"  The upload runs at the same time. {Hint.ONE_MESSAGE}",
+            ]
+        if compressed and self.costs.sums_grow:
+            advice = f"  It is up to N - 1 messages: {Hint.GROWING_SUM}."
+        elif compressed:
+            advice = f"  It can be N - 1 messages; {Hint.ALL_MESSAGES}."
+        else:
+            advice = f"  {Hint.REAL_ALL_REDUCE} a real all-reduce, up and down."
+        return ["charged: an average costs one worker's upload and one latency. Its download is not charged.", advice]
+
+    def largest_transfer(self) -> float:
+        """The bytes of the longest single transfer."""
+        loads = [] if "chance" in self.words else [task.load for task in self.tasks if task.load]
+        loads = loads or [Load(1, dense=not SENDS & set(self.words))]
+
+        def longest(load: Load) -> float:
+            parts = self.costs.exchange_of(load).transfers if self.costs.exchange else ()
+            return float(self.costs.bits(load) / 8 * max((transfer.share for transfer in parts), default=1))
+
+        return max(map(longest, set(loads)))
+
+    def sending(self, bytes_share: float) -> Question:
+        """A copy with sparse messages of another size.  It reuses the tasks, which do not depend on the size."""
+        q = replace(self, costs=replace(self.costs, message_bits=bytes_share * self.costs.dense_bits, sums_grow=True))
+        vars(q)["tasks"] = self.tasks
+        return q if q.costs.exchange is None or _one_task(q) else q.by_transfers()
+
+    def by_transfers(self) -> Question:
+        """A copy in which every transfer of an average is its own task."""
+        if self.carried is None:
+            return self
+        workers = self.workers._replace(carriers={**self.workers.carriers, "mean": [(1.0, self.carried.transfers)]})
+        return replace(self, workers=workers, costs=replace(self.costs, exchange=None))
+
+
+def asked(
+    method: str | Method,
+    hyper: Hyper = None,
+    *,
+    compute: Times,
+    latency: LinkValue,
+    bandwidth: LinkValue,
+    size: Size,
+    compressor: CompressorSpec = None,
+    bytes_share: float | None = None,
+    encode: Amount = 0.0,
+    topology: TopologySpec = None,
+    n: int | None = None,
+    link: str = "fifo",
+    collective: str | None = None,
+    buckets: Buckets = 1,
+    backward: float = _BACKWARD,
+    value_bits: int | None = None,
+    exact: bool = False,
+    apart: bool = False,
+    sampled: int | None = None,
+) -> Question:
+    """Check and convert the arguments of :func:`verify_rates.timeline`.  Bad input raises UsageError.
+
+    Parameters
+    ----------
+    exact : read the numbers as fractions.
+    apart : model every worker, even if they are identical.
+
+    >>> asked("gd", compute="50ms", latency=0, bandwidth="1Gbit/s", size="1kB").costs.dense_bits
+    8000.0
+    """
+    method = get_method(method)
+    h = constants(method, hyper)
+    links = unlike_links(latency, bandwidth, exact)
+    drawn: dict[str, int] = {}
+    if sampled is not None:
+        everyone = len(links) if links else _number(compute, topology, n)
+        if everyone is None:
+            raise UsageError("sampled draws some of the workers; give their number n.")
+        drawn["sampled"] = sample_size(sampled, whole(everyone, "n"))
+        method = with_sampled_means(method, h, drawn["sampled"], everyone)
+    words = words_used(method, h)
+    if drawn and not (links or isinstance(compute, (list, tuple)) or "gossip" in words):
+        n = drawn["sampled"]  # the workers are alike, so it does not matter which of them are drawn
+        drawn["waits for"] = n
+    if links:
+        if n is not None and n != len(links):
+            raise UsageError(f"the table of links is of {len(links)} workers, but n = {n}.")
+        if collective is None and not AVERAGES.isdisjoint(words):
+            raise UsageError("with a table of links, an average needs a collective; name it, as collective='ring'.")
+        n, apart = len(links), True
+    neighbours, times = _workers(compute, topology, n, words, exact, apart)
+    if collective is None and "gossip" in words and (links or _changing(topology, _number(compute, topology, n))):
+        collective = "gossip"
+    encoding = in_buckets(encode, buckets)
+    buckets = encoding.buckets if encoding else buckets
+
+    def on_link(latency: LinkValue, bandwidth: LinkValue) -> Question:
+        message = _message(compressor, bytes_share, size, value_bits, exact)
+        shares = _buckets(buckets, size)
+        of_a_vector = encoding.total(shares) if encoding else encode
+        costs, inputs = _costs(times, latency, bandwidth, links, size, message, of_a_vector, link, exact)
+        workers = Workers(neighbours, costs.encode > 0, parts=_parts(shares, backward), shares=shares)
+        if encoding and workers.parts and "compress" in words:
+            workers = workers._replace(encoded=encoding.parts(shares))
+        inputs |= drawn
+        if workers.parts:
+            inputs |= {"buckets": buckets, "backward": backward}
+        q = Question(method, h, words, workers, costs, inputs, notes=message.notes if SENDS & set(words) else ())
+        if collective is None:
+            return _with_downloads(q, len(compute) if isinstance(compute, (list, tuple)) else n)
+        q.inputs["collective"] = collective
+        return _carried_out(q, collective, _number(compute, topology, n), topology, exact, apart)
+
+    by_the_line = on_link(latency, bandwidth)
+    rows = at_own_size(latency, bandwidth, by_the_line.largest_transfer)
+    return replace(on_link(**rows), notes=(*by_the_line.notes, BY_ROWS)) if rows else by_the_line
+
+
+def takes(function: Callable[..., object], *but: str) -> Callable[[F], F]:
+    """Add the keyword arguments of ``function`` to the signature that ``help`` and editors show for
+    the decorated function.
+
+    >>> @takes(asked, "exact")
+    ... def doubled(method, **given): ...
+    >>> list(inspect.signature(doubled).parameters)[:4]
+    ['method', 'compute', 'latency', 'bandwidth']
+    """
+
+    def show(own: F) -> F:
+        written = inspect.signature(own)
+        mine = [p for p in written.parameters.values() if p.kind is not p.VAR_KEYWORD]
+        handed = [
+            p
+            for name, p in inspect.signature(function).parameters.items()
+            if p.kind is p.KEYWORD_ONLY and name not in but
+        ]
+        handed = [p for p in handed if p.name not in written.parameters]
+        own.__signature__ = written.replace(parameters=[*mine, *handed])  # type: ignore[attr-defined]
+        return own
+
+    return show
+
+
+F = TypeVar("F", bound=Callable[..., object])
+
+
+# --- collectives ------------------------------------------------------------------------------------------------------
+
+
+def _carried_out(q: Question, kind: str, n: int | None, topology: TopologySpec, exact: bool, apart: bool) -> Question:
+    """Let a collective carry out the averages or the mixing."""
+    found, given = spelled(kind)
+    near = (given.pop("local_latency", None), given.pop("local_bandwidth", None))
+    if q.costs.links and near != (None, None):
+        raise UsageError("give the links within a node or a table of all links, not both.")
+    if q.costs.links:
+        refuse_hubs(found)
+    local = None if q.costs.links else local_link(found, *near, exact)
+    if found.operation not in ("all_reduce", "all_gather", "exchange"):
+        able = [a.name for a in ALGORITHMS.values() if a.operation in ("all_reduce", "all_gather")]
+        raise UsageError(f"{found.name} leaves workers without the average of all; choose one of {', '.join(able)}.")
+    if found.operation != "exchange" and AVERAGES.isdisjoint(q.words):
+        return q
+    if n is None:
+        raise UsageError(f"the time of {found.name} depends on the number of workers; give n.")
+    if found.operation == "exchange":
+        return _matched(q, found, workers_of(n), given, topology, apart)
+    made = Exchange(found.name, workers_of(n), options_of(found, workers_of(n), given), q.costs.blocking, local)
+    sums_grow = q.costs.sums_grow and found.operation == "all_reduce"
+    q = replace(q, costs=replace(q.costs, exchange=made, local=local, sums_grow=sums_grow), carried=made)
+    if found.operation == "all_reduce" and not {"sign", "operate"}.isdisjoint(q.words):
+        replies = tuple((load, bits) for load, bits in _growing_sums(q).items() if bits)
+        q = replace(q, costs=replace(q.costs, replies=replies, complete=n))
+    return q if not q.costs.links and _one_task(q) else q.by_transfers()
+
+
+def _one_task(q: Question) -> bool:
+    """Whether an average behaves as one task of one link, at every size that is sent."""
+    if "chance" in q.words:  # no period repeats, so all sums of messages may come up
+        loads = {Load(1, dense=False), Load(1, dense=True)}
+    elif q.carried and any(task.word == "broadcast" for task in q.tasks):
+        raise Unsupported(f"the time line of a server's broadcast beside a {q.carried.name}: its route is not known")
+    else:
+        loads = {task.load for task in q.tasks if task.word == "mean" and task.load}
+    link = Link(q.costs.latency, q.costs.bandwidth)
+    sent = {(q.costs.exchange_of(load), q.costs.bits(load)) for load in loads}
+    held = [exchange.held(bits, link) for exchange, bits in sent]
+    return all(each.cost and (len(held) == 1 or each.even) for each in held)
+
+
+def _with_downloads(q: Question, n: int | None) -> Question:
+    """Let every average that is one transfer last as long as its download, unless only a server needs it."""
+    sums_grow = q.costs.sums_grow or "seldom" in q.words
+    if n is None or n <= 2 or not (sums_grow or "operate" in q.words) or AVERAGES.isdisjoint(q.words):
+        return q
+    sums = _growing_sums(q)
+    if set(sums.values()) == {0} or not (sums or sums_grow):
+        return q
+    replies = tuple((load, bits) for load, bits in sums.items() if bits is not None)
+    costs = replace(q.costs, replies=replies, complete=n - 1)
+    return replace(q, workers=q.workers._replace(senders=n - 1), costs=costs)
+
+
+def _growing_sums(q: Question) -> dict[Load, int | None]:
+    """For each load whose sum grows, the bits an entry of the longest reply; None if the workers need the sum."""
+    if "chance" in q.words:
+        return {}
+    replies: dict[Load, list[int | None]] = {}
+    for task in _averages(q.method, q.hyper, tuple(map(tuple, q.workers.neighbours))):
+        if task.load and q.costs.grows(task.load):
+            replies.setdefault(task.load, []).append(task.reply)
+    return {load: None if None in bits else max(filter(None, bits), default=0) for load, bits in replies.items()}
+
+
+@lru_cache(maxsize=64)
+def _averages(method: Method, hyper: Hyper, neighbours: tuple[tuple[int, ...], ...]) -> list[Task]:
+    return [task for task in periodic_tasks(method, hyper, Workers(neighbours)) if task.word == "mean"]
+
+
+def _matched(
+    q: Question, found: Algorithm, n: int, given: dict[str, object], topology: TopologySpec, apart: bool
+) -> Question:
+    """Let matchings carry out the mixing.
+
+    One worker stands for all if the workers are identical and the matchings perfect.
+    """
+    if "gossip" not in q.words:
+        raise UsageError(
+            f"{found.name} carries out the mixing with neighbours, and {q.method.name} does not mix; "
+            "name one that averages."
+        )
+    if topology is not None and hasattr(get_topology(topology, n), "pushes"):
+        raise Unsupported("matchings of a directed topology: its links carry one way; leave the collective out")
+    changing = _changing(topology, n)
+    if changing:
+        drawn = [(share, matchings_of(graph)) for share, graph in changing.graphs]
+    else:
+        drawn = [(1.0, dict(options_of(found, n, {"topology": topology, **given}))["matchings"])]
+    alike = (
+        not apart
+        and len(set(q.costs.compute)) == 1
+        and all(2 * len(pairs) == n for _, matchings in drawn for pairs in matchings)
+    )
+    chances: dict[tuple[Transfer, ...], float] = {}
+    for chance, matchings in drawn:
+        sent = (
+            _of_one(len(matchings), found.name == "pairwise")
+            if alike
+            else transfers(found.name, n, (("matchings", matchings),))
+        )
+        chances[sent] = chances.get(sent, 0.0) + chance
+    if changing and len(chances) > 1 and not changing.random:
+        raise Unsupported(f"the time line of topology {topology!r}: its steps take different times in turn")
+    times = q.costs.compute[:1] if alike else q.costs.compute if len(q.costs.compute) == n else q.costs.compute[:1] * n
+    carriers = {"gossip": [(chance, sent) for sent, chance in chances.items()]}
+    workers = q.workers._replace(
+        neighbours=[[i] for i in range(len(times))], carriers=carriers, changing=bool(changing and len(drawn) > 1)
+    )
+    return replace(q, workers=workers, costs=replace(q.costs, compute=times))
+
+
+def _of_one(matchings: int, follows: bool) -> tuple[Transfer, ...]:
+    """One worker's transfers, one for each matching.
+
+    With ``follows``, each waits for the result of the previous one.
+    """
+    sides = ("link", 0), ("into", 0)
+    return tuple(
+        Transfer(0, 0, Fraction(1), k, (k - 1,) if follows and k else (), sides, CROSS) for k in range(matchings)
+    )
+
+
+# --- workers and costs ------------------------------------------------------------------------------------------------
+
+
+def _buckets(buckets: Buckets, size: Size) -> tuple[Fraction, ...]:
+    """Every bucket's share of the bytes, from a number of buckets, a list of sizes,
+    or the size at which a bucket is full.
+    """
+    if not isinstance(buckets, (str, list, tuple)):
+        count = whole(buckets, "buckets")
+        if count > MOST_BUCKETS:
+            raise UsageError(f"a gradient has at most {MOST_BUCKETS} buckets, not {buckets}; choose fewer.")
+        return (Fraction(1, count),) * count
+    total = size_bytes(size, "size", exact=True)
+    if not isinstance(buckets, str):
+        sizes = [size_bytes(each, "a bucket", exact=True) for each in buckets]
+        if sum(sizes) > total:
+            raise UsageError(
+                f"the buckets hold {float(sum(sizes)):g} bytes, but the size is only {float(total):g} bytes."
+            )
+    elif hasattr(size, "bytes"):  # a model: tensors are not cut
+        full, sizes = size_bytes(buckets, "a bucket"), []
+        for tensor in size.bytes:
+            sizes.append(tensor + (sizes.pop() if sizes and sizes[-1] < full else 0))
+    else:
+        full = size_bytes(buckets, "a bucket", exact=True)
+        if total > MOST_BUCKETS * full:
+            raise UsageError(f"there would be more than {MOST_BUCKETS} buckets of {buckets}; choose larger ones.")
+        sizes = [full] * (total // full)
+    return tuple(each / total for each in (*sizes, total - sum(sizes)) if each)
+
+
+def _parts(shares: Sequence[Fraction], backward: float) -> tuple[Fraction, ...]:
+    """Shares of a gradient's time before the first bucket and between two; empty for one bucket."""
+    if isinstance(backward, bool) or not isinstance(backward, (int, float, Fraction)) or not 0 <= backward <= 1:
+        raise UsageError(
+            f"backward must be the share of a gradient's time in which its parts come out, in [0, 1], not {backward!r}."
+        )
+    rest = [Fraction(backward).limit_denominator(10**12) * share for share in shares[1:]]
+    return (1 - sum(rest, Fraction(0)), *rest) if rest else ()
+
+
+def _number(compute: Times, topology: TopologySpec, n: int | None) -> int | None:
+    """The number of workers, if any argument gives it."""
+    if isinstance(compute, (list, tuple)):
+        return len(compute)
+    if n is not None or topology is None:
+        return n
+    return get_topology(topology, n).n
+
+
+def _changing(topology: TopologySpec, n: int | None) -> Switching | None:
+    """The topology if it changes from step to step; otherwise None."""
+    found = None if topology is None else get_topology(topology, n)
+    return found if isinstance(found, Switching) else None
+
+
+def _workers(
+    compute: Times, topology: TopologySpec, n: int | None, words: Sequence[str], exact: bool, apart: bool
+) -> tuple[list[list[int]], tuple[float, ...]]:
+    """Neighbours and compute time per worker; one worker stands for all where all are alike."""
+    listed = isinstance(compute, (list, tuple))
+    if listed and not compute:
+        raise UsageError("compute must hold at least one time.")
+    times = tuple(seconds(c, "compute", exact) for c in (compute if isinstance(compute, (list, tuple)) else [compute]))
+    n = None if n is None else whole(n, "n")
+    if listed and n is not None and n != len(times):
+        raise UsageError(f"compute holds {len(times)} times, but n = {n}.")
+    alike = len(set(times)) == 1 and not apart
+    if "gossip" not in words or topology is None:
+        if "gossip" in words and not alike:
+            raise UsageError("gossip among workers of different speed needs a topology.")
+        return ([[0]], times[:1]) if alike else ([[i] for i in range(len(times))], times)
+    if _changing(topology, len(times) if listed else n):
+        return [[0]], times  # its matchings say who exchanges
+    graph = get_topology(topology, len(times) if listed else n)
+    degrees = set(map(int, graph.degrees))
+    if alike and len(degrees) == 1:
+        return [[0] * degrees.pop()], times[:1]
+    return [sorted(graph.graph[i]) for i in range(graph.n)], times if listed else times * graph.n
+
+
+def _costs(
+    compute, latency, bandwidth, links, size, sent: _Message, encode, link, exact
+) -> tuple[Costs, dict[str, object]]:
+    if link == "fair":
+        raise Unsupported(
+            "the time line of a fairly shared link: it is no max-plus system and has no closed form; "
+            "use link='fifo' or 'blocking'"
+        )
+    if link not in LINKS:
+        raise nearest(str(link), LINKS, "link rule")
+    dense = 8 * size_bytes(size, "size", exact)
+    message: Any = Fraction(sent.bits) if exact else float(sent.bits)
+    enc = seconds(encode, "encode", exact)
+    if links:
+        every = [each for i, row in enumerate(links) for j, each in enumerate(row) if i != j]
+        lat, bw = max(each.latency for each in every), min(each.bandwidth for each in every)
+        told = {
+            "latency": plain(table(latency, "latency", seconds)),
+            "bandwidth": plain(table(bandwidth, "bandwidth", bits_per_second)),
+        }
+    else:
+        lat, bw = seconds(latency, "latency", exact), bits_per_second(bandwidth, "bandwidth", exact)
+        told = {"latency": lat, "bandwidth": bw}
+    inputs = {"compute": list(compute), "encode": enc, **told, "size": dense / 8, "bytes_sent": message / 8}
+    costs = Costs(compute, enc, lat, bw, message, dense, link == "blocking", sent.values, links=links)
+    return replace(costs, width=8 * number_bytes(size), sums_grow=sent.grows), inputs
+
+
+class _Message(NamedTuple):
+    """The size of a compressed message."""
+
+    bits: float | Fraction
+    values: int | None = None  # the bits without indices, if the compressor keeps a fixed number of entries
+    grows: bool = False  # whether a sum of messages is longer than one
+    notes: tuple[str, ...] = ()
+
+
+def _message(
+    compressor: CompressorSpec, bytes_share: float | None, size: Size, value_bits: int | None, exact: bool
+) -> _Message:
+    dense = 8 * size_bytes(size, "size", exact)
+    if compressor is not None and bytes_share is not None:
+        raise UsageError("give compressor or bytes_share, not both.")
+    if compressor is None and value_bits is not None:
+        raise UsageError("value_bits is about the messages of a compressor; name one.")
+    if bytes_share is not None:
+        if (
+            isinstance(bytes_share, bool)
+            or not isinstance(bytes_share, (int, float, Fraction))
+            or not 0 < bytes_share <= 2
+        ):
+            raise UsageError(f"bytes_share must be in (0, 2] (indices can make it exceed 1), not {bytes_share!r}.")
+        return _Message((Fraction(bytes_share) if exact else bytes_share) * dense)
+    if compressor is None:
+        return _Message(dense)
+    model_bits = 8 * number_bytes(size)
+    if dense / model_bits != int(dense / model_bits):
+        raise UsageError(
+            f"size must be a multiple of {model_bits // 8} bytes (one number) where a compressor counts the bits, "
+            f"not {float(dense / 8):g} bytes."
+        )
+    d = int(dense / model_bits)
+    chosen = get_compressor(compressor, d)
+    width = model_bits if value_bits is None else whole(value_bits, "value_bits")
+    bits = message_bits(chosen, d, width)
+    if bits is None:
+        raise UsageError(f"the bits of {chosen.name} depend on the data; give bytes_share instead.")
+    kept = mask_entries(chosen, d)
+    notes = (format_note(width),) if value_bits is None and bits != chosen.bits(d) else ()
+    return _Message(bits, None if kept is None else width * int(kept), grows=True, notes=notes)

@@ -1,0 +1,123 @@
+"""The mean pace of a round if every batch of every worker takes an independent time.
+
+This is the model of ``stragglers``, made fast enough for a search over H, tau and the batch.  Gradients in a row are
+one task, whose time is drawn from a stored sample of sums.  The seed is fixed, so a pace is the same in every call.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import lru_cache
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._timeline.lettered_round import LetteredRound
+from verify_rates.theory._timeline.question import Costs, Question
+from verify_rates.theory._timeline.stragglers import Durations, _Drawn, durations
+from verify_rates.theory._timeline.tasks.cycles import compiled
+from verify_rates.theory._timeline.tasks.simulate import CostOf
+
+SAMPLE = 2**17  # times that stand for a distribution
+WIDEST = 10  # standard deviation over mean; the sample's mean then has a standard error of 3 %
+TASKS = 2**18  # of one simulation
+DELAYS = 32  # a simulation lasts at least so many times the longest delay
+SETTLING = 8  # the first of so many parts of a simulation is not counted
+REFUSED = {"chance": "tosses coins", "uneven_grad": "has slow workers of its own"}
+
+
+class RandomTimes(NamedTuple):
+    """The text of a batch's distribution, and the batches of a gradient."""
+
+    distribution: str
+    batches: float = 1
+
+    def for_each_worker(self, question: Question, n: int) -> Question:
+        """The question in which no worker stands for another.  It must have been asked with ``apart``."""
+        name = question.method.name
+        for word in sorted(REFUSED.keys() & question.words):
+            raise Unsupported(f"random compute times for {name}: it {REFUSED[word]}; give one time")
+        if question.workers.parts:
+            raise Unsupported("random compute times for a gradient in buckets; give one time")
+        if question.workers.changing:  # a late worker holds up ever new partners, which no single round shows
+            raise Unsupported("random compute times on a graph that changes; give one time, or a fixed graph")
+        if len(question.workers.neighbours) > 1 or "gossip" in question.words:
+            return question
+        workers = question.workers._replace(neighbours=[[i] for i in range(n)])
+        return replace(question, workers=workers, costs=replace(question.costs, compute=question.costs.compute * n))
+
+    def drawn(self, costs: Costs) -> CostOf:
+        """Costs that draw a new time for every gradient."""
+        times = self._of_gradients(1)
+        kind = Durations(float(times.mean()), lambda rng, size: rng.choice(times, size), self.distribution)
+        n = len(costs.compute)
+        return _Drawn(costs, [kind] * n, np.random.default_rng(0).spawn(n))
+
+    def seconds_per_step(self, pattern: LetteredRound, costs: Costs, values: Mapping[str, np.ndarray]) -> np.ndarray:
+        """At arrays of the letters' values."""
+        seconds = np.empty(np.broadcast_shapes(*map(np.shape, values.values())))
+        for place in np.ndindex(seconds.shape):
+            seconds[place] = self._pace(pattern, costs, {name: each.item(place) for name, each in values.items()})
+        return seconds
+
+    def _pace(self, pattern: LetteredRound, costs: Costs, values: Mapping[str, float]) -> float:
+        steps, copies, tokens = pattern.counts(values, float)
+        ago = np.array(tokens, dtype=np.int64)
+        rounds = max(TASKS // len(pattern.tasks), DELAYS * (1 + int(ago.max())))
+        occupies, later = np.array([costs(one.word, one.stream, one.load, one.copies) for one in pattern.tasks]).T
+        lasts = np.tile(occupies, (rounds, 1))
+        rng = np.random.default_rng(0)
+        for number, task in enumerate(pattern.tasks):
+            if task.word == "grad":
+                lasts[:, number] = rng.choice(self._of_gradients(copies[number]), rounds)
+        source, target, arrives = np.array(pattern.edges, dtype=np.int64).T
+        order = np.argsort(target, kind="stable")
+        starts = np.zeros_like(lasts)
+        compiled(_play)(source[order], target[order], ago[order], (arrives * later[source])[order], lasts, starts)
+        first = rounds // SETTLING
+        return float(starts[-1].max() - starts[first].max()) / (rounds - 1 - first) / steps
+
+    def _of_gradients(self, count: float) -> np.ndarray:
+        """A sample of the time of so many gradients.  A full gradient may have no whole number of batches."""
+        batches = count * self.batches
+        summands = max(1, round(batches))
+        sums = _sums(self.distribution, summands)
+        return sums if batches == summands else sums * (batches / summands)
+
+
+def mean_of(distribution: str) -> float:
+    """The mean seconds of a batch."""
+    kind = durations(distribution)
+    if kind.heavy:
+        raise UsageError(f"{distribution} has no finite variance, so its pace cannot be estimated; raise tail above 2.")
+    sample = _sums(distribution, 1)
+    if sample.std() > WIDEST * sample.mean():
+        raise UsageError(
+            f"{distribution} is too wide for its pace to be estimated; "
+            f"its standard deviation may be at most {WIDEST} times its mean."
+        )
+    return kind.mean
+
+
+@lru_cache(maxsize=64)
+def _sums(distribution: str, count: int) -> np.ndarray:
+    """A sample of the sum of so many independent times."""
+    rng = np.random.default_rng(count)
+    if count == 1:
+        return durations(distribution).draw(rng, SAMPLE)
+    half = count // 2
+    return _sums(distribution, half) + rng.permutation(_sums(distribution, count - half))
+
+
+def _play(
+    source: np.ndarray, target: np.ndarray, ago: np.ndarray, latency: np.ndarray, lasts: np.ndarray, starts: np.ndarray
+) -> None:
+    """Fill in when each task of each round starts.  The edges are sorted by their targets."""
+    for now in range(len(starts)):
+        for edge in range(len(source)):
+            then = now - ago[edge]
+            if then >= 0:
+                ready = starts[then, source[edge]] + lasts[then, source[edge]] + latency[edge]
+                starts[now, target[edge]] = max(starts[now, target[edge]], ready)

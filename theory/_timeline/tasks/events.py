@@ -1,0 +1,635 @@
+"""Run a step function on events.  Gradients occupy a worker's compute stream, and averages occupy a link.
+
+The run also finds what must be sent. A value is a weighted sum of atoms; an atom is a gradient or a message. The mean
+of a sum is the sum of the means, so ``mean`` sends only the atoms that no earlier mean has sent. A sum of several atoms
+must be sent again if its weights change.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from abc import abstractmethod
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from typing import Any, NamedTuple
+
+from verify_rates.solvers._operators.built_in import OPERATORS, ThroughOperate
+from verify_rates.solvers._operators.declared import DENSE_BITS, grows_in_a_mean
+from verify_rates.solvers._tensors import Shapes
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.words import Kind, of_each_worker
+from verify_rates.theory._timeline.tasks.load import _BOTH, _LARGER, _LEFT, _RIGHT, Load
+from verify_rates.theory._timeline.tasks.periods import words_used
+from verify_rates.theory._timeline.tasks.transfers import LOCAL, Transfer
+
+MOST_MESSAGES = 128  # unsent messages that a sum tracks; without a limit, a sum that is never sent would grow for ever
+WEIGHTS_RTOL = 1e-9  # two sums with the same weights, up to the rounding of a few products
+GRADIENTS = {"grad", "full_grad", "grad_pair", "uneven_grad", "grad_of", "prox", "prox_of"}
+_POOLING = {"mean", "mean_sent", "gathered", "total", "tree_mean", "factor_mean"}  # they read what is unsent
+_ONCE = "to encode in buckets, a step must compress each gradient once, alone or in a sum; give encode as one time"
+CHANGING = (
+    "the graph changes and a new neighbour lacks earlier messages, "
+    "so a gossip sends a whole vector where it would need them."
+)
+
+
+class Atom(NamedTuple):
+    number: int
+    dense: bool  # else one message of the compressor
+    mask: int = 0  # number of the shared mask outside which the vector is 0
+    of: int = 1  # the vector is cut into this many parts, and this is one of them
+    chance: float = 1.0  # probability that a worker has it to send
+    coarse: bool = False  # it is short because its entries have few bits
+
+
+class _Reply(NamedTuple):
+    """What a server computes from averages and can return in few bits, such as a majority vote."""
+
+    number: int  # within its period
+    bits: int  # of an entry
+    averages: frozenset[int]
+
+
+Parts = dict[Atom, float]  # a sum: the weight of every atom
+
+
+@dataclass(frozen=True)
+class Value:
+    """A vector without entries.  It records only when it is ready and what of it was sent.
+
+    Attributes
+    ----------
+    ready : the moment when each worker has it.  A shared value has one entry.
+    unsent, ungossiped : the atoms that no mean, or no gossip, has sent yet.
+    known : when the atoms that were sent arrive: first their mean, then each worker's mixture.
+    averaged : the averages that carried those atoms.
+    held : the averages and replies in it that only the server may know so far.
+    parts : for a gradient in buckets, when each worker has each bucket.
+    mask : for a message, the number of its mask.
+    outside : for a result of the word ``outside``, the mask and the original value.
+    factor : for the change of one factor of a matrix, its size as in a load.
+    """
+
+    world: EventWorld = field(repr=False, compare=False)
+    ready: tuple[Any, ...]
+    shared: bool = False
+    unsent: Parts = field(default_factory=dict)
+    ungossiped: Parts = field(default_factory=dict)
+    known: tuple[Any, ...] = ()  # empty: nothing was sent, or all that was sent is there from the start
+    averaged: frozenset[int] = frozenset()
+    held: frozenset[int | _Reply] = frozenset()
+    mask: int = 0  # 0: none
+    outside: tuple[int, Value] | None = None
+    parts: tuple[tuple[Any, ...], ...] = ()
+    factor: tuple[int, int | Shapes, int] | None = None
+
+    @property
+    def private(self) -> bool:
+        """Whether the workers may hold different vectors."""
+        return bool(self.unsent or self.ungossiped or self.known)
+
+    def _with(self, other: Any, sign: int = 1) -> Value:
+        if not isinstance(other, Value):
+            return self
+        unsent, ungossiped = _sum(self.unsent, other.unsent, sign), _sum(self.ungossiped, other.ungossiped, sign)
+        ready, known = self.world.meet(self.ready, other.ready), self.world.meet(self.known, other.known)
+        averaged, held = self.averaged | other.averaged, self.held | other.held
+        made = Value(self.world, ready, self.shared, unsent, ungossiped, known, averaged, held)
+        if held and made.private:
+            self.world.fetch(made)
+        if self.world.workers.encoded and (self.parts or other.parts):
+            return replace(made, parts=tuple(map(self.world.meet, self._by_bucket, other._by_bucket)))
+        return made
+
+    @property
+    def _by_bucket(self) -> Sequence[tuple[object, ...]]:
+        return self.parts or [self.ready] * len(self.world.workers.parts)
+
+    __add__ = __radd__ = _with
+
+    def __sub__(self, other: Any) -> Value:
+        made = self._with(other, -1)
+        inside = isinstance(other, Value) and other.outside is not None and other.outside[1] is self
+        return self.world.on_mask(made, other.outside[0]) if inside else made
+
+    def __rsub__(self, other: Any) -> Value:
+        return -self
+
+    def __mul__(self, factor: Any) -> Value:
+        parts = [{a: c * factor for a, c in part.items()} if factor else {} for part in (self.unsent, self.ungossiped)]
+        return replace(
+            self, unsent=parts[0], ungossiped=parts[1], known=self.known if factor else (), mask=0, outside=None
+        )
+
+    __rmul__ = __mul__
+
+    def __truediv__(self, divisor: Any) -> Value:
+        return self * (1 / divisor if divisor else 1.0)
+
+    def __neg__(self) -> Value:
+        return self * -1.0
+
+
+def _sum(a: Parts, b: Parts, sign: int = 1) -> Parts:
+    both = a | {atom: a.get(atom, 0.0) + sign * weight for atom, weight in b.items()} if b else a
+    return both if all(both.values()) else {atom: weight for atom, weight in both.items() if weight}
+
+
+class Sent(NamedTuple):
+    """A sum that was sent, its arrival, and the average that carried it."""
+
+    parts: Parts
+    there: Any
+    by: frozenset[int]
+
+    def within(self, parts: Parts) -> bool:
+        """Whether ``parts`` contains a multiple of this sum."""
+        if len(self.parts) == 1:
+            return True
+        if not self.parts.keys() <= parts.keys():
+            return False
+        lead, *rest = self.parts
+        a, b = self.parts[lead], parts[lead]
+        return all(math.isclose(parts[atom] * a, self.parts[atom] * b, rel_tol=WEIGHTS_RTOL) for atom in rest)
+
+
+class Workers(NamedTuple):
+    """The workers of a time line, and the way in which they communicate.
+
+    Attributes
+    ----------
+    neighbours : those whom each worker hears in a gossip.  One worker may stand for all.
+    encodes : whether compressing takes time on the compute stream.
+    carriers : for each word that is split into transfers, the possible lists of transfers with their probabilities.
+    parts : each bucket's share of the gradient's time.
+    shares : each bucket's share of the bytes.
+    changing : whether the neighbours change from step to step.
+    senders : the workers whose messages one receives in an average that is a single transfer.
+    encoded : if every bucket is compressed by itself, its share of the time of compressing.
+    """
+
+    neighbours: Sequence[Sequence[int]] = ((0,),)
+    encodes: bool = False
+    carriers: Mapping[str, Sequence[tuple[float, Sequence[Transfer]]]] = {}
+    parts: Sequence[Fraction] = ()
+    shares: Sequence[Fraction] = ()
+    changing: bool = False
+    senders: int = 1
+    encoded: Sequence[Fraction] = ()
+
+
+ALONE = Workers()  # one stands for all, and every word is one task
+Stream = tuple[str, int]
+
+
+@dataclass
+class EventWorld(ThroughOperate):
+    """Follows the events of a method.  A subclass defines the type of a moment."""
+
+    workers: Workers = ALONE
+    atoms: int = 0
+    sent: dict[Atom, Sent] = field(default_factory=dict)  # the last averaged sum with that atom
+    gossiped: dict[Atom, Sent] = field(default_factory=dict)  # the last mixed sum, with one arrival for each worker
+    uses: tuple[str, ...] = ()  # the method's words
+    shapes: tuple[tuple[int, ...], ...] = field(default=(), kw_only=True)  # of the model's tensors
+    coins: Sequence[bool] | None = None  # outcomes of the coins; None refuses coins
+    tossed: list[float] = field(default_factory=list)  # the probabilities of heads of the coins so far
+    _is_encoded: bool = field(default=False, init=False)  # the last gradient has paid for a compress that is to come
+
+    reading = "the time line"
+
+    @property
+    def n(self) -> int:
+        return len(self.workers.neighbours)
+
+    @abstractmethod
+    def join(self, moments: Iterable[Any]) -> Any:
+        """The latest of the moments."""
+
+    @abstractmethod
+    def task(
+        self,
+        word: str,
+        stream: Stream,
+        ready: Any,
+        load: Load | None = None,
+        copies: Any = 1,
+        also: Sequence[Stream] = (),
+    ) -> Any:
+        """Queue a task on ``stream`` and on the streams in ``also``.  Return the moment when its result arrives."""
+
+    def meet(self, a: tuple[Any, ...], b: tuple[Any, ...]) -> tuple[Any, ...]:
+        """The later moment, entry by entry.  An empty tuple lies in the past."""
+        return tuple(self.join(pair) for pair in zip(a, b, strict=True)) if a and b else a or b
+
+    def average(self) -> frozenset[int]:
+        """The number of the latest average, in a world that tracks who receives it."""
+        return frozenset()
+
+    def fetch(self, v: Value) -> None:
+        """Record that the workers use an average of the server."""
+
+    def _returned(self, v: Value, bits: int) -> Value:
+        """The server may send this value with so many bits an entry, in place of the averages behind it."""
+        return v
+
+    # --- words
+
+    def grad(self, x):
+        self.fetch(x)
+        ready = x.ready * self.n if x.shared else x.ready
+        if not self.workers.parts:
+            return self._fresh(tuple(self.task("grad", ("compute", i), r) for i, r in enumerate(ready)))
+        if self._is_encoded:
+            return self.refuse("grad", _ONCE)
+        self._is_encoded = bool(self.workers.encoded)
+        there = []
+        for share, encoded in itertools.zip_longest(self.workers.parts, self.workers.encoded):
+            ready = tuple(self.task("grad", ("compute", i), r, None, share) for i, r in enumerate(ready))
+            if encoded:  # it holds up the rest of the backward pass
+                ready = tuple(self.task("compress", ("compute", i), r, None, encoded) for i, r in enumerate(ready))
+            there.append(ready)
+        return replace(self._fresh(ready), parts=tuple(there))
+
+    def mean(self, v):
+        fresh = _left(v.unsent, self.sent)
+        ready, load = self.join(v.ready), _load(fresh)
+        held = self._averaged(v)
+        if fresh:
+            loads = [load._replace(part=share) for share in self.workers.shares] if v.parts else [load]
+            ready = self.join(
+                [
+                    self._average(self.join(moments), part)
+                    for moments, part in zip(v.parts or [v.ready], loads, strict=True)
+                ]
+            )
+            by = self.average()
+            held = by if load.dense else held | by  # a whole vector is sent with all its parts
+            self.sent |= dict.fromkeys(fresh, Sent(fresh, ready, by))
+        return Value(self, (self.join([ready, *self._known(v)[:1]]),), shared=True, held=held | v.held)
+
+    def _average(self, ready: Any, load: Load) -> Any:
+        if "mean" in self.workers.carriers:
+            return self._transfers("mean", (ready,), load)[0]
+        return self.task("mean", ("link", 0), ready, load._replace(summands=self.workers.senders))
+
+    def spread(self, v):
+        self.fetch(v)
+        return Value(self, v.ready * self.n, mask=v.mask)
+
+    def gossip(self, v):
+        fresh, ready = _left(v.ungossiped, self.gossiped), v.ready
+        if fresh:
+            ready = self._exchange(v.ready, _load(fresh))
+            self.gossiped |= dict.fromkeys(fresh, Sent(fresh, ready, frozenset()))
+        known = self._known(v)
+        mixture = {self._atom(True): 1.0} if v.ungossiped or known else {}
+        return replace(
+            v,
+            ready=self.meet(ready, known[1:]),
+            ungossiped=mixture,
+            known=known[:1] and known[:1] + ready,
+            parts=(),
+            factor=None,
+        )
+
+    def _exchange(self, ready: tuple[Any, ...], load: Load) -> tuple[Any, ...]:
+        """When every worker has what its neighbours sent."""
+        if "gossip" in self.workers.carriers:
+            return self._transfers("gossip", ready, load)
+        near = self.workers.neighbours
+        listeners = Counter(itertools.chain(*near))
+        arrived = [self.task("gossip", ("link", i), r, load, listeners[i]) for i, r in enumerate(ready)]
+        return tuple(self.join([r, *(arrived[j] for j in near[i])]) for i, r in enumerate(ready))
+
+    def _carrier(self, word: str) -> Sequence[Transfer]:
+        """The transfers of this use of a word.  If there are several choices, each coin halves them."""
+        left = self.workers.carriers[word]
+        while len(left) > 1:
+            half = len(left) // 2
+            first = sum(p for p, _ in left[:half]) / sum(p for p, _ in left)
+            left = left[:half] if self.chance(first) else left[half:]
+        return left[0][1]
+
+    def _transfers(self, word: str, ready: tuple[Any, ...], load: Load) -> tuple[Any, ...]:
+        """Queue each transfer of a collective.
+
+        Return each worker's last arrival, or the latest if one stands for all.
+        """
+        made: list[Any] = []
+        there = [[r] for r in ready]
+        for t in self._carrier(word):
+            begin = self.join([ready[t.source % len(ready)], *(made[j] for j in t.after)])
+            part = load._replace(share=t.share, local=t.level == LOCAL, between=(t.source, t.target))
+            if word == "mean":
+                part = part._replace(summands=t.summands)
+            made.append(self.task(word, t.sides[0], begin, part, also=t.sides[1:]))
+            there[t.target % len(ready)].append(made[-1])
+        return tuple(map(self.join, there))
+
+    def compress(self, v):
+        if v.shared:
+            return self._broadcast(v)
+        self.fetch(v)
+        ready = v.ready
+        if self.workers.encoded:
+            if not (self._is_encoded and v.parts):
+                return self.refuse("compress", _ONCE)
+            self._is_encoded = False
+            return replace(self._fresh(ready, dense=False), parts=v.parts)
+        if self.workers.encodes:
+            ready = tuple(self.task("compress", ("compute", i), r) for i, r in enumerate(ready))
+        return self._fresh(ready, dense=False)
+
+    def _broadcast(self, v: Value) -> Value:
+        """The server compresses a vector and sends it to all workers, over the link of the averages."""
+        ready = v.ready[0]
+        if self.workers.encodes:
+            ready = self.task("compress", ("server", 0), ready)
+        arrives = self.task("broadcast", ("link", 0), ready, Load(1, False))
+        return Value(self, (arrives,), shared=True, mask=self._atom(False).number)
+
+    def delay(self, q, v):
+        return ((*q[1:], v), q[0]) if q else (q, v)
+
+    def chance(self, p):
+        """Follow ``coins``, and give heads after their end.  Probabilities 0 and 1 use no coin."""
+        if p <= 0 or p >= 1:
+            return p >= 1
+        if self.coins is None:
+            return self.refuse(
+                "chance",
+                "the branch is random, so no period repeats; expected_time (timeline --expected) gives the mean",
+            )
+        self.tossed.append(p)
+        return len(self.tossed) > len(self.coins) or self.coins[len(self.tossed) - 1]
+
+    def each(self, p, a, b):
+        """Each worker's coin chooses between two values.
+
+        The time line waits for both, as if every worker took part.
+        """
+        self.fetch(a)
+        self.fetch(b)
+        if (a.unsent, a.ungossiped) == (b.unsent, b.ungossiped):
+            if a is b or not (a.known or b.known):
+                return replace(a, ready=self.meet(a.ready, b.ready))
+            if a.private and b.private:
+                return self._fresh((a + b).ready)
+        if b.private and not (a.unsent or a.ungossiped):
+            a, b, p = b, a, 1 - p
+        if b.unsent or b.ungossiped:
+            return self.refuse("each", "what is left to send differs from worker to worker")
+        atoms = {*a.unsent, *a.ungossiped}
+        one = atoms.pop() if len(atoms) == 1 and not (a.known or b.known) else Atom(0, dense=True)
+        return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance, one.coarse)
+
+    def sample(self, v, p):
+        return self.each(p, v, 0 * v)
+
+    def operate(self, v, name, more, numbers):
+        operator = OPERATORS[name]
+        read = sum(more, v)
+        if read.private or (operator.draws and not v.shared):
+            self.fetch(read)
+            return self._fresh(read.ready, of=DENSE_BITS // operator.bits, coarse=grows_in_a_mean(operator))
+        is_reply = operator.bits < DENSE_BITS and (v.shared or operator.pools)
+        return self._returned(read, operator.bits) if is_reply else read
+
+    def _entrywise(self, v):
+        return self._fresh(v.ready) if v.private else v
+
+    def sign(self, v):
+        return self._returned(v, bits=1) if v.shared else self._entrywise(v)
+
+    def masked(self, v):
+        if v.shared:
+            return v
+        self.fetch(v)
+        return self._fresh(v.ready, dense=False, mask=self._atom(False).number)
+
+    def on_mask(self, v: Value, mask: int) -> Value:
+        """The value restricted to a shared mask."""
+        return self._fresh(v.ready, dense=False, mask=mask) if v.private else v
+
+    sqrt = log = coordinate_mean = _entrywise
+
+    def times(self, a, b):
+        return self._entrywise(a + b)
+
+    divide = times
+
+    def outside(self, m, v):
+        rest = self.times(m, v)
+        return replace(rest, outside=(m.mask, v)) if m.mask else rest
+
+    def flip(self, v, count, p):
+        """Flipping signs does not change the length of a message.  What was sent before the flip must be sent again."""
+        return self._fresh(v.ready) if count and p and self._known(v) else v
+
+    def part(self, v, k, count):
+        return self._fresh(v.ready, of=count) if v.private else v
+
+    def group_mean(self, v, size):
+        self.fetch(v)
+        groups = [v.ready[i : i + size] for i in range(0, self.n, size)]
+        there = [
+            self.task("group_mean", ("group", k), self.join(ready), Load(0, True, local=True, factor=v.factor))
+            for k, ready in enumerate(groups)
+        ]
+        return self._fresh(tuple(there[i // size] for i in range(self.n)))
+
+    def uneven_grad(self, x, count, weight):
+        if weight or self.n == 1:  # a worker that stands for all must be the busiest one
+            return self.grad(x)
+        self.fetch(x)
+        ready = x.ready * self.n if x.shared else x.ready
+        return self._fresh(tuple(r if i < count else self.task("grad", ("compute", i), r) for i, r in enumerate(ready)))
+
+    def low_rank_mean(self, v, q, rank, rows):
+        self.fetch(v)
+        for side in (_LEFT, _RIGHT):
+            ready = self._average(self.join(v.ready + q.ready), Load(0, True, factor=(rank, self.shapes or rows, side)))
+            self.fetch(q := Value(self, (ready,), shared=True, held=self.average()))
+        return q, q
+
+    def total(self, v):
+        return self.mean(v)
+
+    def tree_mean(self, v):
+        """Its merges are not linear, so no earlier average saves a transfer."""
+        self.fetch(v)
+        load = _load(v.unsent) if v.unsent else Load(1, False)
+        ready = self._average(self.join(v.ready), load._replace(pruned=not load.dense))
+        return Value(self, (ready,), shared=True, held=self.average())
+
+    def seldom(self, v, period):
+        return self._fresh(v.ready, of=period, coarse=True) if v.private else v
+
+    def cut_rank(self, v, rows, cutoff):
+        return v
+
+    def factor_step(self, g, v, rows, group, rank=0):
+        self.fetch(g)
+        change = self._fresh(self.meet(g.ready, self.spread(v).ready))
+        return replace(change, factor=(rank, self.shapes or rows, _LARGER)) if rank else change
+
+    def factor_mean(self, x, v, rows, group, rank=0):
+        self.fetch(x)
+        if not rank:
+            return self.mean(self._fresh(x.ready)) + v
+        ready = self._average(self.join(x.ready), Load(0, True, factor=(rank, self.shapes or rows, _BOTH)))
+        return Value(self, (ready,), shared=True, held=self.average()) + v
+
+    def prox(self, v, gamma):
+        return self.refuse("prox") if v.shared else self.grad(v)
+
+    def grad_of(self, x, of):
+        """A term that all workers share takes no time.  The workers' own terms take the time of a gradient."""
+        if of == "f" and x.shared:
+            return self.mean(self.grad(x))
+        return self.grad(x) if of == "f" or of_each_worker(of) else self._entrywise(x)
+
+    def prox_of(self, v, gamma, of, error):
+        return self.prox(v, gamma) if of in ("", "f") or of_each_worker(of) else self.clip(v, gamma)
+
+    def implicit(self, v, a, weights):
+        return self.refuse("implicit") if "f" in weights else self.clip(v, a)
+
+    def dct(self, v, chunk):
+        return v
+
+    idct = dct
+
+    def mean_sent(self, v):
+        return self.mean(v)
+
+    def gathered(self, v):
+        arrived = self.mean(v)
+        return Value(self, arrived.ready * self.n, held=arrived.held)
+
+    def full_grad(self, x):
+        return self.grad(x)
+
+    def grad_pair(self, x, y):
+        return self.grad(x), self.grad(y)
+
+    # --- atoms
+
+    def _atom(self, dense: bool, mask: int = 0) -> Atom:
+        self.atoms += 1
+        return Atom(self.atoms, dense, mask)
+
+    def _fresh(
+        self,
+        ready: tuple[Any, ...],
+        dense: bool = True,
+        mask: int = 0,
+        of: int = 1,
+        chance: float = 1.0,
+        coarse: bool = False,
+    ) -> Value:
+        atom = {self._atom(dense, mask)._replace(of=of, chance=chance, coarse=coarse): 1.0}
+        sends = not _POOLING.isdisjoint(self.uses)
+        return Value(self, ready, unsent=atom if sends else {}, ungossiped=atom if "gossip" in self.uses else {})
+
+    def _known(self, v: Value) -> tuple[Any, ...]:
+        """The arrivals of the atoms that were already sent."""
+        known = v.known
+        means, mixtures = _before(v.unsent, self.sent), _before(v.ungossiped, self.gossiped)
+        if means:
+            known = self.meet(known, (self.join(sent.there for sent in means), *v.ready))
+        for mixture in mixtures:
+            known = self.meet(known, (self.join(v.ready), *mixture.there))
+        return known
+
+    def _averaged(self, v: Value) -> frozenset[int]:
+        return v.averaged.union(*(sent.by for sent in _before(v.unsent, self.sent)))
+
+    def settle(self, v: Any) -> Any:
+        """Remove the sent atoms from a field.
+
+        A sum with a dense atom, or with very many messages, becomes one dense vector.
+        """
+        if not isinstance(v, Value):
+            return tuple(map(self.settle, v))
+        if not v.unsent and not v.ungossiped:
+            return (
+                v if v.outside is None and not v.parts else replace(v, outside=None, parts=())
+            )  # a shortcut for long queues
+        v = replace(v, outside=None, parts=())
+        averaged = self._averaged(v)
+        left = [self._merged(_left(v.unsent, self.sent)), self._merged(_left(v.ungossiped, self.gossiped))]
+        if self.workers.changing and _before(v.ungossiped, self.gossiped):  # the next neighbours have not received it
+            left[1] = {self._atom(True): 1.0}
+        return replace(v, unsent=left[0], ungossiped=left[1], known=self._known(v), averaged=averaged)
+
+    def _merged(self, left: Parts) -> Parts:
+        if len(left) > MOST_MESSAGES or (len(left) > 1 and any(atom.dense for atom in left)):
+            return {self._atom(True): 1.0}
+        return left
+
+    def start(self, method: Method, hyper: Any, moment: Any) -> Any:
+        """The first state, at ``moment``.
+
+        All workers know it, unless the method reads no gradient: then their vectors are its data.
+        """
+        self.uses = words_used(method, hyper)
+        self.shapes = method.shapes
+        tau = int(getattr(hyper, "tau", 0))
+
+        def value(kind: Kind) -> Any:
+            if kind.is_queue:
+                return (value(kind.item),) * tau
+            if kind is Kind.PER_WORKER and GRADIENTS.isdisjoint(self.uses):
+                return self._fresh((moment,) * self.n)
+            return Value(self, (moment,) * (1 if kind is Kind.SHARED else self.n), shared=kind is Kind.SHARED)
+
+        return method.state(*(value(kind) for kind in method.kinds.values()))
+
+
+def _left(parts: Parts, sent: dict[Atom, Sent]) -> Parts:
+    """The atoms of a sum that must still be sent."""
+    return {atom: weight for atom, weight in parts.items() if atom not in sent or not sent[atom].within(parts)}
+
+
+def _before(parts: Parts, sent: dict[Atom, Sent]) -> list[Sent]:
+    """The sent sums that ``parts`` contains."""
+    return [sent[atom] for atom in parts if atom in sent and sent[atom].within(parts)]
+
+
+def _load(atoms: Iterable[Atom]) -> Load:
+    atoms = list(atoms)
+    masks = {atom.mask for atom in atoms if atom.mask}  # a sum of vectors on one mask is such a vector
+    alone = atoms[0] if len(atoms) == 1 else Atom(0, dense=True)
+    return Load(
+        sum(not (atom.dense or atom.mask) for atom in atoms),
+        any(atom.dense for atom in atoms),
+        len(masks),
+        of=alone.of,
+        chance=alone.chance,
+        coarse=alone.coarse,
+    )
+
+
+def structure(s: Any) -> Any:
+    """The unsent atoms of a state.  They are numbered afresh, so that states of different rounds can be compared."""
+    names: dict[Atom, int] = {}
+    masks = {0: 0}
+
+    def seen(v: Any) -> Any:
+        if not isinstance(v, Value):
+            return tuple(map(seen, v))
+        parts = (
+            tuple(
+                (names.setdefault(a, len(names)), a.dense, a.chance, masks.setdefault(a.mask, len(masks)))
+                for a in sorted(part)
+            )
+            for part in (v.unsent, v.ungossiped)
+        )
+        return (*parts, masks.setdefault(v.mask, len(masks)))
+
+    return tuple(map(seen, s))

@@ -1,0 +1,353 @@
+"""Traffic of a method: exact bits per worker, step and round, up and down, index bits included."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, NamedTuple, cast
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates.errors import Unsupported, UsageError, whole
+from verify_rates.solvers._kinds import check_kinds, require_downlink
+from verify_rates.solvers._own import is_own
+from verify_rates.solvers._sampling import sample_size, with_sampled_means
+from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory._letters.told import Told
+from verify_rates.theory._letters.units import with_prefix
+from verify_rates.theory._timeline.arguments import CompressorSpec, TopologySpec
+from verify_rates.theory._timeline.tasks.events import ALONE, CHANGING, Workers
+from verify_rates.theory._timeline.tasks.load import NOTES_ON_SIZES, Load, format_note, mask_entries, message_bits
+from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
+from verify_rates.theory._timeline.tasks.rounds import periodic_tasks
+
+with later():
+    from scipy.stats import binom
+
+    from verify_rates.solvers._models import compressors_on, method_on
+    from verify_rates.solvers._tensors import read_shapes
+    from verify_rates.solvers.compressors import _of_each_link, get_compressor
+    from verify_rates.solvers.topologies import get_topology
+    from verify_rates.theory._timeline.coins import begin, explore
+
+if TYPE_CHECKING:
+    from verify_rates.solvers.compressors._two_way import TwoWay
+    from verify_rates.solvers.compressors.base import BaseCompressor
+
+LONGEST_MASK = 10**7  # entries of a mask that is made in order to count them
+MANY_BITS = 1e6  # from here on, an amount is also shown with a prefix
+DOWN = {
+    "mean": "a worker receives the messages of the other n - 1 workers, or the averaged vector if that is smaller",
+    "reply": (
+        "a worker receives what the server computes from an average, or the other workers' messages if they are "
+        "smaller; a sign counts as one bit, also at a tie"
+    ),
+    "server": "a worker receives nothing of an average that only the server needs",
+    "broadcast": "a worker receives every message of the server",
+    "gossip": "in each gossip a worker sends one message to each neighbour, and receives one from each",
+}
+
+
+@dataclass(frozen=True)
+class Traffic(Told):
+    """Bits of one worker in the steady state, averaged over workers and coins.
+
+    Attributes
+    ----------
+    up_per_step, down_per_step, up_per_round, down_per_round : bits sent and received;
+        None where they depend on the data.
+    messages_per_round, dense_per_round : compressor messages and whole vectors that a worker sends.
+    depends_on_data : whether the compressor's messages vary in length.
+    rule : how received bits are counted.
+    formula : where the numbers come from, in words.
+    notes : assumptions, and inputs without effect.
+    """
+
+    method: str
+    up_per_step: float | None
+    down_per_step: float | None
+    up_per_round: float | None
+    down_per_round: float | None
+    steps_per_round: int
+    messages_per_round: float
+    dense_per_round: float
+    depends_on_data: bool
+    rule: str
+    formula: str
+    notes: tuple[str, ...]
+
+    def __str__(self) -> str:
+        if self.depends_on_data:
+            amount = "depends on the data"
+        else:
+            amount = f"up {self.up_per_step:.10g}, down {self.down_per_step:.10g} bits per worker and step"
+            if max(self.up_per_step or 0, self.down_per_step or 0) >= MANY_BITS:
+                up, down = (with_prefix(bits, "bit") for bits in (self.up_per_step, self.down_per_step))
+                amount += f"\nthat is {up} up, {down} down"
+        return "\n".join([f"{self.method}: {amount}", self.formula, *(f"note: {note}" for note in self.notes)])
+
+    def facts(self) -> Iterable[tuple[str, str]]:
+        """All fields."""
+        return [(k, str(v)) for k, v in asdict(self).items()]
+
+
+def traffic(
+    method: str | Method,
+    hyper: Hyper = None,
+    *,
+    d: int,
+    n: int,
+    compressor: CompressorSpec = None,
+    topology: TopologySpec = None,
+    dtype_bits: int = 32,
+    value_bits: int | None = None,
+    sampled: int | None = None,
+    shapes: Iterable[Iterable[int]] | None = None,
+) -> Traffic:
+    """Bits that one worker sends and receives per step and per communication round.
+
+    A mean sends what no earlier mean has sent.  A message ``C(v)`` costs the compressor's bits,
+    and a dense vector ``dtype_bits * d``.
+    A sum of several messages costs at most a dense vector.  A message on a shared mask needs no indices.  A gossip
+    sends and receives once for each neighbour.  The result's ``rule`` says how received bits are counted.
+
+    With coins, the result is an expectation.  A worker sends nothing if ``sample`` leaves it out,
+    or if ``each`` gives it a vector that all know, such as 0.
+    That saving counts only if the vector is sent alone and is at most scaled after ``each``;
+    otherwise the count is an upper bound.
+
+    Guarantee: exact in the steady state (the first round may send less, since zeros need not be sent).
+
+    Parameters
+    ----------
+    method : a method or its name.
+    hyper : the method's hyper-parameters (gamma may be left out).
+    d, n : dimension and number of workers.
+    compressor : text or object, or ``{"uplink": ..., "downlink": ...}``; by default nothing is compressed.
+    topology : needed for gossip.
+    dtype_bits : bits of one number of a dense vector.
+    value_bits : bits of a number that a compressor keeps; by default ``dtype_bits``.
+    sampled : every step draws so many workers, as in :func:`verify_rates.simulate`.  All workers receive the result.
+    shapes : those of the model's tensors, with d entries in all.  PowerSGD and DeMo then compress each tensor.
+
+    Returns
+    -------
+    A ``Traffic`` with ``up_per_step``, ``down_per_step``, ``up_per_round`` and ``down_per_round``, in bits.
+
+    Raises
+    ------
+    UsageError for bad input, Unsupported where random branches lead to very many states.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> t = vr.traffic("ef_sgd", d=123, n=10, compressor="topk:12")
+    >>> t.up_per_step, t.down_per_step
+    (468.0, 3936.0)
+    """
+    method = get_method(method)
+    d, n, dtype_bits = whole(d, "d"), whole(n, "n"), whole(dtype_bits, "dtype_bits")
+    h = constants(method, hyper)
+    check_kinds(method, h)
+    if shapes is not None:
+        tensors = read_shapes(shapes, d)
+        method = method_on(tensors, method, h)
+        compressor = cast("CompressorSpec", compressors_on(tensors, compressor, d))
+    if sampled is not None:
+        sampled = sample_size(sampled, n)
+        method = with_sampled_means(method, h, sampled, n)
+    words = words_used(method, h)
+    width = dtype_bits if value_bits is None else whole(value_bits, "value_bits")
+    links = cast("TwoWay[CompressorSpec] | None", _of_each_link(compressor, d))
+    message, values, made = message_of(links.uplink if links else compressor, d, words, dtype_bits, width)
+    broadcast = message
+    if links:
+        require_downlink(method, h)
+        broadcast, _, _ = message_of(links.downlink, d, ("compress",), dtype_bits, width)
+    degree, changing = _graph(topology, n, "gossip" in words)
+    steps, sent = period_steps(method, h), sent_by(method, h, words, Workers(changing=changing))
+    notes = _notes(words, compressor, topology, made) + ((CHANGING,) if changing and made else ())
+    if made and value_bits is None and message != made.bits(d):
+        notes += (format_note(width),)
+    if links:
+        size = "a length that depends on the data" if broadcast is None else f"{broadcast:.10g} bits"
+        notes += (f"the server compresses by {links.downlink}, and its message has {size}.",)
+    return _summed(method, steps, sent, message, broadcast, values, dtype_bits, d, degree, n, made, notes, sampled)
+
+
+class Sent(NamedTuple):
+    """A collective of a period: its load, whether the workers receive its result, and its expected number of uses."""
+
+    word: str
+    load: Load
+    down: bool
+    times: float
+    reply: int | None = None  # as in a Task
+
+    @property
+    def _rule(self) -> str:
+        """Its key in DOWN."""
+        if self.word in ("gossip", "broadcast"):
+            return self.word
+        if self.reply:
+            return "reply"
+        return "mean" if self.down else "server"
+
+    def copies(self, degree: float) -> float:
+        """The expected messages of a worker.
+
+        A gossip sends one to each neighbour; a broadcast comes from the server.
+        """
+        return self.times * self.load.chance * {"gossip": degree, "broadcast": 0.0}.get(self.word, 1.0)
+
+
+def sent_by(method: Method, h: Hyper, words: tuple[str, ...], workers: Workers = ALONE) -> list[Sent]:
+    try:
+        tasks = periodic_tasks(method, h, workers)
+        return [Sent(t.word, t.load, t.down, 1.0, t.reply) for t in tasks if t.load is not None]
+    except Unsupported:
+        if "chance" not in words:
+            raise
+    first = begin(method, h, workers=workers)
+    chain = explore(method, h, first)
+    if chain is None:
+        raise Unsupported(f"the traffic of {method.name!r}: its coins lead to too many states")
+    return [
+        Sent(word, load, True, weight * float(o.probability) * first.period)
+        for follow, weight in zip(chain.follow, chain.weights.tolist(), strict=True)
+        for o in follow
+        for word, load in o.loads
+    ]
+
+
+def message_of(
+    compressor: CompressorSpec, d: int, words: tuple[str, ...], dtype_bits: int, value_bits: int | None = None
+) -> tuple[float | None, float | None, BaseCompressor | None]:
+    """Bits of a message with and without indices; None if they depend on the data."""
+    if compressor is None or not {"compress", "masked"} & set(words):
+        return float(dtype_bits * d), float(dtype_bits * d), None
+    made = get_compressor(compressor, d)
+    made.constants(d)  # refuses parameters that do not fit d
+    if "masked" not in words and made.bits(d) is None:
+        return None, None, made
+    width = value_bits or dtype_bits
+    return message_bits(made, d, width), float(width * _entries(made, d, words)), made
+
+
+def _entries(made: BaseCompressor, d: int, words: tuple[str, ...]) -> int:
+    """The entries of the compressor's mask.
+
+    Without ``masked``, the upper bound d stands in where they are costly to count.
+    """
+    if not is_own(made) and (known := mask_entries(made, d)) is not None:
+        return known
+    if d <= LONGEST_MASK and {"masked", "outside"} & set(words):
+        return int(np.count_nonzero(made(np.ones((1, d)), [np.random.default_rng(0)])))
+    if "masked" in words:
+        raise UsageError(
+            f"the mask of {made.name} has no formula, so d must be at most {LONGEST_MASK:,}; topk and randk take any d."
+        )
+    return d
+
+
+def _graph(topology: TopologySpec, n: int, used: bool) -> tuple[float, bool]:
+    """The mean number of neighbours, and whether they change."""
+    if not used:
+        return 0.0, False
+    if topology is None:
+        raise UsageError("the traffic of a gossip needs a topology.")
+    made = get_topology(topology, n)
+    return made.mean_degree, len(getattr(made, "graphs", ())) > 1
+
+
+def _summed(
+    method: Method,
+    steps: int,
+    sent: list[Sent],
+    message: float | None,
+    broadcast: float | None,
+    values: float | None,
+    width: int,
+    d: int,
+    degree: float,
+    n: int,
+    made: BaseCompressor | None,
+    notes: tuple[str, ...],
+    sampled: int | None,
+) -> Traffic:
+    dense = width * d
+    compressed = [c.load for c in sent if not c.load.dense]
+    messages = sum((c.load.messages + c.load.masked) * c.copies(degree) for c in sent if not c.load.dense)
+    whole = sum(c.copies(degree) * c.load.bits(0, dense, width=width) / dense for c in sent if c.load.dense)
+    lengths = [broadcast if c.word == "broadcast" else message for c in sent]
+    varies = any(
+        not c.load.dense and ((c.load.messages and length is None) or (c.load.masked and values is None))
+        for c, length in zip(sent, lengths, strict=True)
+    )
+    up = down = None
+    if not varies:
+        sizes = [
+            c.load.bits(dense if length is None else length, dense, values, width)
+            for c, length in zip(sent, lengths, strict=True)
+        ]
+        up = sum(bits * c.copies(degree) for c, bits in zip(sent, sizes, strict=True))
+        down = sum(
+            _down(c, bits, d * min(width, c.reply or width), degree, n, sampled)
+            for c, bits in zip(sent, sizes, strict=True)
+        )
+    one = values if compressed and not any(load.messages for load in compressed) else message
+    each = "(length depends on the data)" if one is None else f"of {one:.10g} bits, with any indices"
+    parts = [f"{_many(messages, 'message')} of {made or 'identity'} {each}"] if messages else []
+    parts += [f"{_many(whole, 'dense vector')} of {dense:.10g} bits ({d} numbers of {width} bits)"] if whole else []
+    kinds = {c._rule for c in sent}
+    rule = "; ".join(text for kind, text in DOWN.items() if kind in kinds) or "nothing"
+    formula = f"up, in a round of {_many(steps, 'step')}: {'; '.join(parts) or 'nothing'}.\ndown: {rule}."
+    return Traffic(
+        method=method.name,
+        up_per_step=None if up is None else up / steps,
+        down_per_step=None if down is None else down / steps,
+        up_per_round=up,
+        down_per_round=down,
+        steps_per_round=steps,
+        messages_per_round=messages,
+        dense_per_round=whole,
+        depends_on_data=varies,
+        rule=rule,
+        formula=formula,
+        notes=notes,
+    )
+
+
+def _many(count: float, thing: str) -> str:
+    return f"{count:g} {thing}{'' if count == 1 else 's'}"
+
+
+def _down(c: Sent, bits: float, result: float, degree: float, n: int, sampled: int | None) -> float:
+    """The expected bits that a worker receives in a collective whose result has ``result`` bits."""
+    if c.word == "broadcast":
+        return bits * c.times
+    if c.word == "gossip":
+        return bits * c.copies(degree)
+    senders, chances = np.array([n - 1]), np.ones(1)
+    if c.load.chance != 1 and sampled:  # the worker itself is one of the senders, or it is not
+        senders, chances = np.array([sampled - 1, sampled]), np.array([sampled, n - sampled]) / n
+    elif c.load.chance != 1:
+        senders, chances = np.arange(n), binom.pmf(np.arange(n), n - 1, c.load.chance)
+    return float(chances @ np.minimum((senders if c.load.grows else senders > 0) * bits, result)) * c.times * c.down
+
+
+def _notes(
+    words: tuple[str, ...], compressor: CompressorSpec, topology: TopologySpec, made: BaseCompressor | None
+) -> tuple[str, ...]:
+    notes = [note for word, note in NOTES_ON_SIZES.items() if word in words]
+    if {"chance", "each", "sample"} & set(words):
+        notes.append("these are expected bits: a message that depends on a coin is counted with its probability.")
+    if compressor is not None and made is None:
+        notes.append("the compressor has no effect: the method compresses nothing.")
+    if {"compress", "masked"} & set(words) and made is None:
+        notes.append("no compressor: whole vectors are sent.")
+    if "gossip" not in words and topology is not None:
+        notes.append("the topology has no effect: the method does not gossip.")
+    return tuple(notes)

@@ -1,0 +1,177 @@
+"""Paragraphs, lists and displays, written as LaTeX for a paper and as Markdown for a notebook."""
+
+from __future__ import annotations
+
+import os
+import unicodedata
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from verify_rates.solvers._traced.latex import greek_name
+
+PREAMBLE = r"""\documentclass{article}
+\usepackage[margin=2.2cm]{geometry}
+\usepackage{amsmath,amssymb,amsthm}
+\allowdisplaybreaks
+\newtheorem{theorem}{Theorem}
+\newtheorem{conjecture}{Conjecture}
+"""
+_ESCAPES = {character: f"\\{character}" for character in "&%#{}_"} | {
+    "$": r"{\char36}",
+    "\\": r"$\backslash$",
+    "^": r"\^{}",
+    "~": r"\~{}",
+    "<": "$<$",
+    ">": "$>$",
+    "|": "$|$",
+    '"': "''",
+    "[": "{[}",  # it would open the option of an item, or close that of a theorem
+    "]": "{]}",
+    "`": "{`}",
+}
+_ACCENTS = dict(zip("\u0300\u0301\u0302\u0303\u0308\u030c\u0327", "`'^~\"vc", strict=True))
+
+
+class Verbatim(str):
+    """Text that must not be read as markup, such as a user's name for a method."""
+
+    __slots__ = ()
+
+
+def _character_in_latex(character: str) -> str:
+    if character.isspace():
+        return " "
+    if character.isascii() and character.isprintable():
+        return _ESCAPES.get(character, character)
+    if name := greek_name(character):
+        return f"$\\{name}$"
+    parts = unicodedata.normalize("NFD", character)
+    if parts[0].isascii() and parts[0].isalpha() and parts[1:] in _ACCENTS:
+        return f"\\{_ACCENTS[parts[1:]]}{{{parts[0]}}}"
+    return f"{{[}}U+{ord(character):04X}{{]}}"
+
+
+def text_in_latex(text: str) -> str:
+    r"""Plain text for any TeX.  A character that TeX lacks is written by its number.
+
+    >>> print(text_in_latex("5 % of my_γ, café"))
+    5 \% of my\_$\gamma$, caf\'{e}
+    """  # noqa: RUF002
+    return "".join(map(_character_in_latex, text))
+
+
+def text_in_markdown(text: str) -> str:
+    """Plain text for a notebook.  A dollar or a backslash stands alone, where no typesetter pairs it with another."""
+
+    def safe(character: str) -> str:
+        if character.isalnum() or character in " ,.;:=-+/()'":
+            return character
+        entity = " " if character.isspace() else f"&#{ord(character)};"
+        return f"<span>{entity}</span>" if character in "$\\" else entity
+
+    return "".join(map(safe, text))
+
+
+class Paragraph:
+    """Our own words with formulas between dollars, and :class:`Verbatim` pieces."""
+
+    def __init__(self, *pieces: str) -> None:
+        self.pieces = pieces
+
+    def _written(self, escape: Callable[[str], str]) -> str:
+        return "".join(escape(piece) if isinstance(piece, Verbatim) else piece for piece in self.pieces)
+
+    def latex(self) -> str:
+        return self._written(text_in_latex)
+
+    def markdown(self) -> str:
+        return self._written(text_in_markdown)
+
+
+@dataclass(frozen=True)
+class Items:
+    """A list."""
+
+    items: Sequence[Paragraph]
+
+    def latex(self) -> str:
+        rows = (rf"\item[$\bullet$] {item.latex()}" for item in self.items)  # a small TeX lacks the bullet of text
+        return "\n".join([r"\begin{itemize}\itemsep0pt", *rows, r"\end{itemize}"])
+
+    def markdown(self) -> str:
+        return "\n".join(f"- {item.markdown()}" for item in self.items)
+
+
+@dataclass(frozen=True)
+class Display:
+    """Rows of formulas, aligned at ``&``.  In a paper they may run over several pages."""
+
+    rows: Sequence[str]
+
+    def latex(self) -> str:
+        return "\\begin{align*}\n" + " \\\\\n".join(self.rows) + "\n\\end{align*}"
+
+    def markdown(self) -> str:
+        return "$$\n\\begin{aligned}\n" + " \\\\\n".join(self.rows) + "\n\\end{aligned}\n$$"
+
+
+@dataclass(frozen=True)
+class Environment:
+    """A theorem, a conjecture or a proof."""
+
+    kind: str
+    blocks: Sequence[Block]
+
+    def latex(self) -> str:
+        body = [block.latex() for block in self.blocks]
+        return "\n".join([rf"\begin{{{self.kind}}}", *body, rf"\end{{{self.kind}}}"])
+
+    def markdown(self) -> str:
+        return f"**{self.kind.capitalize()}.** " + "\n\n".join(block.markdown() for block in self.blocks)
+
+
+class NewParagraph(Paragraph):
+    """A paragraph that does not go on from the display before it."""
+
+    def latex(self) -> str:
+        return "\n" + super().latex()
+
+
+Block = Paragraph | Items | Display | Environment
+
+
+class Latex(str):
+    """LaTeX to paste into a paper that loads amsmath, amssymb and amsthm.  A notebook shows it typeset.
+
+    Attributes
+    ----------
+    blocks : its parts.
+    """
+
+    blocks: tuple[Block, ...]
+
+    @classmethod
+    def of(cls, blocks: Iterable[Block]) -> Latex:
+        """The text of these parts."""
+        blocks = tuple(blocks)
+        text = cls("\n".join(block.latex() for block in blocks) + "\n")
+        text.blocks = blocks
+        return text
+
+    @property
+    def document(self) -> str:
+        """The text with a preamble, as a file that pdflatex compiles."""
+        return f"{PREAMBLE}\\begin{{document}}\n{self}\\end{{document}}\n"
+
+    @property
+    def markdown(self) -> str:
+        """The text as Markdown with formulas between dollars."""
+        return "\n\n".join(block.markdown() for block in self.blocks)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Write :attr:`document`."""
+        Path(path).write_text(self.document, encoding="utf-8")
+
+    def _repr_markdown_(self) -> str:
+        return self.markdown
