@@ -5,6 +5,7 @@ A result names no picture and no page.  The ``__init__.py`` of ``_plots/`` and o
 
 from __future__ import annotations
 
+import html
 from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
@@ -39,6 +40,16 @@ def cell(result: object) -> str:
     """A result as the output of a notebook's cell."""
     write: Callable[..., str] = _viewer("_pages", "CELLS", result)
     return write(result)
+
+
+def preformatted(text: str) -> str:
+    """A printed text as HTML, with its lines and columns."""
+    return f"<pre style='white-space: pre-wrap'>{html.escape(text)}</pre>"
+
+
+def with_details(answer: str, details: str) -> str:
+    """A notebook's cell: the short answer, and under it the details, folded.  Both are HTML, or both are Markdown."""
+    return f"{answer}\n\n<details><summary>Details</summary>\n\n{details}\n\n</details>"
 
 
 class _Table(Protocol):

@@ -88,6 +88,7 @@ FROM = click.option(
     help="A file with your own methods and claims; THIS RUNS THE PYTHON CODE IN IT.",
 )
 AS_JSON = click.option("--json", "as_json", is_flag=True, help="Print JSON instead of text.")
+DETAILS = click.option("--details", is_flag=True, help="Print the whole answer, which may fill several screens.")
 FUNCTIONS = (
     "Class of each worker's function, or a sum such as 'f: cocoercive(L=2) + h: monotone(mu=0.1)'. See 'list classes'."
 )
