@@ -10,9 +10,10 @@ import time
 from pathlib import Path
 from types import ModuleType
 
+from bound_curve import bound_curve
+
 import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
-from verify_rates._pages.bound_curve import bound_curve
 from verify_rates._pages.experiment.calls import calls_of
 from verify_rates._pages.experiment.figure import draw_experiment
 from verify_rates._pages.experiment.section import section

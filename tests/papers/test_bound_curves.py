@@ -7,11 +7,12 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from bound_curve import POINTS, SEEDS, bound_curve, curve_of
+from bound_task import CONSTANTS, bound_task
 from scipy import stats
 
 import verify_rates as vr
-from verify_rates._pages.bound_curve import POINTS, SEEDS, BoundCurve, bound_curve, curve_of
-from verify_rates._pages.bound_task import CONSTANTS, bound_task
+from verify_rates._pages.experiment.stored import BoundCurve
 from verify_rates._pages.proved import our_bound
 from verify_rates.problems.families.scalar import OneMinusCos
 from verify_rates.solvers.compressors import get_compressor

@@ -17,11 +17,10 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.text import upper_edge
 from verify_rates._compare.words import value_in_words
-from verify_rates._pages.bound_curve import BoundCurve
 from verify_rates._pages.experiment.bounds import OWN_BOUNDS, papers_claim, study_of
 from verify_rates._pages.experiment.calls import with_bound
 from verify_rates._pages.experiment.gains import Raced, value_shown
-from verify_rates._pages.experiment.stored import Stored
+from verify_rates._pages.experiment.stored import BoundCurve, Stored
 from verify_rates._plots.canvas import new_figure
 from verify_rates.theory._experiment import Contender, Experiment
 

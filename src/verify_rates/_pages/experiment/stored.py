@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from verify_rates._compare.answer.comparison import Comparison, without_traces
-from verify_rates._pages.bound_curve import BoundCurve
 from verify_rates._pages.experiment.calls import command
 from verify_rates._support.plain import plain
 from verify_rates.errors import UsageError
@@ -18,6 +17,31 @@ FOLDER = Path(__file__).parent.with_name("comparisons")
 DIGITS = 5
 PYTHON_OF_THE_TEXT = "3.11.7"  # the problem ``language`` reads a text that differs between versions of Python
 CURVE = "our bound over the steps"  # the question of that curve
+
+
+@dataclass(frozen=True)
+class BoundCurve:
+    """Runs and their bound, as plain data.
+
+    Attributes
+    ----------
+    steps : ends of the rounds that the bound counts, evenly spaced on a logarithmic axis from the first round on.
+    error : what the bound is about, averaged over the seeds.
+    low, high : the 95% interval of that average.  Without random draws, both are the error.
+    bound : on the expectation of the error.
+    measure : the label of the error's axis.
+    title : the name of what ran.
+    sentences : what ran on which task, and how far the bound lies above it.
+    """
+
+    steps: list[float]
+    error: list[float]
+    low: list[float]
+    high: list[float]
+    bound: list[float]
+    measure: str
+    title: str
+    sentences: str
 
 
 class Stored:

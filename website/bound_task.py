@@ -13,10 +13,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 import numpy as np
+from bound_variants import VARIANTS, Measure, Variant
 from scipy.optimize import brentq
 
 from verify_rates._guaranteed.assumptions import _down
-from verify_rates._pages.bound_variants import VARIANTS, Measure, Variant
 from verify_rates.errors import Unsupported
 from verify_rates.problems.families.quadratic import Quadratic
 from verify_rates.problems.families.scalar import OneMinusCos

@@ -5,21 +5,18 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import numpy as np
+from bound_task import BoundTask, bound_task
+from scipy.special import stdtrit
 
-from verify_rates._support.later import later
+from verify_rates._pages.experiment.stored import BoundCurve
+from verify_rates.problems.families.quadratic import Quadratic
+from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.topologies import get_topology
+from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory.claims import Optimiser
-
-with later():
-    from scipy.special import stdtrit
-
-    from verify_rates._pages.bound_task import BoundTask, bound_task
-    from verify_rates.problems.families.quadratic import Quadratic
-    from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.solvers.topologies import get_topology
-    from verify_rates.theory._lyapunov.proof.rate_program import Take
 
 POINTS = 40
 SEEDS = 8
@@ -36,31 +33,6 @@ LABELS = {
     "distance": "squared distance to the minimiser",
     "share_distance": "squared distance to the best shares",
 }
-
-
-@dataclass(frozen=True)
-class BoundCurve:
-    """Runs and their bound, as plain data.
-
-    Attributes
-    ----------
-    steps : ends of the rounds that the bound counts, evenly spaced on a logarithmic axis from the first round on.
-    error : what the bound is about, averaged over the seeds.
-    low, high : the 95% interval of that average.  Without random draws, both are the error.
-    bound : on the expectation of the error.
-    measure : the label of the error's axis.
-    title : the name of what ran.
-    sentences : what ran on which task, and how far the bound lies above it.
-    """
-
-    steps: list[float]
-    error: list[float]
-    low: list[float]
-    high: list[float]
-    bound: list[float]
-    measure: str
-    title: str
-    sentences: str
 
 
 def bound_curve(optimiser: Optimiser) -> BoundCurve:
