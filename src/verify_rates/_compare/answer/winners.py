@@ -28,7 +28,7 @@ def summary(sweeps: Sequence[Sweep]) -> str:
     """For each problem the fastest method, and what theory says.  A verdict on bounds comes before these."""
     studies, parts = sweeps[0].studies, []
     for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
-        networks = _networks(sweeps, groups)
+        networks = points_by_network(sweeps, groups)
         winners = _winners if groups[0][0].is_measured else _predicted_winners
         sentences = [*winners(sweeps, groups), *_unpaid(sweeps, groups)]
         sentences += [*_predictions(networks), *_worst_cases(groups[0], networks)]
@@ -40,7 +40,7 @@ def summary(sweeps: Sequence[Sweep]) -> str:
     return "\n\n".join(map("\n".join, parts))
 
 
-def _networks(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> list[list[Point]]:
+def points_by_network(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> list[list[Point]]:
     """The points of all methods on each network.  One that lies in both ranges counts once."""
     networks = {}
     for sweep, group in zip(sweeps, groups, strict=True):
@@ -76,7 +76,7 @@ def _winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iter
             yield f"{'Both' if len(titles) == 2 else 'All'} methods tie {where}."
         else:
             yield f"{in_a_row([titles[place] for place in places])} tie for first place {where}."
-    yield from _undecided(sweeps, groups)
+    yield from given_up_early(sweeps, groups)
 
 
 def _predicted_winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
@@ -105,7 +105,7 @@ def _predicted_fastest(group: Sequence[Study], place: int) -> tuple[str, ...]:
     return tuple(study.title for study in group if study.points[place].predicted <= TIE * least < math.inf)
 
 
-def _undecided(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
+def given_up_early(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
     """Runs are cut after a number of steps.  If these steps are cheap, that may be before any other method arrives."""
     for studies in zip(*groups, strict=True):
         rows = [list(_is_cut_early(study, group)) for study, group in zip(studies, groups, strict=True)]
@@ -129,9 +129,8 @@ def _unpaid(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Itera
                 yield f"For {studies[0].title} {where}, {source}{unpaid}."
 
 
-def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
-    """One run may be the best on several networks.  It counts once, where it is predicted worst."""
-    points = [point for network in networks for point in network]
+def prediction_ratios(networks: Sequence[Sequence[Point]]) -> list[float]:
+    """Predicted over measured.  A run that is the best on several networks counts where it is predicted worst."""
     by_run: dict[str, list[float]] = {}
     for network in networks:
         for method, point in enumerate(network):
@@ -140,7 +139,12 @@ def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
                 settings = "plain SGD" if math.isfinite(point.at_given_batch) else settings
                 run = str([settings, point.tuned_batches, f"{point.tuned_gamma:.6g}"])
                 by_run.setdefault(run, []).append(point.predicted / point.tuned)
-    ratios = [max(each, key=lambda ratio: abs(math.log(ratio))) for each in by_run.values()]
+    return [max(each, key=lambda ratio: abs(math.log(ratio))) for each in by_run.values()]
+
+
+def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
+    points = [point for network in networks for point in network]
+    ratios = prediction_ratios(networks)
     if not ratios:
         return
     close = sum(1 / CLOSE <= ratio <= CLOSE for ratio in ratios)
