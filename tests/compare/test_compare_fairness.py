@@ -10,7 +10,7 @@ import pytest
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Point
-from verify_rates._compare.answer.winners import fastest
+from verify_rates._compare.answer.winners import close, fastest, is_undecided
 from verify_rates._compare.question.axes import axes_of
 from verify_rates._compare.question.entries import entry_of
 from verify_rates._compare.question.plan import Plan
@@ -166,9 +166,21 @@ def test_tuning_without_a_prediction_passes_a_bad_neighbour():
 # --- luck ---
 
 
-def test_methods_tie_if_their_intervals_overlap():
-    times = [(100, 80, 125), (150, 120, 180), (140, 130, 150), (math.inf, math.nan, math.nan)]
-    assert fastest([Point(1.0, *each, {}, 0.1) for each in times]) == (0, 1)
+@pytest.mark.parametrize(
+    ("rival", "is_beaten", "ties"),
+    [
+        ((108, 107, 109), False, True),
+        ((120, 103, 140), False, True),
+        ((120, 115, 125), True, False),
+        ((380, 100, 900), False, False),
+        ((math.inf, math.nan, math.nan), True, False),
+    ],
+)
+def test_methods_tie_only_if_their_times_are_close(rival, is_beaten, ties):
+    pair = [Point(1.0, *times, {}, 0.1) for times in (rival, (100, 95, 105))]
+    assert fastest(pair) == ((1,) if is_beaten else (0, 1))
+    assert close(pair) == ((0, 1) if ties else (1,))
+    assert is_undecided(pair) == (not is_beaten and not ties)
 
 
 @pytest.mark.exhaustive

@@ -164,6 +164,7 @@ class Studying:
         point = Point(value, seconds, low, high, without_batches(choice), math.nan, tuned_batches=batches_of(choice))
         if math.isfinite(seconds):
             point = replace(point, tuned_gamma=tuned.gamma, tuned_steps=float(tuned.arrival.steps))
+            point = replace(point, tuned_seeds=tuned.arrival.run.seeds)
             point = self._with_remarks(point, lattice, choice)
         if given := self._at_given_batch(lattice):
             point = replace(point, at_given_batch=self._seconds(given))

@@ -21,6 +21,7 @@ from verify_rates._compare.words import in_a_row
 from verify_rates.checks.reports._notes import counted
 
 TIE = 1.1  # times within this factor tie, since all parameters are tuned on grids
+NEAR = 1.25  # times within this factor tie if their intervals overlap
 MOST_PAIRS = 3  # that are named for the worst case
 
 
@@ -50,7 +51,7 @@ def points_by_network(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]
 
 
 def fastest(points: Sequence[Point]) -> tuple[int, ...]:
-    """The places of the fastest method and of those that tie with it."""
+    """The places of the fastest method, and of those that the runs do not show to be slower."""
     arrived = [point for point in points if math.isfinite(point.tuned)]
     if not arrived:
         return ()
@@ -62,12 +63,28 @@ def fastest(points: Sequence[Point]) -> tuple[int, ...]:
     )
 
 
+def close(points: Sequence[Point]) -> tuple[int, ...]:
+    """The places of the fastest method and of those that tie with it.  A wide interval makes no tie."""
+    places = fastest(points)
+    least = min((points[place].tuned for place in places), default=math.inf)
+    return tuple(place for place in places if points[place].tuned <= NEAR * least)
+
+
+def is_undecided(points: Sequence[Point]) -> bool:
+    """Whether a method is far behind the fastest, but their intervals overlap."""
+    return close(points) != fastest(points)
+
+
 def _winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
     titles = [study.title for study in groups[0]]
-    winners = [[fastest(points) for points in zip(*(s.points for s in group), strict=True)] for group in groups]
-    for places, where in places_in_words(sweeps, winners).items():
+    networks = [zip(*(study.points for study in group), strict=True) for group in groups]
+    winners = [[(fastest(points), is_undecided(points)) for points in each] for each in networks]
+    for (places, undecided), where in places_in_words(sweeps, winners).items():
         if not places:
             yield f"No run reaches the accuracy {where}."
+        elif undecided:
+            rivals = in_a_row([titles[place] for place in places])
+            yield f"First place is undecided between {rivals} {where}: the times differ, but their intervals overlap."
         elif len(titles) == 1:
             yield f"{titles[0]} reaches the accuracy {where}."
         elif len(places) == 1:
@@ -155,7 +172,7 @@ def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
     known = [network for network in networks if len(network) > 1 and not any(math.isnan(p.predicted) for p in network)]
     if known:
         named = [min(range(len(network)), key=lambda k: network[k].predicted) for network in known]
-        right = sum(k in fastest(network) for k, network in zip(named, known, strict=True))
+        right = sum(k in close(network) for k, network in zip(named, known, strict=True))
         yield f"It picks the fastest method, or one that ties with it, on {right} of {counted(len(known), 'network')}."
     if failed := sum(point.prediction_failed for point in points):
         yield (
