@@ -10,7 +10,7 @@ import pytest
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Point
-from verify_rates._compare.answer.winners import close, fastest, is_undecided
+from verify_rates._compare.answer.winners import fastest, is_undecided, tied
 from verify_rates._compare.question.axes import axes_of
 from verify_rates._compare.question.entries import entry_of
 from verify_rates._compare.question.plan import Plan
@@ -179,7 +179,7 @@ def test_tuning_without_a_prediction_passes_a_bad_neighbour():
 def test_methods_tie_only_if_their_times_are_close(rival, is_beaten, ties):
     pair = [Point(1.0, *times, {}, 0.1) for times in (rival, (100, 95, 105))]
     assert fastest(pair) == ((1,) if is_beaten else (0, 1))
-    assert close(pair) == ((0, 1) if ties else (1,))
+    assert tied(pair) == ((0, 1) if ties else (1,))
     assert is_undecided(pair) == (not is_beaten and not ties)
 
 

@@ -63,7 +63,7 @@ def fastest(points: Sequence[Point]) -> tuple[int, ...]:
     )
 
 
-def close(points: Sequence[Point]) -> tuple[int, ...]:
+def tied(points: Sequence[Point]) -> tuple[int, ...]:
     """The places of the fastest method and of those that tie with it.  A wide interval makes no tie."""
     places = fastest(points)
     least = min((points[place].tuned for place in places), default=math.inf)
@@ -72,7 +72,7 @@ def close(points: Sequence[Point]) -> tuple[int, ...]:
 
 def is_undecided(points: Sequence[Point]) -> bool:
     """Whether a method is far behind the fastest, but their intervals overlap."""
-    return close(points) != fastest(points)
+    return tied(points) != fastest(points)
 
 
 def _winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
@@ -172,7 +172,7 @@ def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
     known = [network for network in networks if len(network) > 1 and not any(math.isnan(p.predicted) for p in network)]
     if known:
         named = [min(range(len(network)), key=lambda k: network[k].predicted) for network in known]
-        right = sum(k in close(network) for k, network in zip(named, known, strict=True))
+        right = sum(k in tied(network) for k, network in zip(named, known, strict=True))
         yield f"It picks the fastest method, or one that ties with it, on {right} of {counted(len(known), 'network')}."
     if failed := sum(point.prediction_failed for point in points):
         yield (
