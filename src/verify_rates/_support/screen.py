@@ -3,8 +3,26 @@
 from __future__ import annotations
 
 import textwrap
+from collections.abc import Iterable
 
 LINES, COLUMNS = 25, 100
+
+
+def fitting(layouts: Iterable[str], lines: int = LINES) -> str:
+    r"""The first of these texts that has at most so many lines.  If none has, the last one.
+
+    >>> fitting(["a\n\nb", "a\nb", "a b"], lines=2)
+    'a\nb'
+    """
+    for text in layouts:
+        if len(text.splitlines()) <= lines:
+            break
+    return text
+
+
+def paragraphs(*parts: Iterable[str], gap: bool = True) -> str:
+    """Groups of lines, with an empty line between two groups if ``gap`` is set.  An empty group leaves no trace."""
+    return ("\n\n" if gap else "\n").join(filter(None, ("\n".join(part) for part in parts)))
 
 
 def wrapped(text: str, first: str = "", later: str | None = None) -> str:

@@ -13,6 +13,7 @@ from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, judge, kinds_in_words, outcome, undecided
 from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.checks._by_theorem.budget import seconds_for
+from verify_rates.checks.reports._first_verdict import announce
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import UsageError
 from verify_rates.solvers._own import blamed
@@ -108,7 +109,10 @@ def _for_all_parameters(result: Result, suite: str) -> Result:
     if result.verdict not in PASSES or claim.check:
         return result
     is_searched = suite != "quick" or claims().get(claim.id) != claim
-    scope = scope_of(claim, Source(kept_of(claim), seconds_for(suite) * is_searched))
+    seconds = seconds_for(suite) * is_searched
+    if seconds:
+        announce(_controlled(result))
+    scope = scope_of(claim, Source(kept_of(claim), seconds))
     if scope is None:
         return result
     proved = f"proved in fractions {scope.text}"

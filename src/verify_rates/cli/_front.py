@@ -22,7 +22,7 @@ from verify_rates._support.later import later
 from verify_rates._support.limits import memory
 from verify_rates.cli._common.help import HELP_ALL, shows_all
 from verify_rates.cli._common.options import Output
-from verify_rates.cli._common.output import _answer_after_files, say
+from verify_rates.cli._common.output import outlasting_the_reader, say
 from verify_rates.cli._common.waiting import waiting
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.method import methods
@@ -111,7 +111,7 @@ class Command(click.Command):
     def invoke(self, ctx: click.Context) -> Any:
         try:
             with (
-                _answer_after_files() if self._writes_files(ctx) else nullcontext(),
+                outlasting_the_reader() if self._writes_files(ctx) else nullcontext(),
                 waiting(str(self.name)),
                 as_sentences(),
             ):

@@ -54,6 +54,8 @@ class Hint(enum.Enum):
     LONGER_SEARCH = ("more time (formula(seconds=300))", "more time (--formula-seconds 300)")
     ONE_WORKER = ("one worker (n=1)", "one worker (--workers 1)")
     NONCONVEX = ("nonconvex functions (functions='smooth')", "nonconvex functions (--functions smooth)")
+    DETAILS = ("More: .details()", "More: --details")
+    REPORT = ("A page for a review: vr.write_html", "A page for a review: --html FILE")
     ROUND_LENGTH = ("over={'H': [...]} chooses the H", "--over H=... chooses the H")
 
     def __str__(self) -> str:

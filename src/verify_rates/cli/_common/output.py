@@ -41,18 +41,35 @@ def say(sentence: str) -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
 
 
+class _Pipe(io.StringIO):
+    """It passes each text on at once, and only notes that the reader has left."""
+
+    def __init__(self, stream: TextIO) -> None:
+        super().__init__()
+        self._stream = stream
+        self.is_broken = False
+
+    def write(self, text: str) -> int:
+        super().write(text[:0])  # it refuses bytes, as every stream of text must
+        try:
+            self._stream.write(text)
+            self._stream.flush()
+        except BrokenPipeError:
+            self.is_broken = True
+            os.dup2(os.open(os.devnull, os.O_WRONLY), self._stream.fileno())
+        return len(text)
+
+
 @contextmanager
-def _answer_after_files() -> Iterator[None]:
-    """Hold back what goes into a pipe until the block ends.  The reader may leave after one line, as ``head`` does."""
+def outlasting_the_reader() -> Iterator[None]:
+    """The block writes all its files, even if the reader of a pipe leaves after one line, as ``head`` does."""
     if not _is_pipe(sys.stdout):
         yield
         return
-    answer = io.StringIO()
-    try:
-        with redirect_stdout(answer):
-            yield
-    finally:
-        click.echo(answer.getvalue(), nl=False)
+    with redirect_stdout(_Pipe(sys.stdout)) as pipe:
+        yield
+    if pipe.is_broken:
+        raise BrokenPipeError
 
 
 def _is_pipe(stream: TextIO) -> bool:
