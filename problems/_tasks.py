@@ -8,6 +8,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._data.datasets import Dataset, get_data
 from verify_rates.problems._rounding import gram_norm
+from verify_rates.solvers._worker_weights import Weights
 from verify_rates.solvers.oracle import Oracle
 
 # The accuracies, as shares of the first error: of the squared distance with strong convexity (True), and of the
@@ -20,7 +21,7 @@ BATCH = 8
 RIDGES = {"logistic": 2e-4, "sigmoid": 5e-5}
 
 
-def default_tasks(data: object = None, workers: int | None = None) -> list[Oracle]:
+def default_tasks(data: object = None, workers: int | None = None, weights: Weights = None) -> list[Oracle]:
     """Logistic regression and the sigmoid loss.  Samples stay with their clients, or else are dealt by label.
 
     Other data, a name or a file, keep their features, so that sparse rows stay sparse.  The ridges grow with their
@@ -36,6 +37,7 @@ def default_tasks(data: object = None, workers: int | None = None) -> list[Oracl
         "data": DATA if data is None else data,
         "n": n,
         "batch": BATCH,
+        "weights": weights,
         "shards": "client" if found.client_count >= n else "label",
     }
     return [get_problem(name, lam=float(f"{ridge * scale:.2g}"), **shared) for name, ridge in RIDGES.items()]

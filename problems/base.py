@@ -111,6 +111,7 @@ class Problem(abc.ABC):
     p: float = 0.5
     tail: float = 0.0
     scale: float = 0.0
+    worker_weights: np.ndarray | None = field(init=False, default=None, repr=False)  # n p_i, unless all are equal
     _accumulates = False  # its batch stands for several smaller ones, and may be drawn in a faster way
 
     @one_thread()

@@ -23,6 +23,7 @@ from verify_rates.problems._known import unknown
 from verify_rates.problems.local import on_ball
 from verify_rates.solvers._own import repeats, shown
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._worker_weights import weighted_mean, weights_of
 from verify_rates.solvers.oracle import Constants, Oracle
 
 with later():
@@ -236,20 +237,21 @@ def _gradients(
     for x in where:
         v = rng.standard_normal(problem.d)
         if is_coarse:  # the slope along a random direction alone would vanish in this tolerance
-            v = v / np.linalg.norm(v) + 2 * _normalised(problem.grads(x).mean(axis=0)[None])[0]
+            v = v / np.linalg.norm(v) + 2 * _normalised(weighted_mean(problem, problem.grads(x))[None])[0]
         v /= np.linalg.norm(v)
         h = step * (1 + float(np.linalg.norm(x)))
         ends = [(problem.value(x + k * h * v), problem.value(x - k * h * v)) for k in (1.0, 0.5)]
         coarse, fine = ((high - low) / (2 * k * h) for (high, low), k in zip(ends, (1.0, 0.5), strict=True))
         slope, difference = (
-            float(problem.grads(x).mean(axis=0) @ v),
+            float(weighted_mean(problem, problem.grads(x)) @ v),
             (4 * fine - coarse) / 3,
         )  # without the terms of h^2
         rounding = unit * (abs(ends[0][0]) + abs(ends[0][1])) / h
         L = abs(problem.constants.L)
         if math.isinf(L):  # what the gradients do along this segment
-            L = float(np.linalg.norm((problem.grads(x + h * v) - problem.grads(x - h * v)).mean(axis=0))) / (2 * h)
-        size = float(np.linalg.norm(problem.grads(x).mean(axis=0))) + h * L
+            change = weighted_mean(problem, problem.grads(x + h * v) - problem.grads(x - h * v))
+            L = float(np.linalg.norm(change)) / (2 * h)
+        size = float(np.linalg.norm(weighted_mean(problem, problem.grads(x)))) + h * L
         jump = min(
             abs(coarse - fine), h * L / 2
         )  # where the curvature jumps, as in a Huber function, an error of order h remains
@@ -264,7 +266,7 @@ def _curvature(
     c = problem.constants
 
     def mean(X: np.ndarray) -> np.ndarray:
-        return problem.grads(X[0]).mean(axis=0)[None, :]
+        return weighted_mean(problem, problem.grads(X[0]))[None, :]
 
     extremes = partial(_extremes, rng=rng, unit=_SINGLE_ROUNDING if _is_single(problem) else 2.0**-53)
     for x in where:
@@ -282,7 +284,7 @@ def _on_balls(
         return
 
     def mean(X: np.ndarray) -> np.ndarray:
-        return problem.grads(X[0]).mean(axis=0)[None, :]
+        return weighted_mean(problem, problem.grads(X[0]))[None, :]
 
     for radius in BALLS:
         c, inside = on_ball(problem, radius), radius - 2 * SEGMENT * (1 + radius)
@@ -364,7 +366,7 @@ def _minimum(
     if c.x_star is not None:
         value, g = problem.value(c.x_star), problem.grads(c.x_star)
         size = float(np.abs(g).max()) + 1e-300
-        residual = float(np.linalg.norm(g.mean(axis=0)))
+        residual = float(np.linalg.norm(weighted_mean(problem, g)))
         L = c.L if math.isfinite(c.L) else _secant(problem, c.x_star)
         tol = max(1e-7, rtol) * (size + L * (1 + float(np.linalg.norm(c.x_star))))
         if not residual <= tol:
@@ -390,7 +392,7 @@ def _minimum(
         step = 1 / L if 0 < L < math.inf else 1e-3
         for _ in range(50):
             yield _below("f_star", low, problem.value(x), rtol * (1 + abs(low)), x)
-            x = x - step * problem.grads(x).mean(axis=0)
+            x = x - step * weighted_mean(problem, problem.grads(x))
 
 
 def _secant(problem: Oracle, x: np.ndarray) -> float:
@@ -408,7 +410,7 @@ def _slope(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, d
     def ratio(x: np.ndarray) -> float:
         gap = problem.value(x) - c.f_star[1]
         return (
-            float(np.sum(problem.grads(x).mean(axis=0) ** 2)) / (2 * gap)
+            float(np.sum(weighted_mean(problem, problem.grads(x)) ** 2)) / (2 * gap)
             if gap > 1e-6 * (1 + abs(c.f_star[1]))
             else 1e300
         )
@@ -423,14 +425,14 @@ def _spread(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, 
     c = problem.constants
     for x in where:
         g = problem.grads(x)
-        measured = float(np.mean(np.sum((g - g.mean(axis=0)) ** 2, axis=1)))
+        measured = float(weighted_mean(problem, np.sum((g - weighted_mean(problem, g)) ** 2, axis=1)))
         yield _exceeds("zeta2_sup", c.zeta2_sup, measured, RTOL * float(np.sum(g**2)), x)
     if c.x_star is not None:
         g = problem.grads(c.x_star)
         yield _exceeds(
             "zeta2_star",
             c.zeta2_star,
-            float(np.mean(np.sum(g**2, axis=1))),
+            float(weighted_mean(problem, np.sum(g**2, axis=1))),
             RTOL * float(np.sum(g**2)) + 1e-24,
             c.x_star,
         )
@@ -449,13 +451,9 @@ def _noise(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, d
         i = int(np.argmax(worker - SIGMAS * error))
         yield _exceeds("sigma2_sup", c.sigma2_sup, float(worker[i] - SIGMAS * error[i]), rounding, x)
         if c.x_star is not None and np.array_equal(x, c.x_star):
-            yield _exceeds(
-                "sigma2_star",
-                c.sigma2_star,
-                float(worker.mean() - SIGMAS * np.linalg.norm(error) / problem.n),
-                rounding,
-                x,
-            )
+            error_of_mean = np.linalg.norm(weights_of(problem) * error) / problem.n
+            at_least = float(weighted_mean(problem, worker) - SIGMAS * error_of_mean)
+            yield _exceeds("sigma2_star", c.sigma2_star, at_least, rounding, x)
         allowed = float(samples.var(axis=0).max())  # a rare outcome may be missing in its coordinate
         if c.sigma2_sup is not None and c.sigma2_sup < math.inf:
             allowed = c.sigma2_sup

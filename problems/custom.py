@@ -23,6 +23,7 @@ from verify_rates.solvers._engine.arrays import to_host
 from verify_rates.solvers._own import called, vectors
 from verify_rates.solvers._tensors import Shapes, read_shapes
 from verify_rates.solvers._traced.outside import fingerprint
+from verify_rates.solvers._worker_weights import Weights, read_weights, weighted_mean
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import home
 from verify_rates.solvers.oracle import Constants, Data
@@ -59,10 +60,12 @@ class Custom(Problem):
     given_start: ArrayLike | None = None
     given_shapes: object = None
     held_out_function: Callable[[np.ndarray], float] | None = None
+    weights: Weights = None
 
     def _check(self) -> None:
         self.name = self.label  # type: ignore[misc]
         self.d = number("d", self.dimension, 1, whole=True)
+        self.worker_weights = read_weights(self.weights, self.n)
         self._compiled: dict[str, _Compiled] = {}  # copies with another level of noise share it
         self._shapes = () if self.given_shapes is None else read_shapes(self.given_shapes, self.d)
         if self.given_start is not None:
@@ -103,6 +106,7 @@ class Custom(Problem):
         """The results at one point notice what the code alone does not show, such as a file that it reads."""
         yield fingerprint((*self._functions, self.kernel, self.value_kernel))
         yield from self.declared
+        yield self.worker_weights
         yield from self._slots
         x = self._near_the_start()
         yield self.grads(x, np.random.default_rng(0).spawn(self.n))
@@ -239,7 +243,8 @@ class Custom(Problem):
             gradient(data, i, x, rng, True, out)
             if not np.abs(out - expected[i]).max() <= size:
                 raise UsageError(f"{self.name} fails a spot check: its kernel and grads differ for worker {i}.")
-        mean, told = float(np.mean([value(data, i, x) for i in range(self.n)])), self.value(x)
+        mean = float(weighted_mean(self, np.array([value(data, i, x) for i in range(self.n)])))
+        told = self.value(x)
         if not abs(mean - told) <= KERNEL_RTOL * (1 + abs(told)):
             raise UsageError(
                 f"{self.name} fails a spot check: the mean of its value kernel is {mean:.10g}, "
@@ -267,6 +272,7 @@ def make_problem(
     start: ArrayLike | None = None,
     shapes: Sequence[Sequence[int]] | Mapping[str, Sequence[int]] | None = None,
     held_out: Callable[[np.ndarray], float] | None = None,
+    weights: Weights = None,
     **noise: Any,
 ) -> Custom:
     """Make a problem of your own functions, spot-check it, and register it under its name for ``get_problem``.
@@ -295,6 +301,7 @@ def make_problem(
     shapes : the shapes of the tensors that follow each other in x, each row by row.  Muon, PowerSGD and DeMo then act
         on each tensor.
     held_out : ``held_out(x)``, the loss on held-out data, for the measure ``held_out_loss``.
+    weights : a positive number for each worker.  Then f is the weighted mean, and so is the operation ``mean``.
     noise : ``sigma2``, ``noise``, ``p`` for additive noise.
 
     Returns
@@ -340,6 +347,7 @@ def make_problem(
         given_start=start,
         given_shapes=shapes,
         held_out_function=held_out,
+        weights=weights,
         **({"noise": "own"} if own else noise),
     )
     _free(name, problem.home)

@@ -105,11 +105,11 @@ def rows_of_workers(clients: np.ndarray, count: int, n: int) -> list[np.ndarray]
     return np.split(np.argsort(workers, kind="stable"), np.cumsum(sizes)[:-1])
 
 
-def held_by(sizes: Sequence[int], holder: str = "client", weighted: str = "") -> str:
+def held_by(sizes: Sequence[int], holder: str = "client", weighted: str = "", has_weights: bool = False) -> str:
     """How many hold the samples, and what has equal weight in the objective; by default the holders."""
     if len(sizes) == 1:
         return f"held by one {holder}"
     if min(sizes) == max(sizes):
         return f"held by {len(sizes)} {holder}s with {sizes[0]} each"
-    weights = f"every {weighted or holder} has the same weight"
-    return f"held by {len(sizes)} {holder}s with {min(sizes)} to {max(sizes)} each; {weights}"
+    held = f"held by {len(sizes)} {holder}s with {min(sizes)} to {max(sizes)} each"
+    return held if has_weights else f"{held}; every {weighted or holder} has the same weight"

@@ -18,6 +18,14 @@ from verify_rates.problems._data.clients import NEEDS_CLIENTS, held_by, rows_of_
 from verify_rates.problems._data.datasets import EMBEDDED, Dataset, get_data
 from verify_rates.problems._data.shards import SHARDS, shard
 from verify_rates.problems.base import ADDITIVE, Family, choice, number
+from verify_rates.solvers._worker_weights import (
+    Weights,
+    as_recorded,
+    has_weights,
+    read_weights,
+    weights_in_words,
+    weights_of,
+)
 
 EMBEDDABLE = 100_000  # entries of given arrays that a description may carry
 _VECTORS = 12  # of length d, which a run or the search for L holds at once
@@ -32,7 +40,7 @@ _SPLITS = {
 
 @dataclass(kw_only=True, eq=False)
 class Sharded(Family):
-    """``f = mean_i f_i`` with f_i a mean over worker i's samples: every worker weighs the same.
+    """``f = mean_i f_i`` with f_i a mean over worker i's samples.  By default every worker has the same weight.
 
     Parameters
     ----------
@@ -53,6 +61,8 @@ class Sharded(Family):
     positive : labels that are set against all others, as 3 or 3|8; None: the labels as they are.
     seed : of the subset and the shards.
     sha256 : checksum that a file must have ("": any); filled in, so that a stored description identifies the file.
+    weights : of the workers in f and in ``mean``: equal, size (in proportion to their samples, as in FedAvg), or a
+        number for each, as in 3|1|1.
     """
 
     noises: ClassVar[tuple[str, ...]] = (*ADDITIVE, "batch")
@@ -72,6 +82,7 @@ class Sharded(Family):
     positive: str | float | None = None
     seed: int = 0
     sha256: str = ""
+    weights: Weights = None
 
     def _read(self) -> None:
         self._source = get_data(self.data, self.features, self.zero_based, self.label, self.client)
@@ -103,9 +114,17 @@ class Sharded(Family):
         job = f"{found.name}, with {self.d} features,"
         require_memory(8 * _VECTORS * self.d, job, "number its columns without gaps")
         self.offsets = np.concatenate([[0], np.cumsum([len(part) for part in parts])])
-        self._weights = 1.0 / (self.n * np.repeat(self._sizes, self._sizes))
+        self._weigh()
         self._in_words = self._what_was_read(found, len(keep))
         self._prepare()
+
+    def _weigh(self) -> None:
+        """Give the workers their weights, and each sample its weight in f."""
+        self.worker_weights = read_weights(self.weights, self.n, self._sizes)
+        if self._weighted and self.worker_weights is not None:
+            raise UsageError(f"in {self.name} every {self._weighted} has the same weight; leave the weights out.")
+        self.weights = as_recorded(self.weights)
+        self._weights = np.repeat(weights_of(self) / (self.n * self._sizes), self._sizes)
 
     def _dealt_rows(self, found: Dataset, y: np.ndarray, keep: np.ndarray) -> list[np.ndarray]:
         if self.shards != "client":
@@ -126,10 +145,11 @@ class Sharded(Family):
             pooled = f"pooled from {clients} clients and " if clients > 1 else ""
             parts.append(f"{pooled}given to the workers {_SPLITS[str(self.shards)]}")
         elif clients == self.n:
-            parts.append(held_by(sizes, "client", self._weighted))
+            parts.append(held_by(sizes, "client", self._weighted, has_weights(self)))
         else:
-            parts.append(f"from {clients} clients that stay whole, {held_by(sizes, 'worker', self._weighted)}")
-        return ", ".join(parts)
+            held = held_by(sizes, "worker", self._weighted, has_weights(self))
+            parts.append(f"from {clients} clients that stay whole, {held}")
+        return ", ".join(parts) + weights_in_words(self.weights, self)
 
     @property
     def data_read(self) -> str:

@@ -19,6 +19,7 @@ from verify_rates.problems._sums.terms import TERMS, Term, affine, root
 from verify_rates.problems._sums.zeros import zero_of
 from verify_rates.problems.base import _LATER_NAMES, number
 from verify_rates.solvers._sums import Written, objective_of, terms_of
+from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.oracle import Constants
 from verify_rates.solvers.words import of_each_worker
 
@@ -59,6 +60,8 @@ class Sum:
         made = {w.name: self._made(w, list(families), get_problem) for w in written}
         self.base: Any = made[self.first] if hasattr(made[self.first], "grads") else None
         self.problems = [thing for thing in made.values() if hasattr(thing, "grads")]
+        for problem in self.problems:
+            require_equal_workers(problem, "a sum of terms")
         things = [item for thing in made.values() for item in (thing if isinstance(thing, list) else [thing])]
         self.d = _agreed("d", [options.get("d"), *(getattr(thing, "d", None) for thing in things)], DIMENSION)
         listed = [len(thing) for thing in made.values() if isinstance(thing, list)]

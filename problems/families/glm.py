@@ -22,6 +22,7 @@ from verify_rates.problems._minimise import newton
 from verify_rates.problems._rounding import U, down, gamma, gram, gram_norm, smallest_eigenvalue, up
 from verify_rates.problems.base import Kernels, host, number
 from verify_rates.solvers._engine.arrays import to_host
+from verify_rates.solvers._worker_weights import weighted_mean, weights_of
 from verify_rates.solvers.oracle import Constants
 
 with later():
@@ -61,7 +62,7 @@ _SIGMOID = Loss(code=3.0, curvature=up(1 / (6 * math.sqrt(3)), 4), steepest=0.25
 @dataclass(kw_only=True, eq=False)
 class DataProblem(Sharded):
     """``f_i(x) = mean over worker i's samples of loss(a'x, y) + regulariser(x)``,
-    ``f = mean_i f_i`` (every worker weighs the same).
+    and f is the mean of the f_i.
 
     Parameters: see :class:`~verify_rates.problems._data.sharded.Sharded`.
     """
@@ -307,7 +308,7 @@ class DataProblem(Sharded):
             min(length**2 * (1 + gamma(int(m) + 4)), norm)
             for length, m, norm in zip(lengths, self._sizes, norms, strict=True)
         ]
-        return up(self.loss.steepest**2 * math.fsum(bounds) / self.n * (1 + 4 * U))
+        return up(self.loss.steepest**2 * math.fsum(weights_of(self) * bounds) / self.n * (1 + 4 * U))
 
     def _at_minimum(self, c: Constants) -> Constants:
         if c.mu <= 0:
@@ -316,12 +317,13 @@ class DataProblem(Sharded):
         x = self._minimiser()
         low, high = self._value_bounds(x)
         total, lengths, pull = np.zeros(self.d), np.empty(self.n), self._penalty_grad(x)
+        weights = weights_of(self)
         for i, g in enumerate(self._loss_grads(x, self._parts)):
             g += pull
-            total += g
+            total += weights[i] * g
             lengths[i] = np.sqrt(np.sum(g * g))
         error = self._grad_errors(x, lengths.max())
-        norm = float(np.linalg.norm(total / self.n)) + float(error.mean()) * (1 + gamma(self.n + self.d))
+        norm = float(np.linalg.norm(total / self.n)) + float(weighted_mean(self, error)) * (1 + gamma(self.n + self.d))
         norm = up(norm * (1 + gamma(self.n + self.d + 2)))
         away = up(norm / c.mu)  # ||x - x*|| at most
         return c._replace(
@@ -335,7 +337,7 @@ class DataProblem(Sharded):
         if self._alike:
             return 0.0
         lengths = lengths * (1 + gamma(self.d + 2)) + error + drift
-        return up(float(np.mean(lengths**2)) * (1 + gamma(self.n + 4)))
+        return up(float(weighted_mean(self, lengths**2)) * (1 + gamma(self.n + 4)))
 
     def _noise_at(self, x: np.ndarray, away: float) -> float:
         """``mean_i Var_i / batch`` by enumeration.
@@ -346,10 +348,11 @@ class DataProblem(Sharded):
             return 0.0
         slopes2 = self._slopes(self.A @ x, self.y, np) ** 2
         total = 0.0
+        weights = weights_of(self).tolist()
         for i, pull in enumerate(self._loss_grads(x, self._parts)):
             second = float(np.mean(slopes2[self._own(i)] * self._row_norms2[self._own(i)]))
             slack = (gamma(int(self._sizes[i]) + 2 * self.d + 8) + LIBM) * 4 * second
-            total += max(0.0, second - float(pull @ pull)) + slack if self._sizes[i] > 1 else 0.0
+            total += weights[i] * (max(0.0, second - float(pull @ pull)) + slack) if self._sizes[i] > 1 else 0.0
         moves = float(self._weights @ (self.loss.curvature * self._row_norms2) ** 2)
         z_error = self._margin_errors(x)  # moves every slope a little, as x does
         drift = away * math.sqrt(moves) + math.sqrt(

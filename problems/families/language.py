@@ -22,6 +22,14 @@ from verify_rates.problems._known import NOTHING_KNOWN
 from verify_rates.problems.base import Family, Kernels, choice, host, number
 from verify_rates.solvers._data_paths import files_in
 from verify_rates.solvers._tensors import Shapes, tensors_in
+from verify_rates.solvers._worker_weights import (
+    Weights,
+    as_recorded,
+    has_weights,
+    read_weights,
+    weighted_mean,
+    weights_in_words,
+)
 from verify_rates.solvers.oracle import Constants
 
 with later():
@@ -72,6 +80,7 @@ class Language(Family):
         None: client for several files, else homogeneous.
     seed : of the initial weights and the shards.
     sha256 : checksum that the text must have ("": any); filled in, so that a stored description identifies the text.
+    weights : of the workers: equal, size (in proportion to their samples), or a number for each, as in 3|1|1.
 
     >>> Language().tensor_shapes
     ((32, 8), (64, 32), (32, 64))
@@ -92,6 +101,7 @@ class Language(Family):
     shards: str | None = None
     seed: int = 0
     sha256: str = ""
+    weights: Weights = None
 
     def _read(self) -> None:
         files = files_in(self.data)
@@ -150,6 +160,8 @@ class Language(Family):
         if not all(sizes):
             raise UsageError(f"with {len(training)} samples, one of the n = {self.n} workers gets none.")
         self.offsets = np.cumsum([0, *sizes])
+        self.worker_weights = read_weights(self.weights, self.n, sizes)
+        self.weights = as_recorded(self.weights)
         self._places = np.concatenate([training, held_out])
 
     def _split(self, source: str, first: int, last: int) -> tuple[np.ndarray, np.ndarray]:
@@ -173,7 +185,8 @@ class Language(Family):
         """The text, and how the workers got it."""
         dealt = f"given to {self.n} workers {SPLITS[str(self.shards)]}"
         if self.shards == "client":
-            dealt = held_by(np.diff(self.offsets).tolist())
+            dealt = held_by(np.diff(self.offsets).tolist(), has_weights=has_weights(self))
+        dealt += weights_in_words(self.weights, self)
         samples = f"{len(self._held_out)} held-out samples and {self.offsets[-1]} training samples"
         return f"{len(self._text)} {self.tokens} of {self._source} (checksum {self.sha256[:8]}): {samples}, {dealt}"
 
@@ -254,7 +267,7 @@ class Language(Family):
 
     def value(self, x: np.ndarray) -> float:
         """The loss on all training samples."""
-        return float(np.mean([self._mean_loss(host(x), self._own(i)) for i in range(self.n)]))
+        return float(weighted_mean(self, np.array([self._mean_loss(host(x), self._own(i)) for i in range(self.n)])))
 
     def held_out_value(self, x: np.ndarray) -> float:
         """The loss on the held-out samples."""

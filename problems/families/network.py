@@ -17,6 +17,7 @@ from verify_rates.problems._data.sharded import Sharded
 from verify_rates.problems._rounding import gamma, up
 from verify_rates.problems.base import Kernels, host, number
 from verify_rates.problems.local import Curvature, LocallySmooth, squares_up
+from verify_rates.solvers._worker_weights import weights_of
 from verify_rates.solvers.oracle import Constants
 
 with later():
@@ -149,9 +150,9 @@ class Network(Sharded, LocallySmooth):
         grown = 1 + gamma(len(A2) + 32)
         uppers, lowers = ([float(v[self._own(i)].mean()) * grown for i in range(self.n)] for v in (high, bent))
         return Curvature(
-            up(math.fsum(uppers) / self.n + self.lam, 4),
+            up(math.fsum(weights_of(self) * uppers) / self.n + self.lam, 4),
             up(max(uppers) + self.lam, 2),
-            -up(math.fsum(lowers) / self.n - self.lam, 4),
+            -up(math.fsum(weights_of(self) * lowers) / self.n - self.lam, 4),
             -up(max(lowers) - self.lam, 2),
         )
 

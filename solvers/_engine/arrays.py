@@ -25,6 +25,7 @@ from verify_rates.solvers._layouts import OnArrays
 from verify_rates.solvers._losses import HasHeldOut, has_held_out
 from verify_rates.solvers._operators.built_in import ThroughOperate, on_arrays
 from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.solvers._worker_weights import has_weights, require_equal_workers, weights_of
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, SumOracle
@@ -156,7 +157,13 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def mean(self, v: ndarray) -> ndarray:
         self._check("mean", v, 2)
-        return self.xp.mean(v, axis=0)
+        return self.xp.mean(self._weighted(v), axis=0)
+
+    def _weighted(self, v: ndarray) -> ndarray:
+        """Each worker's row times its weight, which is 1 if the workers are equal."""
+        if v.ndim == 1 or not has_weights(self.problem):
+            return v
+        return self.xp.asarray(weights_of(self.problem)[:, None]) * v
 
     def mean_sent(self, v: ndarray) -> ndarray:
         self._check("mean_sent", v, 2)
@@ -271,6 +278,8 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     def operate(self, v: ndarray, name: str, more: Sequence[ndarray], numbers: Sequence[float]) -> ndarray:
         d = v.shape[-1]
         operator = on_arrays(name, numbers, d, self.xp)
+        if operator.pools:
+            require_equal_workers(self.problem, f"the operation {name!r}")
         if isinstance(operator, BuiltIn) and not (operator.draws or operator.pools):
             return operator.apply(v, *more)
         rows = [np.array(to_host(one)).reshape(-1, d) for one in (v, *more)]
@@ -341,7 +350,7 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     def sqnorm(self, v: ndarray) -> ndarray:
         self._check("sqnorm", v, 1, 2)
         workers = 1 if v.ndim == 1 else v.shape[0]
-        return self.xp.sum(v * v) / workers
+        return self.xp.sum(self._weighted(v * v)) / workers
 
     def consensus(self, x: ndarray) -> ndarray:
         return x if x.ndim == 1 else self.mean(x)

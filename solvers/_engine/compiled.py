@@ -54,6 +54,7 @@ from verify_rates.solvers._losses import HasHeldOut, held_out_loss, loss
 from verify_rates.solvers._traced.graph import Graph
 from verify_rates.solvers._traced.measure import graphs_of
 from verify_rates.solvers._traced.tracer import Untraceable
+from verify_rates.solvers._worker_weights import weights_of
 from verify_rates.solvers.measures import function_gap
 from verify_rates.solvers.oracle import Data
 
@@ -171,7 +172,7 @@ _LOOP_SOURCES = {  # loops that call one worker's kernel for all workers
     VALUES: """def outer(w, x):
     total, data = 0.0, w.data
     for i in range(w.n):
-        total += inner(data, i, x)
+        total += w.weights[i] * inner(data, i, x)
     return total / w.n""",
     COMPRESSES: """def outer(w, v, gens, out):
     bits = 0.0
@@ -180,15 +181,16 @@ _LOOP_SOURCES = {  # loops that call one worker's kernel for all workers
     return bits""",
 }
 
+_HELD_OUT_LOOP = _LOOP_SOURCES[VALUES].replace("w.weights[i] * ", "")  # held-out samples belong to no worker
 
 _loops: dict[tuple[Callable[..., object], Signature], Dispatcher] = {}
 
 
-def _for_all(kernel: Callable[..., object], signature: Signature) -> int:
+def _for_all(kernel: Callable[..., object], signature: Signature, source: str = "") -> int:
     """The address of the loop over the workers for this kernel."""
     if (kernel, signature) not in _loops:
         scope: dict[str, object] = {"inner": kernel, "generator": generator, "__name__": __name__}
-        exec(_LOOP_SOURCES[signature], scope)
+        exec(source or _LOOP_SOURCES[signature], scope)
         loop = cast(Callable[..., object], scope["outer"])
         kernel_is_kept = not isinstance(vars(kernel)["_cache"], NullCache)
         compiler = kept if kernel_is_kept else njit
@@ -285,9 +287,10 @@ def _shared_members(plan: Plan, functions: _Functions, grad: Callable[..., None]
     return {
         "n": plan.n,
         "d": plan.d,
+        "weights": weights_of(plan.problem),
         "grad": _for_all(grad, GRADS),
         "value": _for_all(plan.problem.compiled_value(), VALUES) if has_values else 0,
-        "held_out": _for_all(held_out, VALUES) if held_out else 0,
+        "held_out": _for_all(held_out, VALUES, _HELD_OUT_LOOP) if held_out else 0,
         "data": tuple(map(np.ascontiguousarray, data)),
         "x_star": np.full(plan.d, math.nan) if constants.x_star is None else constants.x_star,
         "f_star": float(constants.f_star[0]),

@@ -27,6 +27,7 @@ from verify_rates.solvers._own import is_own, repeats
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
 from verify_rates.solvers._sums import require_names
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._worker_weights import require_weighted_words
 from verify_rates.solvers.measures import MEASURES, get_measure
 from verify_rates.solvers.method import DEGREE, Method, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -82,6 +83,7 @@ def make_plan(
     _require_room_for_state(method, h, problem, steps, every)
     table = _table(method, h, steps)
     words = _words_used(method, h, steps)
+    require_weighted_words(problem, method.name, words)
     problem = _with_names(method, words, problem)
     method = method_on(shapes, method, h)
     if method.shapes and hasattr(problem, "terms"):

@@ -21,6 +21,7 @@ from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed
 from verify_rates.solvers._engine.tape import WORKER, Tape, Value
 from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers._layouts import power_step
+from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World
 
@@ -46,7 +47,7 @@ def streams(plan: Plan) -> bool:
     """Whether the job is large and can be done worker by worker."""
     if plan.d < MIN_DIMENSION or plan.n * plan.d < MIN_TOTAL_ENTRIES or hasattr(plan.problem, "terms"):
         return False
-    if plan.method.shapes:
+    if plan.method.shapes or has_weights(plan.problem):
         return False
     if "prox" in check_kinds(plan.method, plan.hyper(0)):  # it iterates on all workers together
         return False

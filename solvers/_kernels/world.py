@@ -38,6 +38,7 @@ MEMBERS: dict[str, Any] = {
     **{"gens": GENERATORS, "first": GENERATORS, "second": GENERATORS, "shared": GENERATORS},
     **{"x_star": VECTOR, "f_star": types.float64, "delta": types.float64, "sent": VECTOR, "data": DATA},
     "held_out": ADDRESS,  # like "value", on the held-out data
+    "weights": VECTOR,  # of the workers; their mean is 1
     **{"room": VECTOR, "used": INTS},  # for :func:`fresh`
     **{"pushes": TENSOR, "early": INTS, "sampled": types.int64},
     **{"taking_part": INTS, "sampled_at": INTS},  # the latest sample, and its step
@@ -61,7 +62,7 @@ MEMBERS: dict[str, Any] = {
         "registers": VECTOR,
         "spare": VECTOR,
         "which": types.int64,
-    },  # for engine/machine.py
+    },  # for _engine/compiler/machine.py
     **{
         "values": MATRIX,
         "means": VECTOR,

@@ -20,6 +20,7 @@ import numpy as np
 
 from verify_rates._support.plain import Plain
 from verify_rates.errors import UsageError
+from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.theory._choose.planner import OBJECTIVES
 from verify_rates.theory._inputs.traces import Trace
@@ -100,6 +101,7 @@ def run_loop(
     >>> done.seconds.tolist()
     [1.0, 4.0, 6.0]
     """
+    require_equal_workers(problem, "a closed loop")
     if problem.stochastic:
         raise UsageError("a closed loop is run with exact gradients; leave out sigma2 and batch.")
     if not (steps >= 1 and gamma > 0 and compute >= 0 and size > 0):

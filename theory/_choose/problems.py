@@ -6,6 +6,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems.checks import _dependence, check_constants
 from verify_rates.solvers._own import is_own
+from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory.claims import Claim
 
@@ -16,6 +17,7 @@ def require_plannable(problem: Oracle) -> None:
     """UsageError for a sum of functions, and for a user's problem that is not what it declares."""
     if isinstance(problem, Sum) and list(problem.objective) != [problem.first]:
         raise UsageError(f"a plan compares methods for one smooth function; give one term of {problem.name} alone.")
+    require_equal_workers(problem, "a plan")
     own = getattr(problem, "base", problem)
     if is_own(own) and (fault := next(iter(check_constants(own)), None) or _dependence(own)):
         raise UsageError(f"a plan cannot rest on the problem {own.name}: {fault}")

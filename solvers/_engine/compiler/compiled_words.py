@@ -23,6 +23,7 @@ from verify_rates.solvers._engine.compiler.machine import (
     compress_into,
     gossip_into,
     mean_into,
+    mean_square,
     spread_into,
 )
 from verify_rates.solvers._engine.proximal import proximal
@@ -59,7 +60,7 @@ def _grad(w, x):
 @word
 def average(w, v):
     out = fresh(w, (v.shape[1],))
-    mean_into(out, v)
+    mean_into(out, v, w.weights)
     return out
 
 
@@ -403,7 +404,7 @@ def _gap(w, x):
 
 @meaning(words.sqnorm)
 def _sqnorm(w, v):
-    return {1: lambda w, v: (v * v).sum(), 2: lambda w, v: (v * v).sum() / v.shape[0]}.get(_ndim(v))
+    return {1: lambda w, v: (v * v).sum(), 2: lambda w, v: mean_square(w, v)}.get(_ndim(v))
 
 
 @meaning(words.consensus)

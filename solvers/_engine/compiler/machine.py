@@ -190,15 +190,28 @@ def _copy(out, first, v, start, count):
 
 
 @_loop
-def mean_into(out, rows):
-    """The mean of the rows, which are added up in their order."""
+def mean_into(out, rows, weights=None):
+    """The mean of the rows, which are added up in their order.  Each is multiplied by its weight, if there are some."""
+    weight = 1.0 if weights is None else weights[0]
     for j in range(out.size):
-        out[j] = rows[0, j]
+        out[j] = weight * rows[0, j]
     for i in range(1, rows.shape[0]):
+        weight = 1.0 if weights is None else weights[i]
         for j in range(out.size):
-            out[j] += rows[i, j]
+            out[j] += weight * rows[i, j]
     for j in range(out.size):
         out[j] /= rows.shape[0]
+
+
+@_loop
+def mean_square(w, rows):
+    """The squared norm of one shared row, or the weighted mean of those of the workers' rows."""
+    total = 0.0
+    for i in range(rows.shape[0]):
+        weight = w.weights[i] if rows.shape[0] == w.n else 1.0
+        for k in range(rows.shape[1]):
+            total += weight * (rows[i, k] * rows[i, k])
+    return total / rows.shape[0]
 
 
 @_loop
@@ -287,8 +300,9 @@ def _mean_grad(w, out, points, exact):
         out[j] = 0.0
     for i in range(w.n):
         call_grad(w.grad, w, i, points, w.gens, exact, one)
+        weight = w.weights[i]
         for j in range(d):
-            out[j] += one[0, j]
+            out[j] += weight * one[0, j]
     for j in range(d):
         out[j] /= w.n
 
@@ -317,7 +331,7 @@ def _vector(w, op, out, a, b, alpha, beta, detail):
         rows = n if detail else 1  # here the detail says whether the workers compress
         compress_into(w, shaped(out, 0, (rows, d)), shaped(a, 0, (rows, d)), detail != 0)
     elif op == MEAN:
-        mean_into(out, shaped(a, 0, (n, d)))
+        mean_into(out, shaped(a, 0, (n, d)), w.weights)
     elif op == SPREAD:
         spread_into(shaped(out, 0, (n, d)), a)
     elif op == GOSSIP:
@@ -384,11 +398,7 @@ def execute(state, w, hyper, at):
             value = call_value(function, w, x) if function != 0 else np.nan
             registers[target] = value if detail else value - w.f_star
         else:
-            v = shaped(spare, _start(row[2], state_end), (size,))
-            total = 0.0
-            for k in range(size):
-                total += v[k] * v[k]
-            registers[target] = total / detail
+            registers[target] = mean_square(w, shaped(spare, _start(row[2], state_end), (detail, w.d)))
 
 
 @kept(STEP, error_model="numpy")

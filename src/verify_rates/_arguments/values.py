@@ -56,6 +56,7 @@ _SPELLINGS = {  # what the arguments mean that the reading of texts adds
     "objective": "for a sum, the names of the terms that x* minimises; by default all.",
     "zeta2_star": "the heterogeneity of the problem, ``mean_i ||grad f_i(x*)||^2``.",
     "sigma2": "the variance ``E||noise||^2`` of each worker's gradient.",
+    "weights": 'of the workers, in the objective and in ``mean``: "equal", "size", or a number for each.',
 }
 OF_THE_PROBLEM = (
     "n",
@@ -67,6 +68,7 @@ OF_THE_PROBLEM = (
     "objective",
     "zeta2_star",
     "sigma2",
+    "weights",
 )  # arguments of a run that describe it
 OVER_L = re.compile(r"((?:0|[1-9][0-9]{0,8})(?:\.[0-9]{1,15})?)/L")
 PROBLEM = ("L", "L_max", "mu", "mu_min", "n")  # letters of a problem that is run on

@@ -22,6 +22,7 @@ from verify_rates._compare.theory.band import Band
 from verify_rates._compare.theory.predicted import Predicted
 from verify_rates._compare.words import in_a_row, value_in_words
 from verify_rates._support.progress import doing
+from verify_rates.solvers._worker_weights import has_weights
 
 DIGITS = 4  # of the numbers in a trace
 
@@ -52,6 +53,9 @@ class Studying:
         warnings = on_brief_runs(self.subject, map(self.measured.best_on, self._lattices.values()))
         shared = replace(shared, remarks=[*shared.remarks, *warnings])
         if not plan.worst_case or self.subject.task.is_training:
+            return [self._on_axis(shared, axis) for axis in plan.axes]
+        if has_weights(self.subject.task.problem):
+            shared = replace(shared, origin="its bounds need equal workers, and these have weights")
             return [self._on_axis(shared, axis) for axis in plan.axes]
         if self.subject.method_as_run.shapes:
             shared = replace(shared, origin="it acts on each tensor, and a bound is about one matrix")

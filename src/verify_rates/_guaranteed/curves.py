@@ -20,6 +20,7 @@ from verify_rates.checks._base.accuracy import accuracy_on
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
+from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.theory._letters.told import Told
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate import rate
@@ -165,6 +166,7 @@ def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases
         require_comparable(claim, setup)
     horizons = _horizons(worst_cases, int(history.steps[-1]))
     try:
+        require_equal_workers(setup.problem, "a proved bound")
         of_run = class_of(setup)
         proved = _rate(history, setup, of_run, claim)
         answer = _beside_runs(history, setup, proved, of_run.start + _norm_of_start(setup, proved))

@@ -20,6 +20,7 @@ from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._kinds import every_word
+from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.topologies.fixed_graphs import Topology
 from verify_rates.theory._letters.told import Told
 from verify_rates.theory._seconds.law import Law
@@ -90,6 +91,7 @@ def measured_assumptions(history: History, points: int, seconds: float) -> Measu
     setup = history.setup.as_it_ran()
     if hasattr(setup.problem, "terms"):
         raise Unsupported("measured assumptions of a sum: its terms have classes of their own; see vr.guarantee")
+    require_equal_workers(setup.problem, "measured assumptions")
     estimates = list(along(history, setup, whole(points, "points", 1)))
     if not estimates:
         raise UsageError("the gradients near the start are not finite, so nothing can be measured.")

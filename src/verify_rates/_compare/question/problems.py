@@ -18,6 +18,7 @@ from verify_rates.solvers._losses import has_held_out
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._worker_weights import Weights, require_equal_workers
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory.claims import Claim
 
@@ -33,6 +34,7 @@ def tasks_of(
     target: float | None,
     claimed: list[Claim],
     wants_loss: bool = False,
+    weights: Weights = None,
 ) -> list[Task]:
     """The named problems.  By default the convex and the nonconvex task, or those that the claims are about.
 
@@ -41,8 +43,8 @@ def tasks_of(
     if target is not None and not 0 < as_number(target, "target") < 1:
         raise UsageError(f"target is a share of the first error, above 0 and below 1, not {target!r}.")
     kinds = {is_convex(claim) for claim in claimed} or {True, False}
-    chosen = [_problem(spec, data, workers) for spec in listed(given)]
-    chosen = chosen or [task for task in default_tasks(data, workers) if is_strongly_convex(task) in kinds]
+    chosen = [_problem(spec, data, workers, weights) for spec in listed(given)]
+    chosen = chosen or [task for task in default_tasks(data, workers, weights) if is_strongly_convex(task) in kinds]
     tasks = []
     for problem in chosen:
         convex = True in kinds and is_strongly_convex(problem)
@@ -55,6 +57,8 @@ def tasks_of(
         if not tasks[-1].values.get("G0"):
             raise UsageError(f"{problem.name} has no gradient at its start, so there is no accuracy to reach.")
     for claim in claimed:
+        for task in tasks:
+            require_equal_workers(task.problem, f"the bound of {claim.id}")
         if all(task.convex != is_convex(claim) for task in tasks):
             kind, example = ("strongly convex", "logistic") if is_convex(claim) else ("nonconvex", "sigmoid")
             raise UsageError(f"the claim {claim.id} needs a {kind} problem, such as '{example}(lam=0.02, batch=16)'.")
@@ -78,8 +82,9 @@ def _difference(task: Task, tasks: list[Task]) -> str:
     return remarks[place] if is_telling else f"number {place + 1}"
 
 
-def _problem(spec: str | Oracle, data: object, workers: int | None) -> Oracle:
-    options = {name: value for name, value in {"data": data, "n": workers}.items() if value is not None}
+def _problem(spec: str | Oracle, data: object, workers: int | None, weights: Weights) -> Oracle:
+    given = {"data": data, "n": workers, "weights": weights}
+    options = {name: value for name, value in given.items() if value is not None}
     if isinstance(spec, str) and not is_sum(spec) and workers is None:
         name, _, named = split_spec(spec, "problem")
         family = problems().get(name)

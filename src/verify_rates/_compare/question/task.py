@@ -20,6 +20,7 @@ from verify_rates.solvers._data_paths import without_options
 from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers._operators.measures import State
+from verify_rates.solvers._worker_weights import weighted_mean
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.words import World, grad, mean, spread, sqnorm
 
@@ -149,7 +150,7 @@ class Task:
             "L": constants.L_max,
             "sigma2": constants.sigma2_sup if problem.stochastic else 0.0,
             "zeta2_sup": constants.zeta2_sup,
-            "G0": np.sum(problem.grads(self.start).mean(axis=0) ** 2),
+            "G0": np.sum(weighted_mean(problem, problem.grads(self.start)) ** 2),
         }
         if math.isfinite(constants.f_star[0]):
             values["F0"] = problem.value(self.start) - constants.f_star[0]

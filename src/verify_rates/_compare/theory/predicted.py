@@ -14,6 +14,7 @@ from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.measured import FEW_ROUNDS, NO_PREDICTION
 from verify_rates._compare.runs.subject import Subject
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._quadratic.prediction import Forecast, Prediction, QuadraticModel, quadratic_model
 from verify_rates.theory._quadratic.prediction.compression import is_roughly_modelled
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
@@ -53,6 +54,8 @@ class Predicted:
         subject = self._subject
         if subject.task.is_training:
             return "A loss has no prediction, since the quadratic model describes only the end of a training"
+        if has_weights(subject.task.problem):
+            return "The prediction needs equal workers, and these have weights"
         if subject.plan.schedule != CONSTANT:
             return "A step size with a schedule has no prediction"
         found = self._on_model(subject.mildest)

@@ -13,7 +13,18 @@ from verify_rates._arguments.userfile import load_all
 from verify_rates._support.garbage import collected_rarely, skip_last_collection
 from verify_rates._support.later import later
 from verify_rates.cli._common.measured import Measured, _rest_of_network
-from verify_rates.cli._common.options import _DATA, AS_JSON, COUNT, FROM, NATURAL, NUMBER, OUTPUT, PICTURE, Value
+from verify_rates.cli._common.options import (
+    _DATA,
+    _WEIGHTS,
+    AS_JSON,
+    COUNT,
+    FROM,
+    NATURAL,
+    NUMBER,
+    OUTPUT,
+    PICTURE,
+    Value,
+)
 from verify_rates.cli._common.output import print_json, say
 from verify_rates.cli._front import main
 from verify_rates.errors import Unsupported
@@ -47,6 +58,7 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
 @click.option("--problem", multiple=True, help="A problem, or several (default: the logistic and the sigmoid loss).")
 @_DATA
+@_WEIGHTS
 @click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: by the problem).")
 @click.option("--loss", type=NUMBER, help="Race to this loss instead, on held-out data if there are some.")
 @click.option("--budget", type=COUNT, help="Race to the loss of the first method after so many steps (models: 256).")

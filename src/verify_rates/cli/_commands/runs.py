@@ -16,6 +16,7 @@ from verify_rates.cli._common.meanings import of_measure
 from verify_rates.cli._common.measured import Measured
 from verify_rates.cli._common.options import (
     _DATA,
+    _WEIGHTS,
     AS_JSON,
     COUNT,
     FROM,
@@ -60,6 +61,7 @@ NO_GUARANTEE = 4
 @click.option("--zeta2-star", metavar="NUMBER|any", help="Variance of the workers' gradients at x*, likewise.")
 @click.option("--d", type=COUNT, help="Dimension, likewise.")
 @_DATA
+@_WEIGHTS
 @click.option("--compressor", help="A compressor, as topk:10 or topk:1%. See 'list compressors'.")
 @click.option("--topology", help="A graph for gossip, as ring or 'torus(rows=2)'.")
 @click.option("--workers", type=COUNT, help="Number of workers n.")

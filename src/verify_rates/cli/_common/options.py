@@ -80,6 +80,11 @@ _DATA = click.option(
     help="A name such as digits, or a file: LIBSVM, CSV, Parquet, LEAF's JSON, .npy or .npz. For one file a client, "
     "repeat it or give their folder. Columns are named as in 'visits.csv(label=Outcome, client=site)'.",
 )
+_WEIGHTS = click.option(
+    "--weights",
+    metavar="size",
+    help="Weigh the workers by their samples, as FedAvg does, or by numbers such as '3|1|1' (default: equal).",
+)
 FROM = click.option(
     "--from",
     "files",
