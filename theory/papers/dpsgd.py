@@ -81,8 +81,8 @@ EXPERIMENT = Experiment(
     "The second race measures the speed-up over one machine, whose messages take almost no time.",
     finding="DPSGD gets faster with more machines, and stragglers slow it less than synchronous SGD, which waits for "
     "the slowest machine in every step. But a larger batch or synchronous local steps also even out these "
-    "independent delays, and both tie with DPSGD. On this fast link, local updates add nothing to plain asynchronous "
-    "SGD.",
+    "independent delays, and DPSGD has no clear lead over either. On this fast link, local updates add nothing to "
+    "plain asynchronous SGD.",
     our_bound=Contender("DPSGD with one local step", "delayed_sgd", _BOUNDED),
     papers_bound=Contender(
         "DPSGD with one local step", "dd_ef_sgd", {**_BOUNDED, "claim": "dpsgd.1.averaged", "delta": 1}

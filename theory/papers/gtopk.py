@@ -87,7 +87,7 @@ EXPERIMENT = Experiment(
     "needs too many more steps to finish sooner. On the regression, it needs more steps with many workers than with "
     "few, while top-k needs fewer, and a larger batch does not help it. The probable cause is that a step changes "
     "only k entries however many workers there are, and that the merges lose a part of the gradient. On the wider "
-    "model and the paper's link, it ties with top-k and beats dense SGD.",
+    "model and the paper's link, it is not clearly behind top-k, and it beats dense SGD.",
     not_drawn="a description of the companion paper gives the assumption of its theorem, but no formula",
 )
 CODE: dict[str, Any] = dict(kind="identity", source=Source("released code", read=Reading.CODE))

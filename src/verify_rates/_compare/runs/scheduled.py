@@ -121,19 +121,26 @@ def searched(runner: Runner, task: Task, settings: Settings, eps: float, start: 
 
 
 def confirmed(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
-    """What fresh seeds measure at the best step size.  If the search had luck, they try a shorter one too."""
+    """What fresh seeds measure at the best step size, or just below it."""
     if found.ending is not Ending.REACHED:
         return found
     runs = Schedules(runner, task, settings)
     gamma = runs.best_step(found.gamma, int(found.horizon), stride=0.5)
-    measured = _by_fresh_seeds(runs, gamma, found.arrival.steps, eps)
-    if measured.arrival.steps <= LUCKY * found.arrival.steps:
-        return measured
-    careful = _by_fresh_seeds(runs, gamma / math.sqrt(2), found.arrival.steps, eps)
-    return min(measured, careful, key=lambda one: one.arrival.steps)
+    return at_or_below(runner, task, settings, eps, gamma, found.arrival.steps)
 
 
-def _by_fresh_seeds(runs: Schedules, gamma: float, expected: float, eps: float) -> Tuned:
+def at_or_below(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float) -> Tuned:
+    """What fresh seeds measure at this step size.  If the expected steps were due to luck, they try a shorter one."""
+    first = measured(runner, task, settings, eps, gamma, expected)
+    if first.arrival.steps <= LUCKY * expected:
+        return first
+    careful = measured(runner, task, settings, eps, gamma / math.sqrt(2), expected)
+    return min(first, careful, key=lambda one: one.arrival.steps)
+
+
+def measured(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float) -> Tuned:
+    """What fresh seeds measure at this step size.  They are given up long after the ``expected`` steps."""
+    runs = Schedules(runner, task, settings)
     long = runs.whole(expected * math.sqrt(CLOSE))
     short = runs.shorter(long, CLOSE)
     while runs.error(gamma, long, fresh=True) > eps:

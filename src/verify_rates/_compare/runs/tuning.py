@@ -103,22 +103,30 @@ def confirmed(runner: Runner, task: Task, settings: Settings, eps: float, found:
         found = found._replace(gamma=_without_drift(runner, task, settings, found.gamma))
     if not has_arrived:
         return found
-    horizon = PATIENCE * found.arrival.steps
-    runs = {}
-    for gamma in (found.gamma * 2 ** (-half / 2) for half in range(4)):
-        runs[gamma] = runner.arrival(task, settings, gamma, eps, horizon, fresh=True)
-        fewest = min(run.steps for run in runs.values())
-        if fewest <= LUCKY * found.arrival.steps or fewest < runs[gamma].steps:
+    return at_or_below(runner, task, settings, eps, found.gamma, found.arrival.steps)
+
+
+def measured(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float) -> Tuned:
+    """What fresh seeds measure at this step size.  They are given up long after the ``expected`` steps."""
+    horizon = min(PATIENCE * expected, MOST_STEPS)
+    arrival = runner.arrival(task, settings, gamma, eps, horizon, fresh=True)
+    return Tuned(gamma, arrival, horizon, Ending.REACHED if arrival.steps < math.inf else Ending.CUT)
+
+
+def at_or_below(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float) -> Tuned:
+    """The same, but shorter step sizes are measured too if the expected steps were due to luck."""
+    runs = []
+    for half in range(4):
+        runs.append(measured(runner, task, settings, eps, gamma * 2 ** (-half / 2), expected))
+        fewest = min(run.arrival.steps for run in runs)
+        if fewest <= LUCKY * expected or fewest < runs[-1].arrival.steps:
             break
-    best = min(runs, key=lambda gamma: (runs[gamma].steps, runs[gamma].level))
-    arrival = runs[best]
+    best = min(runs, key=lambda run: (run.arrival.steps, run.arrival.level))
     for factor in GENTLER:
-        if arrival.steps < math.inf or horizon >= MOST_STEPS:
+        if best.ending is Ending.REACHED or best.horizon >= MOST_STEPS:
             break
-        best = found.gamma / factor
-        horizon = min(factor * PATIENCE * found.arrival.steps, MOST_STEPS)
-        arrival = runner.arrival(task, settings, best, eps, horizon, fresh=True)
-    return Tuned(best, arrival, horizon, Ending.REACHED if arrival.steps < math.inf else Ending.CUT)
+        best = measured(runner, task, settings, eps, gamma / factor, factor * expected)
+    return best
 
 
 def _refined(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:

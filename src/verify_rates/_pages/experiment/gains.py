@@ -9,7 +9,7 @@ from typing import NamedTuple, cast
 
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Point, Study
-from verify_rates._compare.answer.winners import fastest
+from verify_rates._compare.answer.winners import fastest, is_undecided
 from verify_rates._compare.question.axes import READERS
 from verify_rates._compare.words import value_in_words
 from verify_rates._pages.experiment.calls import LINK, at_best_batch, at_given_batch, method_at
@@ -54,9 +54,10 @@ class Gain:
         arrived = [time.title for time in (self.own, self.rival) if time.arrives]
         if len(arrived) < 2:
             return f"only {arrived[0]} arrives" if arrived else "neither arrives"
-        winners = fastest([self.own.point, self.rival.point])
+        points = [self.own.point, self.rival.point]
+        winners = fastest(points)
         if len(winners) == 2:
-            return "a tie"
+            return "undecided" if is_undecided(points) else "a tie"
         return "faster" if winners == (0,) else "slower"
 
     def __str__(self) -> str:

@@ -22,7 +22,8 @@ LEGEND = f"""\
 [`compare`](guides/compare.md) tunes both alike, and measures their steps with fresh seeds.
 The seconds of a step are modelled.
 - Each time has a 95 % interval. The brackets hold all ratios that the two intervals allow. \
-Two methods tie if this range contains 1, or if their times differ by under 10 %.
+Two methods tie if their times differ by under 10 %, or by under 25 % with a range that contains 1. \
+A larger lead is undecided while the range contains 1.
 - The first gain keeps the given batch, as most papers do. For the second, each method may average as many batches as \
 suits it best. On a slow link, that alone removes much of the waiting.
 - The search for that batch is a local one. So each side keeps its time at the given batch if that is shorter. \
