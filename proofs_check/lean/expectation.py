@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.proofs_check._writers.expecting import Expecting
-from verify_rates.proofs_check.lean.reading import Reading
+from verify_rates.proofs_check.lean.reading import RunInLean
 from verify_rates.proofs_check.lean.terms import Quantity, Term, number, product
 from verify_rates.theory._symbolic.vectors.algebra import Vec
 
@@ -34,7 +34,7 @@ def expected(value: Quantity) -> str:
     return f"E (fun ω => {value})" if "ω" in str(value) else str(value)
 
 
-class RandomReading(Reading):
+class RandomRunInLean(RunInLean):
     """The words where some vectors depend on an outcome ω."""
 
     traced: Expecting

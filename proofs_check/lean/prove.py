@@ -14,9 +14,9 @@ from verify_rates.proofs_check._writers.expecting import Expecting
 from verify_rates.proofs_check._writers.lyapunov import Stated
 from verify_rates.proofs_check._writers.trace import MINUS, arguments, conditions, in_fractions, read_number
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.proofs_check.lean.expectation import RandomReading, expected
+from verify_rates.proofs_check.lean.expectation import RandomRunInLean, expected
 from verify_rates.proofs_check.lean.functions import Function
-from verify_rates.proofs_check.lean.reading import Reading
+from verify_rates.proofs_check.lean.reading import RunInLean
 from verify_rates.proofs_check.lean.source import Theorem
 from verify_rates.proofs_check.lean.statement import Hypotheses, indented, multiple
 from verify_rates.proofs_check.lean.terms import Quantity, equation, number, rounded_up, timed
@@ -158,16 +158,16 @@ class _Run:
         expectation = "in expectation" if Statement(drawn).draws else ""
         return ", ".join(filter(None, (f"The method {self.method.name}", steps, workers, expectation))) + "."
 
-    def _begin(self, start: str, centred: bool, t: int = 0) -> tuple[Reading, Any]:
+    def _begin(self, start: str, centred: bool, t: int = 0) -> tuple[RunInLean, Any]:
         random = self.setting.omega is not None or self.setting.sigma2
         traced = (Expecting if random else Tracing)(self.setting, centred)
-        reading = (RandomReading if random else Reading)(traced, self.functions, self.method)
+        reading = (RandomRunInLean if random else RunInLean)(traced, self.functions, self.method)
         state = first_state(
             start, traced, self.method, self.values, self.setting, dict.fromkeys(self.method.kinds, 1.0)
         )
         return reading, reading.begin(state, start == "standard", t)
 
-    def _read(self) -> tuple[Reading, Quantity, list[Quantity], dict[str, str]]:
+    def _read(self) -> tuple[RunInLean, Quantity, list[Quantity], dict[str, str]]:
         """The reading of the certificate's run, the measure,
         the initial conditions and the relations in the first state.
         """
@@ -260,7 +260,7 @@ class _Run:
         """Three certificates and an induction: the potential P falls, P bounds the distance, and the start bounds P."""
         H, V, (rho, factor) = self.steps, self.initial, rounded_up(self._factor)
         falling, _, (P,), relations = self._read()
-        if not self.functions[0].smooth or falling.traced.tosses or isinstance(falling, RandomReading):
+        if not self.functions[0].smooth or falling.traced.tosses or isinstance(falling, RandomRunInLean):
             raise Unsupported(
                 "a Lean theorem for every N needs smooth functions and a method without coins; give steps."
             )
@@ -290,7 +290,7 @@ class _Run:
         starting, _, (start,), _ = begun._read()
         stated, a, b = Hypotheses([starting, falling], H, forever=True), near._factor, begun._factor
 
-        def lemma(head: str, reading: Reading, run: _Run, then_related: bool, *more: str) -> list[str]:
+        def lemma(head: str, reading: RunInLean, run: _Run, then_related: bool, *more: str) -> list[str]:
             in_round, proof = reading is not starting, reading.proof(Quantity(), run.made["multipliers"], *more)
             lines = [f"obtain ⟨{', '.join(relations)}, _⟩ := related"] * bool(in_round and relations)
             lines += [*stated.cited(reading.laws, in_round), *reading.lines]

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 
-from verify_rates.proofs_check.lean.reading import Law, Reading
+from verify_rates.proofs_check.lean.reading import Law, RunInLean
 from verify_rates.proofs_check.lean.source import Theorem
 from verify_rates.proofs_check.lean.terms import timed
 
@@ -29,7 +29,7 @@ class Hypotheses:
     A law that repeats is stated once. With ``forever`` the steps are a round that repeats.
     """
 
-    def __init__(self, readings: Sequence[Reading], steps: int, forever: bool = False) -> None:
+    def __init__(self, readings: Sequence[RunInLean], steps: int, forever: bool = False) -> None:
         self.functions, self.steps, self.forever = readings[0].functions, steps, forever
         self.variables = {name: kind for reading in readings for name, kind in reading.variables.items()}
         self.lemmas: list[str] = []

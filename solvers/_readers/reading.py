@@ -74,11 +74,11 @@ def read(
     if known > _MOST_STEPS:
         raise Unsupported(f"the reading of {name}: a round ends at step {known}, and at most {_MOST_STEPS} are read")
     count = known if steps else max(known, _enough(pilot, pilot.yields[0]))
-    shortest = reading = _Reading(code, count, n, pilot)
+    shortest = reading = _RecurrenceSearch(code, count, n, pilot)
     for _ in range(0 if steps else _MOST_TRIES):
         if reading.repeating or (reading.late and reading.workers_meet) or (more := reading.more()) <= reading.count:
             break
-        reading = _Reading(code, more, n, pilot)
+        reading = _RecurrenceSearch(code, more, n, pilot)
     if reading.repeating:
         seen = f"Read from {reading.count} steps of code. It repeats after {len(reading.cycle)}"
         return reading.method(name, reading.repeating, f"{seen}, and is assumed to go on so.")
@@ -115,7 +115,7 @@ def _enough(pilot: Run, length: int) -> int:
     return next((t for t in pilot.yields if t >= rounds * length), beyond)
 
 
-class _Reading:
+class _RecurrenceSearch:
     """So many steps of the code, and the recurrences that its runs confirm."""
 
     def __init__(self, code: Code, count: int, n: int | None, pilot: Run) -> None:

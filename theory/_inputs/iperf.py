@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from verify_rates._support.textfiles import Text
 from verify_rates.errors import UsageError
-from verify_rates.theory._inputs.logs import Interval, Reading
+from verify_rates.theory._inputs.logs import Interval, MeasuredLink
 from verify_rates.theory._letters import units
 
 _FULL_LOSS = 0.01  # a share of lost datagrams from which the link, not the sender, has set the rate
@@ -36,7 +36,7 @@ class _Direction(NamedTuple):
     cap: float = math.inf  # the option --bitrate
 
 
-def iperf(file: Text) -> Reading | None:
+def iperf(file: Text) -> MeasuredLink | None:
     """The rate that the receiver got, and the rate in every interval.  Of two directions the slower one counts."""
     is_json = '"bits_per_second":' in file.text or '"intervals":' in file.text
     directions = _from_json(file) if is_json else _from_text(file)
@@ -49,7 +49,7 @@ def iperf(file: Text) -> Reading | None:
     return replace(slower, measured=f"{slower.measured}, in the slower of two directions ({there} and {back})")
 
 
-def _reading(file: Text, direction: _Direction) -> Reading:
+def _reading(file: Text, direction: _Direction) -> MeasuredLink:
     intervals, received = direction.intervals, direction.received
     if any(later[0] <= earlier[0] for earlier, later in pairwise(intervals)):
         raise UsageError(f"{file.path} holds several runs of iperf; give one run.")
@@ -58,11 +58,13 @@ def _reading(file: Text, direction: _Direction) -> Reading:
     mean = statistics.fmean([rate for *_, rate in intervals], [end - start for start, end, _ in intervals])
     if received is None:
         doubts = _doubts(direction, mean)
-        return Reading("the mean rate of iperf's intervals", bandwidth=mean, doubts=doubts, intervals=tuple(intervals))
+        return MeasuredLink(
+            "the mean rate of iperf's intervals", bandwidth=mean, doubts=doubts, intervals=tuple(intervals)
+        )
     if (direction.loss or 0) >= _FULL_LOSS and mean > received:  # the intervals are the sender's
         intervals = [(start, end, rate * received / mean) for start, end, rate in intervals]
     doubts = _doubts(direction, received)
-    return Reading(
+    return MeasuredLink(
         "the rate that the receiver of iperf got", bandwidth=received, doubts=doubts, intervals=tuple(intervals)
     )
 

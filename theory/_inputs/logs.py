@@ -24,7 +24,7 @@ Interval = tuple[float, float, float]  # start, end, bit/s
 
 
 @dataclass(frozen=True)
-class Reading(Told):
+class MeasuredLink(Told):
     """The one-way latency in seconds and the bandwidth in bit/s.  A value that the file lacks is None.
 
     For a table of places they are the worst of all links, and ``places`` has each link.
@@ -86,7 +86,7 @@ _TIME = re.compile(rf"([=<]) ?(\d{{1,9}}(?:[.,]\d+)?) ?(?:{_milliseconds()})")
 _REPLY = re.compile(r"ttl ?=|seq ?=|[\da-f] ?: \S+ ?[=<] ?\d+ ?\S+$", re.IGNORECASE)  # Windows shows no TTL for IPv6
 
 
-def ping(file: Text) -> Reading | None:
+def ping(file: Text) -> MeasuredLink | None:
     """The ping of Linux, BusyBox, macOS or Windows, in any language: the latency is half the mean round trip."""
     lines = [line for _, line in file.lines() if _REPLY.search(line) and "DUP" not in line and _TIME.search(line)]
     replies = [_TIME.findall(line)[-1] for line in lines]
@@ -107,14 +107,14 @@ def ping(file: Text) -> Reading | None:
         doubts.append("some round trips are only known to be below 1 ms; they count as 1 ms.")
     losses = re.findall(r"(?:, |\()(\d[\d.,]*) ?%", file.text)
     doubts += [f"{lost} % of the packets were lost." for lost in losses if lost.strip("0.,")]
-    return Reading("round trips by ping; the latency is half their mean", round_trip / 2, doubts=tuple(doubts))
+    return MeasuredLink("round trips by ping; the latency is half their mean", round_trip / 2, doubts=tuple(doubts))
 
 
 _FPING = re.compile(r"(?<!\S)(\S+) +: (xmt/rcv/%loss = .*|\[\d+\], .*)")
 _FPING_TIMES = re.compile(r"(\S+) +: ((?:\d+\.\d+|-)(?: (?:\d+\.\d+|-))+)")  # of fping -C
 
 
-def _fping(file: Text) -> Reading | None:
+def _fping(file: Text) -> MeasuredLink | None:
     """The slowest host of fping.  A host's summary counts, or else its single replies."""
     if " : " not in file.text:
         return None
@@ -143,10 +143,10 @@ def _fping(file: Text) -> Reading | None:
     ]
     to = f" to {slowest}, the slowest of {len(lossy)} hosts" * (len(lossy) > 1)
     what = f"round trips by fping{to}; the latency is half their mean"
-    return Reading(what, round_trips[slowest] / 2, doubts=tuple(doubts))
+    return MeasuredLink(what, round_trips[slowest] / 2, doubts=tuple(doubts))
 
 
-def osu_bandwidth(file: Text) -> Reading | None:
+def osu_bandwidth(file: Text) -> MeasuredLink | None:
     """osu_bw and osu_bibw: the rate of the longest messages.  Many are under way at once, so no latency follows."""
     titles = re.findall(r"# OSU \S+ (Bi-Directional )?Bandwidth Test", file.text)
     if not titles:
@@ -163,18 +163,20 @@ def osu_bandwidth(file: Text) -> Reading | None:
     return _of_longest_messages("osu_bibw" if titles[0] else "osu_bw", rates, both_ways=bool(titles[0]))
 
 
-def _of_longest_messages(tool: str, by_size: list[tuple[float, float]], both_ways: bool) -> Reading:
+def _of_longest_messages(tool: str, by_size: list[tuple[float, float]], both_ways: bool) -> MeasuredLink:
     """The bandwidth of one direction, from pairs of bytes and bit/s."""
     rates = [rate for _, rate in sorted(by_size)]
     doubts = []
     if len(rates) == 1 or rates[-1] > _STILL_RISING * rates[-2]:
         doubts.append("longer messages may be faster still, so this is only a lower bound.")
     if both_ways:
-        return Reading(f"half the rate of {tool}'s longest messages", bandwidth=rates[-1] / 2, doubts=tuple(doubts))
-    return Reading(f"the rate of {tool}'s longest messages", bandwidth=rates[-1], doubts=tuple(doubts))
+        return MeasuredLink(
+            f"half the rate of {tool}'s longest messages", bandwidth=rates[-1] / 2, doubts=tuple(doubts)
+        )
+    return MeasuredLink(f"the rate of {tool}'s longest messages", bandwidth=rates[-1], doubts=tuple(doubts))
 
 
-def mahimahi(file: Text) -> Reading | None:
+def mahimahi(file: Text) -> MeasuredLink | None:
     """Every line is the millisecond in which one packet of 1500 bytes can pass."""
     if not re.match(r"\s*\d+ *(\n|$)", file.text):
         return None
@@ -191,4 +193,4 @@ def mahimahi(file: Text) -> Reading | None:
     ends = pairwise([*range(0, last, BIN_MS), last])
     rows = tuple((a / 1000, b / 1000, 1000 * PACKET_BITS * counts[k] / (b - a)) for k, (a, b) in enumerate(ends))
     what = f"a mahimahi trace of 1500 bytes a line, counted in intervals of {BIN_MS} ms"
-    return Reading(what, bandwidth=1000 * PACKET_BITS * counts.total() / last, intervals=rows)
+    return MeasuredLink(what, bandwidth=1000 * PACKET_BITS * counts.total() / last, intervals=rows)

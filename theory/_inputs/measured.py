@@ -162,7 +162,7 @@ def fit(table: str | Path | ArrayLike, measured: str | None = None) -> Any:
     """The latency and the bandwidth of one link.
 
     Times of several sizes (a table, nccl-tests) give a :class:`Fit`.  Other files (ping, iperf, a trace, a table of
-    places, a SimGrid platform) give a :class:`.logs.Reading`.
+    places, a SimGrid platform) give a :class:`.logs.MeasuredLink`.
     Both have ``latency``, ``bandwidth``, ``measured``, ``doubts`` and ``link()``.
 
     The model is ``seconds = a + b*bytes`` with a, b >= 0, and errors in proportion to the time.  Iteratively reweighted
@@ -208,7 +208,7 @@ def fit(table: str | Path | ArrayLike, measured: str | None = None) -> Any:
     return replace(found, doubts=(*_no_bandwidth(found), *found.doubts, *_unheard_of(found)), measured=what)
 
 
-def _unheard_of(link: Fit | logs.Reading) -> list[str]:
+def _unheard_of(link: Fit | logs.MeasuredLink) -> list[str]:
     """Doubts about values that no link has."""
     doubts = []
     slowest, fastest = _REAL_BANDWIDTHS
@@ -219,13 +219,13 @@ def _unheard_of(link: Fit | logs.Reading) -> list[str]:
     return doubts
 
 
-def _of_one_size(timings: nccl.Timings) -> logs.Reading:
+def _of_one_size(timings: nccl.Timings) -> logs.MeasuredLink:
     """The bandwidth at the largest size, where the rows are too few to tell latency and bandwidth apart."""
     sizes, times = _table(timings.pairs)
     _, passes, what = _timed(timings.operation)
     seconds = float(times[sizes == sizes.max()].mean())
     doubt = "the time includes the latency, so the bandwidth is a lower bound; nccl-tests -b 8 -e 1G -f 2 gives both."
-    return logs.Reading(what, bandwidth=8 * float(sizes.max()) * passes / seconds, doubts=(doubt,))
+    return logs.MeasuredLink(what, bandwidth=8 * float(sizes.max()) * passes / seconds, doubts=(doubt,))
 
 
 def _timed(measured: str) -> tuple[int, float, str]:
@@ -242,13 +242,13 @@ def _timed(measured: str) -> tuple[int, float, str]:
     return *nccl.TIMED[name](int(ranks)), f"{name} among {ranks} ranks by {how}, converted to one link"
 
 
-def _of_places(links: Links) -> logs.Reading:
+def _of_places(links: Links) -> logs.MeasuredLink:
     slowest = links.slowest()
     what = f"the slowest link among {len(links.names)} places" + (links.note and f"; {links.note}")
-    return logs.Reading(what, slowest["latency"], slowest.get("bandwidth"), places=links)
+    return logs.MeasuredLink(what, slowest["latency"], slowest.get("bandwidth"), places=links)
 
 
-def _of_file(file: Text, measured: str | None) -> Fit | logs.Reading:
+def _of_file(file: Text, measured: str | None) -> Fit | logs.MeasuredLink:
     timings = nccl.timings(file, measured) or deepspeed(file, measured) or perftest(file)
     if isinstance(timings, nccl.Timings):
         enough = len(timings.pairs) >= 3 and len({size for size, _ in timings.pairs}) > 1
@@ -274,7 +274,7 @@ def _of_file(file: Text, measured: str | None) -> Fit | logs.Reading:
     if not reading and (links := links_in(file)):
         return _of_places(links.among(measured.split(",") if measured else links.names))
     if not reading and (trace := traces.trace_in(file, 0.0, "hold")):
-        reading = logs.Reading("the mean of a trace over time", trace.mean_latency or None, trace.mean_bandwidth)
+        reading = logs.MeasuredLink("the mean of a trace over time", trace.mean_latency or None, trace.mean_bandwidth)
     if not reading:
         raise no_table(
             file,

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from verify_rates._support.textfiles import Text
 from verify_rates.errors import UsageError
 from verify_rates.theory._inputs.labels import unlabelled
-from verify_rates.theory._inputs.logs import Reading, _of_longest_messages
+from verify_rates.theory._inputs.logs import MeasuredLink, _of_longest_messages
 from verify_rates.theory._inputs.nccl import Timings
 
 HEADER = re.compile(r"#bytes[ \t]+#iterations[ \t]+(?:BW peak|t_min|t_avg).*")
@@ -17,7 +17,7 @@ SHORT_MESSAGE = 4096  # bytes; a longer one takes noticeable time on the wire
 NUMBER = r"\d{1,15}(?:\.\d+)?"
 
 
-def perftest(file: Text) -> Reading | Timings | None:
+def perftest(file: Text) -> MeasuredLink | Timings | None:
     """A test of bandwidth, or of latency at one size, gives a reading.  Latencies of many sizes are to be fitted."""
     headers = HEADER.findall(file.text)
     if not headers:
@@ -45,7 +45,7 @@ def _columns(names: list[str]) -> Iterator[int]:
         yield from (k for k, name in enumerate(names) if name.startswith(wanted))
 
 
-def _bandwidth(file: Text, title: str, unit: str, values: list[tuple[float, float]]) -> Reading:
+def _bandwidth(file: Text, title: str, unit: str, values: list[tuple[float, float]]) -> MeasuredLink:
     bits = BITS.get(unit.partition("/")[0])
     if bits is None:
         raise UsageError(f"{file.path} gives its bandwidth in {unit!r}; perftest prints Gb/sec, MB/sec or MiB/sec.")
@@ -53,7 +53,7 @@ def _bandwidth(file: Text, title: str, unit: str, values: list[tuple[float, floa
     return _of_longest_messages("perftest", rates, both_ways="Bidirectional" in title)
 
 
-def _latency(file: Text, title: str, unit: str, values: list[tuple[float, float]]) -> Reading | Timings:
+def _latency(file: Text, title: str, unit: str, values: list[tuple[float, float]]) -> MeasuredLink | Timings:
     """perftest halves the round trip of a write or a send.  It does not for a read, whose bytes go one way only."""
     if unit != "usec":
         raise UsageError(f"{file.path} gives its times in {unit!r}; run perftest without -C.")
@@ -65,4 +65,4 @@ def _latency(file: Text, title: str, unit: str, values: list[tuple[float, float]
         return Timings(times, "one_way")
     size, seconds = min(times)
     doubts = [f"this is the time of {size:g} bytes, so the latency is less."] * (size > SHORT_MESSAGE)
-    return Reading("one way of perftest's shortest messages", latency=seconds, doubts=tuple(doubts))
+    return MeasuredLink("one way of perftest's shortest messages", latency=seconds, doubts=tuple(doubts))

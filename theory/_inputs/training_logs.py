@@ -37,7 +37,7 @@ WAITS = "the clock of a log also runs while a step communicates, evaluates or sa
 Stream = tuple[str, str]  # a worker and one of its streams
 
 
-class Reading(NamedTuple):
+class ClockAtStep(NamedTuple):
     """The clock after a step.  Without a column of steps, every row is one."""
 
     step: float
@@ -139,7 +139,7 @@ def _of_clock(file: Text, clock: Column) -> Durations:
     return Durations(seconds, f"the differences of {header!r} over those of {table.headers['step']!r}", tuple(doubts))
 
 
-def _readings(file: Text, table: Table, clock: Column) -> dict[Stream, list[Reading]]:
+def _readings(file: Text, table: Table, clock: Column) -> dict[Stream, list[ClockAtStep]]:
     rows = [(line, row) for line, row in table.rows if row[clock.name] != "" and row.get("step") != ""]
     texts = [(line, row[name]) for line, row in rows for name in ("clock", "step") if name in row]
     mark = decimal_mark(file, [(line, text) for line, text in texts if not _date(text)], ",")
@@ -147,14 +147,14 @@ def _readings(file: Text, table: Table, clock: Column) -> dict[Stream, list[Read
     def value(line: int, name: str, cell: str) -> float:
         return number(file, line, cell, Column(name, name, "count"), "", mark)
 
-    readings: dict[Stream, list[Reading]] = defaultdict(list)
+    readings: dict[Stream, list[ClockAtStep]] = defaultdict(list)
     for line, row in rows:
         seconds = _date(row["clock"]) if clock in CLOCKS else row[clock.name]
         if seconds is None:
             seconds = value(line, table.headers["clock"], row["clock"])
             seconds /= 1000 if seconds > DATE_IN_MILLISECONDS else 1
         earlier = readings[_stream(row)]
-        earlier.append(Reading(value(line, "step", row["step"]) if "step" in row else len(earlier), seconds))
+        earlier.append(ClockAtStep(value(line, "step", row["step"]) if "step" in row else len(earlier), seconds))
     return readings
 
 
@@ -169,17 +169,17 @@ def _date(cell: str) -> float | None:
     return date.replace(tzinfo=date.tzinfo or UTC).timestamp()
 
 
-def _oldest_first(readings: list[Reading]) -> list[Reading]:
+def _oldest_first(readings: list[ClockAtStep]) -> list[ClockAtStep]:
     only_falls = all(later.seconds <= earlier.seconds for earlier, later in pairwise(readings))
     return readings[::-1] if only_falls else readings
 
 
-def _often_goes_back(readings: list[Reading]) -> bool:
+def _often_goes_back(readings: list[ClockAtStep]) -> bool:
     falls = sum(later.seconds < earlier.seconds for earlier, later in pairwise(readings))
     return falls > (1 - RISING_SHARE) * len(readings)
 
 
-def _spans(readings: list[Reading]) -> list[Span]:
+def _spans(readings: list[ClockAtStep]) -> list[Span]:
     """Rows between which the clock or the count goes back, as after a restart, give none."""
     spans = [Span(later.step - earlier.step, later.seconds - earlier.seconds) for earlier, later in pairwise(readings)]
     return [span for span in spans if span.steps > 0 and span.seconds >= 0]

@@ -16,7 +16,7 @@ from types import ModuleType
 from typing import Any
 
 from verify_rates._browse.printed import printed
-from verify_rates._browse.readings import Reading, _words, readings, sample_hyper
+from verify_rates._browse.readings import Applicability, _words, readings, sample_hyper
 from verify_rates._support.later import later
 from verify_rates._support.views import Typeset
 from verify_rates.errors import UsageError
@@ -65,7 +65,7 @@ class Entry(Typeset):
     name: str
     text: str
     facts: dict[str, str] = field(default_factory=dict)
-    readings: dict[str, Reading] = field(default_factory=dict)
+    readings: dict[str, Applicability] = field(default_factory=dict)
     claims: tuple[str, ...] = ()
     source: str = ""
 

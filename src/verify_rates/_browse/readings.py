@@ -31,7 +31,7 @@ TIMES = (
 
 
 @dataclass(frozen=True)
-class Reading:
+class Applicability:
     """Whether an analysis applies to a method, with its result at sample hyper-parameters or the reason against it."""
 
     applies: bool
@@ -44,7 +44,7 @@ def sample_hyper(hyper: Any) -> Any:
     return hyper(**{f: 1 for f in hyper._fields if f not in hyper._field_defaults})
 
 
-def readings(method: Method) -> dict[str, Reading]:
+def readings(method: Method) -> dict[str, Applicability]:
     """Try every analysis on a method.
 
     >>> from verify_rates.solvers.method import get_method
@@ -54,12 +54,12 @@ def readings(method: Method) -> dict[str, Reading]:
     return {name: reading_of(read, method) for name, read in _READINGS.items()}
 
 
-def reading_of(read: Callable[[Method], str | Reading], method: Method) -> Reading:
+def reading_of(read: Callable[[Method], str | Applicability], method: Method) -> Applicability:
     try:
         found = read(method)
-        return found if isinstance(found, Reading) else Reading(True, found)
+        return found if isinstance(found, Applicability) else Applicability(True, found)
     except Unsupported as e:
-        return Reading(False, str(e))
+        return Applicability(False, str(e))
 
 
 def require_words(world: type[World], method: Method) -> None:
@@ -125,7 +125,7 @@ def _contraction(method: Method) -> str:
     return f"{'factor' if found.upper < 1 else 'no decrease: factor'} {found.upper:.6g} a round {where}"
 
 
-def _quadratic(method: Method) -> Reading:
+def _quadratic(method: Method) -> Applicability:
     sample = {k: v for k, v in sample_hyper(method.hyper)._asdict().items() if k != "gamma"}
     if "beta" in sample and "beta" not in method.hyper._field_defaults:
         sample["beta"] = 0.5  # a momentum of 1 never decays
@@ -146,12 +146,12 @@ def _quadratic(method: Method) -> Reading:
     polynomial = found.characteristic().replace(
         lambda v: v.is_Float and float(v).is_integer(), round
     )  # 1.0*z becomes z
-    return Reading(True, f"characteristic polynomial {polynomial}", tuple(notes))
+    return Applicability(True, f"characteristic polynomial {polynomial}", tuple(notes))
 
 
-def _time_line(method: Method) -> Reading:
+def _time_line(method: Method) -> Applicability:
     found = timeline(method, sample_hyper(method.hyper), compute=1.0, latency=1.0, bandwidth=8.0, size=1.0)
-    return Reading(
+    return Applicability(
         True, f"seconds per step {found.formula if found.formula is not None else found.formula_reason}", (TIMES,)
     )
 
@@ -164,7 +164,7 @@ def _traffic(method: Method) -> str:
     return f"{found.up_per_round:g} bits up and {found.down_per_round:g} down a round at {example}, for each worker"
 
 
-_READINGS: dict[str, Callable[[Method], str | Reading]] = {
+_READINGS: dict[str, Callable[[Method], str | Applicability]] = {
     "run": how_it_runs,
     "worst case": _worst_case,
     "contraction": _contraction,

@@ -224,6 +224,10 @@ HOMES = {
 }
 # Old module -> a file of the folder retired, and the names that it keeps for that module: "a=b" is called b there.
 RETIRED = {
+    "browse.readings": "classes Reading=Applicability",
+    "proofs_check.lean.expectation": "classes RandomReading=RandomRunInLean",
+    "proofs_check.lean.reading": "classes Reading=RunInLean",
+    "theory.inputs.logs": "classes Reading=MeasuredLink",
     "checks.processes": "values T",
     "plots.comparison": "figures FURTHER LAST_SHARE MAX_CHOICES Search best_of",
     "theory.formulas.reading": "formulas LetterWorld",

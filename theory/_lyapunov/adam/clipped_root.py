@@ -70,7 +70,7 @@ class _Range:
     __sub__ = __rsub__ = __neg__ = _may_be_negative
 
 
-class _Reading:
+class _WorldWithRanges:
     """The operations of a world on vectors, and those that keep a range."""
 
     literal = staticmethod(literal)
@@ -145,7 +145,7 @@ class _WithoutSquares(Program):
         for graph, _ in paths:
             _check_graph(graph, self.squared)
         before = self.method.state(**s._asdict(), **dict.fromkeys(self.squared, _Range()))
-        after = dict(zip(self.method.kinds, interpret(paths, before, _Reading(w), h, t), strict=True))
+        after = dict(zip(self.method.kinds, interpret(paths, before, _WorldWithRanges(w), h, t), strict=True))
         if any(isinstance(value, _Range) != (name in self.squared) for name, value in after.items()):
             _refuse(SQUARES)
         return self.state(**{name: value for name, value in after.items() if name not in self.squared})

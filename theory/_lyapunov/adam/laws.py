@@ -77,7 +77,7 @@ def _in_turn(paths: Sequence[Uncorrected]) -> Iterator[Correction]:
     return itertools.repeat(Correction({}, of_eps, any(one.in_the_step for one in corrections)))
 
 
-class _Reading:
+class _WorldOfAdam:
     """The words of a world, and the three that Adam adds."""
 
     literal = staticmethod(literal)
@@ -125,7 +125,7 @@ class Laws:
             if len(paths) > 1 and any(correction.of_quotient for correction in corrections):
                 refuse("a bias correction does not go with coins")
         in_turn = _in_turn(paths)
-        reading = _Reading(w, lambda m, root: quotient(m, root, next(in_turn)))
+        reading = _WorldOfAdam(w, lambda m, root: quotient(m, root, next(in_turn)))
         s = s._replace(**{name: Squares(name, ONE) for name in self.fields})
         after = self.method.state(*interpret([path for path, _ in paths], s, reading, self.hyper, t))
         for name, value in after._asdict().items():

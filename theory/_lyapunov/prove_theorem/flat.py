@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 
 from verify_rates.theory._lyapunov.prove_theorem.linear import Linear, Role, add_product
-from verify_rates.theory._lyapunov.prove_theorem.reading import Functional, Matrix, Reading
+from verify_rates.theory._lyapunov.prove_theorem.reading import Functional, Matrix, ProgramInLetters
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Laurent, Scalar, common_denominator, laurent
 from verify_rates.theory._lyapunov.rounds.offsets import held_offsets
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
@@ -54,7 +54,7 @@ def _is_noticed(matrix: Matrix) -> bool:
     return any(unknown.role is Role.MULTIPLIER for unknown, _ in square)
 
 
-def take_out_slopes(reading: Reading) -> None:
+def take_out_slopes(reading: ProgramInLetters) -> None:
     """Give the matrices of *above* and of the descents their flat direction, and add its equations."""
     program = reading.program
     of_state = _of_state(program.round)

@@ -75,7 +75,7 @@ class Matrix(NamedTuple):
     flat: Mapping[int, Laurent] = {}
 
 
-class Reading:
+class ProgramInLetters:
     """Matrices and equations in so many variables.  They are linear in the weights and the multipliers."""
 
     def __init__(self, program: RateProgram, form: Form, count: int) -> None:

@@ -24,7 +24,7 @@ from verify_rates.theory._lyapunov.prove_theorem.reading import (
     Combination,
     Form,
     Matrix,
-    Reading,
+    ProgramInLetters,
     weighted_sum,
 )
 from verify_rates.theory._lyapunov.prove_theorem.scalars import (
@@ -41,7 +41,7 @@ from verify_rates.theory._symbolic.vectors.algebra import ONE
 MOST_FOR_DRAWS = Fraction(16)  # a multiplier of one mixing matrix in the block of a draw, over that of the state
 
 
-class System(Reading):
+class System(ProgramInLetters):
     """Matrices and equations that are linear in the weights, the multipliers and the statement's constants."""
 
     def __init__(self, chart: Chart, form: Form) -> None:

@@ -33,7 +33,7 @@ from verify_rates.theory._lyapunov.prove_theorem.reading import (
     Combination,
     Form,
     Matrix,
-    Reading,
+    ProgramInLetters,
 )
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Scalar, common_denominator
 from verify_rates.theory._lyapunov.schedules.round import ScheduledRound, U, limit
@@ -97,7 +97,7 @@ def level(function: int, letter: Letter, power: int) -> Unknown:
     return Unknown(Role.CONSTANT, (function, letter), power=(power,))
 
 
-class Induction(Reading):
+class Induction(ProgramInLetters):
     """Every unknown function is a combination of polynomials, whose coefficients are the numbers to find.
 
     The inequalities are *above*, the start of each function, and the descent of each.

@@ -18,7 +18,7 @@ from verify_rates.solvers._specs import option
 
 with later():
     from verify_rates.theory._inputs.links import read_links
-    from verify_rates.theory._inputs.logs import Reading
+    from verify_rates.theory._inputs.logs import MeasuredLink
     from verify_rates.theory._inputs.measured import fit
     from verify_rates.theory._inputs.models import read_model
     from verify_rates.theory._inputs.profiles import Profile, read_profile
@@ -129,7 +129,7 @@ def network_with_places(files: Sequence[str], **numbers: float | str | None) -> 
     for text in files:
         name, rest = file_and_rest(text)
         reading = fit(name, rest or None)
-        if isinstance(reading, Reading) and (places := reading.places):
+        if isinstance(reading, MeasuredLink) and (places := reading.places):
             for sentence in filter(None, (places.note and f"{places.note}.", *reading.doubts)):
                 _tell(f"note: {name}: {sentence}")
             still_open = {k: v for k, v in numbers.items() if v is not None or k not in places.tables()}
