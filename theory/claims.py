@@ -18,6 +18,8 @@ from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import SMOOTH_CONVEX, Written, is_sum, objective_of
+from verify_rates.theory._assumed import WEIGHT_LETTERS, Assumption, keywords_of, require_assumptions, with_aliases
+from verify_rates.theory._letters.meanings import LETTERS
 from verify_rates.theory._letters.own import (
     OwnLetters,
     Texts,
@@ -135,6 +137,8 @@ class Setting:
     per_worker : L and mu are those of every f_i, not of the average (in runs: L_max and mu_min).
     one_matrix : the mixing matrix is symmetric and the same in every step.
     objective : the terms whose sum x* minimises; by default all.
+    weights : the workers may have any positive weights p_i that add up to 1, in the objective and in every ``mean``.
+        Formulas may use ``w2``, the sum of their squares, and ``w_max`` and ``w_min``.
     """
 
     functions: Any = "smooth_strongly_convex"
@@ -145,8 +149,13 @@ class Setting:
     per_worker: bool = False
     one_matrix: bool = False
     objective: tuple[str, ...] | None = None
+    weights: bool = False
 
     def __post_init__(self) -> None:
+        if not isinstance(self.weights, bool):
+            raise UsageError(
+                "weights of a Setting is True or False; a claim is about all weights, or about equal ones."
+            )
         if self.functions == SMOOTH_CONVEX or not (
             isinstance(self.functions, str) and self.functions.isidentifier()
         ):  # kept as a text
@@ -224,6 +233,9 @@ class Claim(Typeset):
     letters : what the paper's symbols are in ours, such as ``{"T": "N", "tau": "H", "sigma": "sqrt(sigma2)"}``.
         The other fields may use them, and ``lets`` may define the paper's constants.  The claim then holds its formulas
         in our notation, and a report shows them as they were typed.
+    assume : the paper's own assumptions, such as ``{"tau2": spread}``.  The constant ``tau2`` bounds ``spread(x, w)``
+        at every x, and formulas may use it.  The function is written like a measure, and may take further constants as
+        keywords.  Such a claim is searched, and takes no ``grid`` and no ``runs``.
     """
 
     id: str
@@ -254,6 +266,7 @@ class Claim(Typeset):
     covers: str = ""
     erratum: Erratum | None = None
     letters: Mapping[str, str] = field(default_factory=dict)
+    assume: Mapping[str, Any] = field(default_factory=dict)  # it takes functions, and holds each as an Assumption
 
     @property
     def cited(self) -> Source:
@@ -272,6 +285,19 @@ class Claim(Typeset):
         """Whether the check has to choose parameter points, or the letters of a run."""
         listed = self.grid or self.runs or self.families
         return not (self.check or self.not_checkable) and (not listed or any(map(self.is_bare, self.runs)))
+
+    @property
+    def own_constants(self) -> set[str]:
+        """The letters that the claim has beside the standard ones: those of its assumptions and of its weights."""
+        keywords = {name for assumption in self.assume.values() for name in assumption.letters}
+        return {*self.assume, *keywords.difference(LETTERS), *WEIGHT_LETTERS * self.setting.weights}
+
+    @property
+    def only_searched(self) -> str:
+        """Why worst cases, proofs and listed runs do not apply; empty if they do."""
+        if self.assume:
+            return "worst cases and proofs do not know an assumption of your own"
+        return "worst cases and proofs need workers of equal weight" if self.setting.weights else ""
 
     @staticmethod
     def is_bare(run: Point) -> bool:
@@ -340,9 +366,41 @@ class Claim(Typeset):
         if not self.source:
             raise UsageError(f"claim {self.id}: give its source (paper and theorem, or 'derived').")
         try:
+            functions = self._typed_assumptions()
             self._put_into_our_letters()
+            self._keep_assumptions(functions)
         except UsageError as mistake:
             raise UsageError(f"claim {self.id}: {mistake}") from None
+
+    def _typed_assumptions(self) -> dict[str, Callable[..., object]]:
+        """The functions in ``assume``.  Their constants get aliases where they need them."""
+        if self.assume == {}:
+            return {}
+        parameters = get_method(self.method).hyper._fields if self.method else ()
+        require_assumptions(self.assume, parameters)
+        functions = {name: given for name, given in self.assume.items() if not isinstance(given, Assumption)}
+        if functions and isinstance(self.letters, OwnLetters):
+            raise UsageError("its formulas are in our notation already; give letters, bound, lets and when again.")
+        if functions:
+            require_meanings(self.letters)
+            object.__setattr__(self, "letters", with_aliases(self.letters, functions, parameters))
+        return functions
+
+    def _keep_assumptions(self, functions: Mapping[str, Callable[..., object]]) -> None:
+        kept = {name: given for name, given in self.assume.items() if name not in functions}
+        for name, function in functions.items():
+            keywords = {keyword: self._formula_of(keyword) for keyword in keywords_of(function)}
+            kept[self.letters.get(name, name)] = Assumption(name, function, keywords)
+        object.__setattr__(self, "assume", kept)
+        if self.only_searched and (self.grid or self.runs or self.families or self.check):
+            raise UsageError(f"{self.only_searched}, so it is searched; leave out grid, runs, families and check.")
+
+    def _formula_of(self, name: str) -> str:
+        """What a letter or a constant of the paper is in our letters."""
+        if not isinstance(self.letters, OwnLetters):
+            return name
+        own = self.letters
+        return translated(own.typed._replace(bound=name), own, (), {}).ours.bound
 
     def _put_into_our_letters(self) -> None:
         if isinstance(self.letters, OwnLetters) or self.check or not isinstance(self.lets, Mapping):

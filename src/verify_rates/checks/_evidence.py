@@ -106,7 +106,7 @@ def _told(result: Result) -> Result:
 def _for_all_parameters(result: Result, suite: str) -> Result:
     """The result with the scope of a proof, if there is one.  The quick suite only checks those of the catalogue."""
     claim = result.claim
-    if result.verdict not in PASSES or claim.check:
+    if result.verdict not in PASSES or claim.check or claim.only_searched:
         return result
     is_searched = suite != "quick" or claims().get(claim.id) != claim
     seconds = seconds_for(suite) * is_searched

@@ -51,7 +51,9 @@ def symbols_in(formula: str) -> set[str]:
 
 def letters_of(claim: Claim) -> set[str]:
     """The letters in the claim's texts and measures, and those that it assumes by a value."""
-    return {*_assumed_by_value(claim), *letters_in_texts(claim), *letters_in(claim.measure), *letters_in(claim.initial)}
+    of_functions = {*letters_in(claim.measure), *letters_in(claim.initial), *claim.assume}
+    of_functions.update(*(assumption.letters for assumption in claim.assume.values()))
+    return {*_assumed_by_value(claim), *letters_in_texts(claim), *of_functions}
 
 
 def letters_in_texts(claim: Claim) -> set[str]:

@@ -46,7 +46,7 @@ def _require_known_letters(claim: Claim) -> None:
     """Raise UsageError if a formula has an unknown name, or a parameter of the method that it would misread."""
     parameters = get_method(claim.method).hyper._fields
     texts = Texts(claim.bound, claim.lets, claim.when)
-    require_known(texts, parameters)
+    require_known(texts, [*parameters, *claim.own_constants])
     if "pi" in parameters and "pi" in texts.names:
         raise UsageError(f"claim {claim.id}: pi is 3.14... in a formula; rename that parameter of {claim.method}.")
     for name in sorted(set(parameters).intersection(claim.unknown_constants)):
