@@ -29,6 +29,13 @@ from verify_rates.theory._letters.own import (
     translated,
     with_our_keys,
 )
+from verify_rates.theory._letters.printed import (
+    Printed,
+    conditions_by_name,
+    has_marks,
+    name_of_the_accuracy,
+    with_the_accuracy,
+)
 from verify_rates.theory._sums import _warn_of_dropped_constants, classes_of, letters_in_sum
 from verify_rates.theory._symbolic.assumptions.classes import class_names
 from verify_rates.theory.sources import Erratum, Reading, Source
@@ -200,9 +207,12 @@ class Claim(Typeset):
         With ">=" and "==" some instance reaches the bound, so a run below it shows nothing.
     bound : text of an expression in the standard symbols (``theory._letters.symbols``); ``N`` is the number of steps.
         ``O(...)`` and C, C1 to C4 are unknown constants; the check then says how large they must be.
+        ``Õ(...)``, or ``Otilde(...)``, also hides logarithms.
     lets : definitions, in order, of further symbols or of hyper-parameters (for example the step size).
+        ``Θ(...)``, or ``Theta(...)``, stands for a suitable multiple.
     when : conditions; a parameter point that violates one is not part of the claim.  With ``check`` they are about its
         arguments, such as ``"k <= d"`` or ``"d % n == 0"``, and limit the attack.
+        ``"N large enough"`` and ``"gamma small enough"`` are conditions too.
     initial : name of the measure (or a callable) that is at most 1 at the start of the worst case.  In runs its value
         becomes the symbol ``V0``.  ``free`` starts the worst case at any state that runs reach (Lyapunov functions),
         and ``free="any"`` at any state at all.
@@ -236,6 +246,11 @@ class Claim(Typeset):
     assume : the paper's own assumptions, such as ``{"tau2": spread}``.  The constant ``tau2`` bounds ``spread(x, w)``
         at every x, and formulas may use it.  The function is written like a measure, and may take further constants as
         keywords.  Such a claim is searched, and takes no ``grid`` and no ``runs``.
+    steps : for a theorem that counts steps: for every ``eps``, the measure is at most ``eps`` after so many.
+        It may say what is counted, as in ``"T >= 4*L*F0/eps"`` with ``letters={"T": "N/H"}``.
+        If the theorem reaches ``eps**2``, give that as the ``bound``.
+    exists : the parameters that the theorem chooses, each with its conditions, such as ``{"gamma": "gamma <= 1/L"}``.
+        A value may depend on the constants, on ``eps`` and on N, but not on the function.
     """
 
     id: str
@@ -267,6 +282,8 @@ class Claim(Typeset):
     erratum: Erratum | None = None
     letters: Mapping[str, str] = field(default_factory=dict)
     assume: Mapping[str, Any] = field(default_factory=dict)  # it takes functions, and holds each as an Assumption
+    steps: str = ""
+    exists: Mapping[str, str | tuple[str, ...]] = field(default_factory=dict)
 
     @property
     def cited(self) -> Source:
@@ -348,7 +365,7 @@ class Claim(Typeset):
         for name in ("when", "families"):
             if isinstance(getattr(self, name), str):
                 raise UsageError(f"claim {self.id}: {name} is a tuple of texts; write ({getattr(self, name)!r},).")
-        if not (self.not_checkable or self.check or (self.bound and self.measure and self.method)):
+        if not (self.not_checkable or self.check or ((self.bound or self.steps) and self.measure and self.method)):
             raise UsageError(
                 f"claim {self.id}: give method, measure and bound, or a check, or the reason why it is not checkable."
             )
@@ -403,17 +420,36 @@ class Claim(Typeset):
         return translated(own.typed._replace(bound=name), own, (), {}).ours.bound
 
     def _put_into_our_letters(self) -> None:
-        if isinstance(self.letters, OwnLetters) or self.check or not isinstance(self.lets, Mapping):
+        if self.check or not isinstance(self.lets, Mapping):
+            return
+        typed = Texts(self.bound, self.lets, self.when)
+        if isinstance(self.letters, OwnLetters):
+            if has_marks(typed) or self.steps not in ("", self.letters.steps):
+                raise UsageError("its formulas are in our notation already; give letters, bound, lets and when again.")
+            object.__setattr__(self, "exists", conditions_by_name(self.exists))
             return
         require_meanings(self.letters)
-        typed = Texts(self.bound, self.lets, self.when)
+        is_printed = bool(self.steps or self.exists or has_marks(typed))
+        printed = Printed(typed, self.steps, self.exists)
+        parameters = get_method(self.method).hyper._fields if self.method and is_printed else ()
+        letters = self.letters
+        if printed.count:
+            letters = with_the_accuracy(f"{printed.count[2]} {self.bound}", letters, {*parameters, *self.lets})
+            printed.texts = printed.texts._replace(bound=self.bound or name_of_the_accuracy(letters))
         listed = {name for point in (*self.grid, *self.runs) for name in point}
-        aliases = aliases_of(self.method, typed, self.letters, listed)
+        every_text = printed.texts._replace(when=(*printed.texts.when, *printed.further))
+        aliases = aliases_of(self.method, every_text, letters, listed)
         has_remainder = any("%" in str(condition) for condition in self.when)
-        if not (self.letters or aliases or has_remainder or own_constants(typed, {})):
+        if not (letters or aliases or has_remainder or is_printed or own_constants(typed, {})):
             return
-        own = translated(typed, self.letters, get_method(self.method).hyper._fields if self.method else (), aliases)
-        fields = {"letters": own, "domain": with_our_keys(self.domain, own), **own.ours._asdict()}
+        parameters = get_method(self.method).hyper._fields if self.method else ()
+        own = translated(printed.texts, letters, parameters, aliases, printed.further)
+        exists = printed.completed(own, [aliases.get(name, name) for name in parameters]) if is_printed else {}
+        if (self.steps or exists or own.quantifiers.limits) and (listed or self.families or self.relation != "<="):
+            raise UsageError(
+                "a count of steps, a value that exists and 'large enough' are for upper bounds without a grid or runs."
+            )
+        fields = {"letters": own, "exists": exists, "domain": with_our_keys(self.domain, own), **own.ours._asdict()}
         for name in ("grid", "runs"):
             fields[name] = tuple(point_in_our_letters(point, own) for point in getattr(self, name))
         for name, value in fields.items():

@@ -90,7 +90,6 @@ def test_no_small_constant_mends_a_forgotten_delay():
         (delayed("gamma <= O(1/L)", bound=TERMS), "only if the bound has it"),
         (delayed("gamma <= 2*O(1/L)"), "a whole side of its condition"),
         (delayed("gamma == O(1/L)"), "needs <= or >="),
-        (delayed(lets={"gamma": "O(1/L)"}), "a definition cannot have O"),
     ],
 )
 def test_other_orders_in_conditions_are_refused(claim, advice):

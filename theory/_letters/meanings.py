@@ -74,6 +74,7 @@ LETTERS: dict[str, Letter] = {
     "G0": Letter("nonnegative", "initial ||grad f(x0)||^2"),
     "E0": Letter("nonnegative", "initial mean_i ||e_i||^2"),
     "V0": Letter("nonnegative", "initial value of a Lyapunov function"),
+    "accuracy": Letter("positive", "the accuracy that a count of steps reaches"),
     "rho": Letter("nonnegative", "a rate, or the square of a mixing matrix's second largest singular value"),
     # time
     "T_comp": Letter("nonnegative", "compute time of one step, s"),

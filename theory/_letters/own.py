@@ -33,6 +33,23 @@ class Texts(NamedTuple):
         return {name for text in texts if isinstance(text, str) for name in NAME.findall(text)}
 
 
+class Quantifiers(NamedTuple):
+    """What a claim says beyond its formulas and its field ``exists``.
+
+    Attributes
+    ----------
+    limits : the letters that need only be "large" or "small" enough.
+    orders : the constants of ``Θ(...)`` in definitions.  They are in ``exists``, but may not depend on N.
+    implied : those of the limits that the claim does not state, but that its form implies.
+    constants : all names in ``exists``.  A claim that is derived from this one may leave them free.
+    """
+
+    limits: Mapping[str, str] = {}
+    orders: tuple[str, ...] = ()
+    implied: tuple[str, ...] = ()
+    constants: tuple[str, ...] = ()
+
+
 class _Translated(str):
     """A formula that has been put into our letters.  It must not be translated again."""
 
@@ -45,6 +62,13 @@ class OwnLetters(dict[str, str]):
     typed: Texts
     ours: Texts
     aliases: Mapping[str, str] = {}  # those of them that are the method's own names of its parameters
+    meanings: Mapping[str, str] = {}  # of the letters and of the paper's constants
+    quantifiers = Quantifiers()
+    steps = ""  # the count that ``ours`` was made from
+
+    def in_ours(self, text: str) -> str:
+        """A further formula of the paper."""
+        return _written_out(text, self.meanings)
 
 
 def own_constants(texts: Texts, letters: Mapping[str, str]) -> set[str]:
@@ -76,15 +100,20 @@ def _is_formula(text: object) -> bool:
 
 
 def translated(
-    typed: Texts, letters: Mapping[str, str], of_method: Collection[str], aliases: Mapping[str, str]
+    typed: Texts,
+    letters: Mapping[str, str],
+    of_method: Collection[str],
+    aliases: Mapping[str, str],
+    further: tuple[str, ...] = (),
 ) -> OwnLetters:
     """All letters are replaced at once, and the paper's constants are written out.
 
     ``of_method`` are the hyper-parameters, whose definitions stay.  Those in ``aliases`` get a definition.
+    The ``further`` formulas may use the paper's constants too.
     """
     letters = {**aliases, **{name: str(_written_out(meaning, aliases)) for name, meaning in letters.items()}}
     meanings = {name: meaning.strip() for name, meaning in letters.items()}
-    constants = own_constants(typed, letters)
+    constants = own_constants(typed._replace(when=(*typed.when, *further)), letters)
     lets = {}
     for name, text in typed.lets.items():
         if later := sorted(constants.intersection(NAME.findall(str(text))) - meanings.keys()):
@@ -106,6 +135,7 @@ def translated(
     own = OwnLetters(letters)
     own.typed = typed._replace(when=tuple(map(_without_remainder, typed.when)))
     own.aliases = aliases
+    own.meanings = meanings
     own.ours = Texts(_written_out(typed.bound, meanings), lets, tuple(dict.fromkeys(when)))
     return own
 
@@ -139,6 +169,11 @@ def _written_out(text: str, meanings: Mapping[str, str]) -> str:
 def aliases_in(letters: Mapping[str, str]) -> Mapping[str, str]:
     """The parameters of a claim's method that its formulas hold under another name, with that name."""
     return letters.aliases if isinstance(letters, OwnLetters) else {}
+
+
+def quantifiers_in(letters: Mapping[str, str]) -> Quantifiers:
+    """Those of the claim that has these letters."""
+    return letters.quantifiers if isinstance(letters, OwnLetters) else Quantifiers()
 
 
 def renamings(letters: Mapping[str, str]) -> dict[str, str]:

@@ -14,7 +14,7 @@ from verify_rates.checks._base.ignored import letters_in_texts
 from verify_rates.errors import UsageError, nearest, real
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._letters.of_claims import require_known
-from verify_rates.theory._letters.own import Texts
+from verify_rates.theory._letters.own import Texts, quantifiers_in
 from verify_rates.theory._letters.table import SYMBOLS
 from verify_rates.theory.claims import RECIPE_KEYS, Claim, Name, Point
 
@@ -46,7 +46,7 @@ def _require_known_letters(claim: Claim) -> None:
     """Raise UsageError if a formula has an unknown name, or a parameter of the method that it would misread."""
     parameters = get_method(claim.method).hyper._fields
     texts = Texts(claim.bound, claim.lets, claim.when)
-    require_known(texts, [*parameters, *claim.own_constants])
+    require_known(texts, (*parameters, *claim.own_constants, *claim.lets, *quantifiers_in(claim.letters).constants))
     if "pi" in parameters and "pi" in texts.names:
         raise UsageError(f"claim {claim.id}: pi is 3.14... in a formula; rename that parameter of {claim.method}.")
     for name in sorted(set(parameters).intersection(claim.unknown_constants)):
@@ -68,10 +68,8 @@ def check_points(claim: Claim) -> None:
 
 
 def _check_orders(claim: Claim) -> None:
-    if any(hides_a_constant(str(text)) for text in claim.lets.values()):
-        raise UsageError(
-            f"claim {claim.id}: a definition cannot have O(...); write c in its place, and when=('c <= O(1)',)."
-        )
+    if claim.exists or quantifiers_in(claim.letters).limits:
+        raise UsageError(f"claim {claim.id}: the check does not yet choose values that exist or are large enough.")
     if any(map(hides_a_constant, claim.when)) and not claim.unknown_constants:
         raise UsageError(f"claim {claim.id}: a condition may have O(...) only if the bound has it; write a number.")
 

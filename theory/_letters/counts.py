@@ -1,0 +1,125 @@
+"""An order of steps to an accuracy, as an order of the error after N steps.
+
+A sum is at most a multiple of its largest term.  So ``N >= C*(T_1(eps) + ... + T_k(eps))`` holds, up to the value of C,
+for the sum of the accuracies at which each term equals N/C:
+
+    a/eps**p                  (a/N)**(1/p)
+    a/eps**p * log(b/eps)     (a*log(N + size)/N)**(1/p)
+    a*log(b/eps)              b*size**2*exp(-N/(C*a))
+    a                         no accuracy, but the condition N >= O(a)
+
+``size`` is large if any constant is far from 1: papers leave the constants out of their logarithms.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import sympy as sp
+
+from verify_rates.theory._letters.of_claims import parse
+
+EPS = sp.Symbol("accuracy", positive=True)
+CONSTANTS = ("C", "C1", "C2", "C3", "C4")
+
+
+class Inverse(NamedTuple):
+    """It ``is_leading_term`` if the count has one power of the accuracy alone, so that lower ones may be left out."""
+
+    bound: str
+    when: list[str]
+    is_leading_term: bool
+
+
+class _Term(NamedTuple):
+    """``factor/eps**power`` times the logarithm of ``argument`` to the power ``logs``."""
+
+    factor: sp.Expr
+    power: sp.Rational
+    logs: sp.Rational
+    argument: sp.Expr
+
+
+def as_bound(count: str, target: str, counted: str, size: str, hides_logs: bool) -> Inverse | None:
+    """None if a term of the count has another form.  The error is at most ``target``, a formula in the accuracy.
+
+    >>> as_bound("L*F0/accuracy**2 + sigma2/accuracy**4 + tau", "accuracy**2", "N", "2", False)[:2]
+    ('O(F0*L/N + (sigma2/N)**(1/2))', ['N >= O(tau)'])
+    """
+    terms = _terms_of(_positive(count))
+    factor, power = _positive(target).as_coeff_exponent(EPS)
+    if not terms or factor.has(EPS) or not (power.is_Rational and power > 0):
+        return None
+    errors, when = [], []
+    for term in terms:
+        if term.power or term.logs or hides_logs:
+            errors.append(_error(term, counted, size, hides_logs, power))
+        else:
+            when.append(f"{counted} >= O({term.factor})")
+    if not errors or None in errors:
+        return None
+    total = " + ".join(filter(None, errors))
+    bound = f"O({total})" if factor == 1 else f"O({factor}*({total}))"
+    return Inverse(bound, when, len({term.power for term in terms}) == 1 and bool(terms[0].power))
+
+
+def _positive(text: str) -> sp.Expr:
+    """The formula without its unknown constants, and with a sum for a maximum that depends on the accuracy."""
+    expr = parse(text)
+    letters = {one: 1 if one.name in CONSTANTS else sp.Symbol(one.name, positive=True) for one in expr.free_symbols}
+    expr = sp.sympify(expr.xreplace(letters))
+    expr = expr.replace(lambda part: isinstance(part, sp.Max) and part.has(EPS), lambda part: sp.Add(*part.args))
+    return expr.replace(lambda part: isinstance(part, sp.ceiling) and part.has(EPS), lambda part: part.args[0])
+
+
+def _summands(expr: sp.Expr) -> list[sp.Expr]:
+    """Only the sums that contain the accuracy are multiplied out."""
+    if isinstance(expr, sp.Add) and expr.has(EPS):
+        return [summand for part in expr.args for summand in _summands(part)]
+    products = [sp.S.One]
+    for part in expr.args if isinstance(expr, sp.Mul) else ():
+        products = [one * other for one in products for other in _summands(part)]
+    return products if isinstance(expr, sp.Mul) else [expr]
+
+
+def _terms_of(count: sp.Expr) -> list[_Term] | None:
+    """The lowest power first."""
+    terms = []
+    for summand in _summands(count):
+        factor, rest = summand.as_independent(EPS, as_Add=False)
+        power, logs, argument = sp.S.Zero, sp.S.Zero, sp.S.One
+        for part in sp.Mul.make_args(rest) if rest != 1 else ():
+            base, exponent = part.as_base_exp()
+            if not exponent.is_Rational:
+                return None
+            if base == EPS:
+                power -= exponent
+            elif isinstance(base, sp.log) and exponent > 0:
+                logs, argument = logs + exponent, base.args[0]
+            else:
+                return None
+        if power < 0 or factor.could_extract_minus_sign():
+            return None
+        terms.append(_Term(factor, power, logs, argument))
+    return sorted(terms, key=lambda term: (term.power, str(term.factor)))
+
+
+def _error(term: _Term, counted: str, size: str, hides_logs: bool, of_target: sp.Rational) -> str | None:
+    """The target at the accuracy that this term allows."""
+    factor = term.factor * sp.Symbol("logs") ** int(hides_logs)
+    if term.power:
+        logs = f"*log(N + {size})" + f"**({term.logs})" * (term.logs != 1) if term.logs else ""
+        return _to_the_power(f"{_in_a_product(factor)}{logs}/{counted}", of_target / term.power)
+    start, power = term.argument.as_coeff_exponent(EPS)
+    if term.logs > 1 or (term.logs and (start.has(EPS) or not (power.is_Rational and power < 0))):
+        return None
+    scale = "" if start == 1 else f"{_to_the_power(_in_a_product(start), -of_target / power)}*"
+    return f"{scale}({size})**2*exp(-{counted}/(C*{_in_a_product(factor)}))"
+
+
+def _in_a_product(expr: sp.Expr) -> str:
+    return f"({expr})" if isinstance(expr, sp.Add) else str(expr)
+
+
+def _to_the_power(text: str, power: sp.Rational) -> str:
+    return text if power == 1 else f"({text})**({power})"
