@@ -14,6 +14,7 @@ from verify_rates._support.later import later
 from verify_rates.errors import Unsupported
 from verify_rates.problems._rounding import up
 from verify_rates.problems._sums.problem import Sum
+from verify_rates.problems._torch.problem import TorchProblem
 from verify_rates.problems.base import Family, Problem, number
 from verify_rates.solvers.oracle import Constants, Data, Oracle
 
@@ -50,6 +51,8 @@ def accumulated(problem: Oracle, B: int) -> Oracle:
         return _changed(problem, constants=constants, sigma2=problem.sigma2 / B)
     if isinstance(problem, Family) and problem.noise == "batch":
         return _changed(problem, constants=constants, batch=B * vars(problem)["batch"], _accumulates=True)
+    if isinstance(problem, TorchProblem):  # it joins the batches in one pass where that changes nothing
+        return _changed(problem, constants=constants, batches=B * problem.batches)
     return cast(Oracle, Averaged(problem, B, constants))
 
 

@@ -1,131 +1,123 @@
-"""One client's samples for a PyTorch model: a Dataset, or tensors with one row for each sample."""
+"""One client's samples for a PyTorch model: how they are drawn, read, and divided into batches."""
 
 from __future__ import annotations
 
-import random
-from collections.abc import Iterator, Mapping, Sequence, Sized
-from contextlib import contextmanager
-from typing import NamedTuple, cast
+import copy
+import math
+from collections.abc import Sequence
+from typing import cast
 
 import numpy as np
 
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.solvers._own import called
+from verify_rates.problems._torch.forms import Form, inputs_and_targets
+from verify_rates.problems._torch.nested import mapped, tensors_in
+from verify_rates.problems._torch.sources import Columns, Source
 
 with later():
     import torch
     from torch.utils import data
 
 
-class Batch(NamedTuple):
-    """The loss is ``loss(module(*inputs, **named), targets)``."""
-
-    inputs: list[torch.Tensor]
-    named: dict[str, torch.Tensor]
-    targets: torch.Tensor
-
-    @property
-    def tensors(self) -> list[torch.Tensor]:
-        return [*self.inputs, *self.named.values(), self.targets]
-
-
 class Samples:
-    """The data stay where they are.  A batch moves to the model's device, and its floats get the model's format."""
+    """The data stay where they are.  Tensors are read many rows at a time.
 
-    def __init__(self, name: str, given: object, dtype: torch.dtype, device: torch.device) -> None:
-        self.name = name
-        self.dtype = dtype
-        self.device = device
-        self.columns = _columns(name, given)
-        self.items = cast(Sequence[object], () if self.columns else given)
-        self.size = len(self.columns[0]) if self.columns else len(self.items)
-        if not self.size:
-            raise UsageError(f"{name} has no samples; leave it out.")
-        if self.columns:
+    Attributes
+    ----------
+    columns : the tensors that hold all samples; None if the samples must be read one by one.
+    form : how the module and the loss take a batch of them.
+    """
+
+    def __init__(self, source: Source) -> None:
+        self.name = source.name
+        self.size = source.size
+        self.chances = source.chances
+        self.thresholds = None if source.chances is None else np.cumsum(source.chances)[:-1]
+        self.columns = _columns(source)
+        self.source = source if self.columns is None else None
+        self.form = Form()
+        if self.columns is not None:
             self._require_finite(self.columns, np.arange(self.size))
 
-    def take(self, rows: np.ndarray, seed: int) -> Batch:
-        """These samples.  The seed is for a Dataset that augments them with NumPy's or Python's random numbers."""
-        if self.columns:
+    def __getstate__(self) -> dict[str, object]:
+        source = self.source
+        if source is not None and source.places is None:  # else the clients may share the items, which go only once
+            source = source._replace(items=_without_the_rest(source.items))
+        return vars(self) | {"columns": mapped(_alone, self.columns), "source": source}
+
+    def drawn(self, uniform: np.ndarray) -> np.ndarray:
+        """The rows for which these numbers in [0, 1) stand."""
+        if self.thresholds is None:
+            return (uniform * self.size).astype(np.int64)
+        return np.searchsorted(self.thresholds, uniform, side="right")
+
+    def take(self, rows: np.ndarray) -> object:
+        """These samples as a batch.  A Dataset may draw from the global generators."""
+        if self.source is None:
             places = torch.from_numpy(rows)
-            *inputs, targets = (self._for_the_model(column[places]) for column in self.columns)
-            return Batch(inputs, {}, targets)
-        with _seeded(seed):
-            items = called(f"reading {self.name}", lambda: data.default_collate([self.items[k] for k in rows.tolist()]))
-        batch = self._as_batch(items)
-        self._require_finite(batch.tensors, rows)
+            return mapped(lambda column: column[places], self.columns)
+        batch = self.source.read(rows)
+        self._require_finite(batch, rows)
         return batch
 
-    def _as_batch(self, items: object) -> Batch:
-        if not isinstance(items, (tuple, list)) or len(items) < 2:
-            raise UsageError(f"every item of {self.name} must be a pair (input, target); the input may be a dict.")
-        *inputs, targets = items
-        named = inputs.pop() if isinstance(inputs[-1], Mapping) else {}
-        return Batch(
-            [self._for_the_model(tensor) for tensor in inputs],
-            {key: self._for_the_model(tensor) for key, tensor in named.items()},
-            self._for_the_model(targets),
-        )
+    def in_batches(self, most: int, may_sort: bool = True) -> list[tuple[np.ndarray, float]]:
+        """All samples in batches of at most so many rows, each with the weight of one of its rows.
 
-    def _for_the_model(self, tensor: object) -> torch.Tensor:
-        if not isinstance(tensor, torch.Tensor):
-            raise UsageError(f"the inputs and targets of {self.name} must be tensors, arrays or numbers.")
-        return tensor.to(self.device, self.dtype if tensor.is_floating_point() else None)
+        They are shuffled once, since batch norm must not see one class at a time.  Rows with unequal chances go into
+        separate batches.  If they may not be sorted so, one fixed draw stands for them.
+        """
+        rng = np.random.default_rng(0)
+        rows = rng.permutation(self.size)
+        if self.chances is None:
+            groups = [(rows, 1.0)]
+        elif may_sort:
+            rows = rows[np.argsort(self.chances[rows], kind="stable")]
+            chances, firsts = np.unique(self.chances[rows], return_index=True)
+            groups = list(zip(np.split(rows, firsts[1:]), chances.tolist(), strict=True))
+        else:
+            groups = [(self.drawn((rows + rng.random()) / self.size), 1.0)]
+        return [
+            (batch, weight) for group, weight in groups for batch in np.array_split(group, math.ceil(len(group) / most))
+        ]
 
-    def _require_finite(self, tensors: list[torch.Tensor], rows: np.ndarray) -> None:
+    def _require_finite(self, batch: object, rows: np.ndarray) -> None:
         """An input may be infinite, as an attention mask is."""
-        *inputs, targets = tensors
-        faults = [("input", "NaN", tensor.isnan()) for tensor in inputs]
-        faults.append(("label", "NaN or infinite", ~targets.isfinite()))
+        inputs, targets = inputs_and_targets(self.name, batch)
+        faults = [("input", "NaN", tensor.isnan()) for tensor in tensors_in(inputs)]
+        faults += [("label", "NaN or infinite", ~tensor.isfinite()) for tensor in tensors_in(targets)]
         for part, what, is_bad in faults:
             if is_bad.any():
-                row = rows[int(is_bad.nonzero()[0, 0])]
-                raise UsageError(f"the {part} of sample {row} of {self.name} is {what}; fill it or drop the sample.")
+                has_rows = is_bad.shape[:1] == rows.shape  # a collate_fn may lay them out in another way
+                which = f"sample {rows[int(is_bad.nonzero()[0, 0])]}" if has_rows else "a sample"
+                raise UsageError(f"the {part} of {which} of {self.name} is {what}; fill it or drop the sample.")
 
 
-def is_array(given: object) -> bool:
-    return isinstance(given, (torch.Tensor, np.ndarray))
+def _columns(source: Source) -> object:
+    items: object = source.items
+    places = source.places
+    while type(items) is data.Subset:
+        indices = np.asarray(items.indices, np.int64)
+        items, places = items.dataset, indices if places is None else indices[places]
+    if source.collate is not None or not (isinstance(items, Columns) or type(items) is data.TensorDataset):
+        return None
+    rows = slice(None) if places is None else torch.from_numpy(places)
+    return mapped(lambda column: column.detach()[rows], items.tensors)
 
 
-def _columns(name: str, given: object) -> list[torch.Tensor]:
-    """The tensors that hold all samples; none if the samples must be read one by one."""
-    if type(given) is data.Subset and type(given.dataset) is data.TensorDataset:
-        places = torch.as_tensor(given.indices, dtype=torch.long)
-        given = [tensor[places] for tensor in given.dataset.tensors]
-    elif type(given) is data.TensorDataset:
-        given = given.tensors
-    if isinstance(given, (tuple, list)) and given and is_array(given[0]):
-        return _as_tensors(name, given)
-    if isinstance(given, data.DataLoader):
-        raise UsageError(f"{name} is a DataLoader; give its .dataset, since the run draws its own batches.")
-    has_items = isinstance(given, Sized) and hasattr(given, "__getitem__")
-    if not has_items or is_array(given) or isinstance(given, (str, Mapping, data.IterableDataset)):
-        wanted = "a pair of tensors (inputs, targets), or a Dataset with a length"
-        raise UsageError(f"{name} must be {wanted}, not a {type(given).__name__}.")
-    return []
+def _alone(tensor: torch.Tensor) -> torch.Tensor:
+    """Pickle writes the whole storage of a slice, so a slice is copied."""
+    is_slice = tensor.layout == torch.strided and tensor.untyped_storage().nbytes() > tensor.nbytes
+    return tensor.detach().clone() if is_slice else tensor
 
 
-def _as_tensors(name: str, given: Sequence[object]) -> list[torch.Tensor]:
-    try:
-        columns = [one.detach() if isinstance(one, torch.Tensor) else torch.from_numpy(np.array(one)) for one in given]
-    except (TypeError, ValueError):
-        raise UsageError(f"the inputs and targets of {name} must be arrays of numbers.") from None
-    lengths = {column.shape[:1] for column in columns}
-    if len(columns) < 2 or len(lengths) > 1 or not columns[0].ndim:
-        shapes = " and ".join(str(tuple(column.shape)) for column in columns)
-        raise UsageError(f"{name} needs inputs and targets with one row for each sample, but has the shapes {shapes}.")
-    return columns
-
-
-@contextmanager
-def _seeded(seed: int) -> Iterator[None]:
-    legacy = np.random.mtrand._rand  # the generator behind np.random.rand and its like
-    before = random.getstate(), legacy.get_state()
-    random.seed(seed)
-    legacy.seed(seed)
-    try:
-        yield
-    finally:
-        random.setstate(before[0])
-        legacy.set_state(before[1])
+def _without_the_rest(items: Sequence[object] | Columns) -> Sequence[object] | Columns:
+    """A list of rows or a Dataset, whose own slices are copied."""
+    if isinstance(items, (list, tuple)):
+        return cast(Sequence[object], mapped(_alone, items))
+    plain = {name: part for name, part in getattr(items, "__dict__", {}).items() if tensors_in(part)}
+    kinds = (torch.Tensor, tuple, list, dict)
+    copied = copy.copy(items) if plain else items
+    for name in (name for name in plain if type(plain[name]) in kinds):
+        vars(copied)[name] = mapped(_alone, plain[name])
+    return copied

@@ -5,18 +5,23 @@ Nothing but that vector passes from one call to the next.  So all workers can us
 
 from __future__ import annotations
 
-import copy
 import inspect
+import itertools
 import math
-import threading
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext
+from typing import NamedTuple
 
 import numpy as np
 
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._torch.data import Batch, Samples
+from verify_rates.problems._torch.copies import Loss, copy_of, functions_of, trained_weights
+from verify_rates.problems._torch.data import Samples
+from verify_rates.problems._torch.draws import SEEDS, python_put_back, seed_python, seed_torch, torch_put_back
+from verify_rates.problems._torch.forms import Call
+from verify_rates.problems._torch.nested import leaves, tensors_in
+from verify_rates.problems._torch.watched import Divisors, watched
 from verify_rates.solvers._own import called
 from verify_rates.solvers._traced.outside import fingerprint
 
@@ -24,163 +29,206 @@ with later():
     import torch
     from torch import nn
 
-LEAST_PASS = 32  # samples that a pass over all data takes at once, unless the batch is larger
-WITHOUT_GRADIENTS = 8  # so many times more fit into memory if no gradient is needed
 CALIBRATION = 1024  # samples of all clients together, at least, that give the running statistics
-SEEDS = 2**32
-_TURN = threading.RLock()  # PyTorch has one generator for all threads
+
+
+class Passes(NamedTuple):
+    """What a pass may take, beyond one batch.  A trial finds it out.
+
+    Attributes
+    ----------
+    room : the batches that surely fit into memory at once.
+    is_separable : in evaluation mode, the loss of many rows is the weighted mean of the losses of their parts.
+    joins : in training, several batches in one pass give the mean of their gradients.
+    seeds_python : the module, the loss or a Dataset may draw from Python's or NumPy's generator.
+    """
+
+    room: int = 1
+    is_separable: bool = False
+    joins: bool = False
+    seeds_python: bool = True
 
 
 class Model:
     """The module with its loss.  All methods but ``session`` must be called within a session."""
 
-    def __init__(self, module: object, loss: Callable[..., object], batch: int) -> None:
-        self.module = _copied(module)
-        self.loss = loss
+    def __init__(self, module: nn.Module, loss: Loss, batch: int) -> None:
+        self.module, self.loss, self.hooks = copy_of(module, loss)
         self.batch = batch
-        self.weights = _trained_weights(self.module)
-        self.sizes = [weight.numel() for weight in self.weights]
-        self.dtype = self.weights[0].dtype
+        self.weights = list(trained_weights(self.module).values())
+        ends = itertools.accumulate((weight.numel() for weight in self.weights), initial=0)
+        self.spans = list(itertools.starmap(slice, itertools.pairwise(ends)))
+        self.shapes = [tuple(weight.shape) for weight in self.weights]
+        self.dtype = max((weight.dtype for weight in self.weights), key=lambda dtype: dtype.itemsize)
         self.device = self.weights[0].device
-        self.start = torch.cat([weight.detach().cpu().ravel() for weight in self.weights]).double().numpy()
+        self.start = torch.cat([weight.detach().cpu().double().ravel() for weight in self.weights]).numpy()
         self.trained_layers = [layer for layer in self.module.modules() if layer.training]
         self.norms = [layer for layer in self.trained_layers if getattr(layer, "track_running_stats", False)]
+        self.mode = True, True
+        self.passes = Passes()
 
     @contextmanager
     def session(self) -> Iterator[None]:
         """The user's random numbers go on afterwards as if nothing had been drawn."""
-        is_cpu = self.device.type == "cpu"
-        devices, kind = ([], "cuda") if is_cpu else ([self.device], self.device.type)
-        with _TURN, torch.random.fork_rng(devices, device_type=kind), torch.enable_grad():
+        of_python = python_put_back() if self.passes.seeds_python else nullcontext()
+        with torch_put_back(self.device), of_python, torch.enable_grad():
             yield
 
-    def _pieces(self, vector: np.ndarray) -> list[torch.Tensor]:
+    def pieces(self, vector: np.ndarray) -> list[torch.Tensor]:
         """Views of a vector in the shapes of the weights."""
-        pieces = torch.from_numpy(vector).split(self.sizes)
-        return [piece.view(weight.shape) for piece, weight in zip(pieces, self.weights, strict=True)]
+        as_tensor = torch.from_numpy
+        return [as_tensor(vector[span].reshape(shape)) for span, shape in zip(self.spans, self.shapes, strict=True)]
 
     def load(self, x: np.ndarray) -> None:
-        with torch.no_grad():
-            for weight, piece in zip(self.weights, self._pieces(np.require(x, requirements=["C", "W"])), strict=True):
-                weight.copy_(piece)
+        for weight, piece in zip(self.weights, self.pieces(np.require(x, requirements=["C", "W"])), strict=True):
+            weight.detach().copy_(piece)
 
-    def _set_mode(self, dropout: bool, batch_statistics: bool) -> None:
-        for layer in self.trained_layers:
-            vars(layer)["training"] = dropout  # a module's own assignment is slow
-        for layer in self.norms:
-            vars(layer)["training"] = batch_statistics
+    def set_mode(self, dropout: bool, batch_statistics: bool) -> None:
+        """Layers that came in evaluation mode stay there."""
+        if self.mode != (dropout, batch_statistics):
+            for layer in self.trained_layers:
+                layer.training = dropout
+            for layer in self.norms:
+                layer.training = batch_statistics
+            self.mode = dropout, batch_statistics
 
-    def _take(self, samples: Samples, rows: np.ndarray, seed: int) -> Batch:
-        torch.default_generator.manual_seed(seed)
-        if self.device.type != "cpu":
-            torch.manual_seed(seed)  # of all devices, which is slower
-        return samples.take(rows, seed)
+    # --- one pass ---
 
-    def _loss_of(self, samples: Samples, rows: np.ndarray, seed: int = 0) -> torch.Tensor:
-        batch = self._take(samples, rows, seed)
-        outputs = called(f"the module, on {samples.name},", self.module, *batch.inputs, **batch.named)
-        try:
-            loss = called(f"the loss, on {samples.name},", self.loss, outputs, batch.targets)
-        except UsageError:
-            if not self._has_overflowed(outputs):  # some losses, such as BCELoss, refuse NaN
-                raise
-            return math.nan * torch.stack([weight.sum() for weight in self.weights]).sum()
-        if not isinstance(loss, torch.Tensor) or loss.numel() != 1:
-            found = f"the shape {tuple(loss.shape)}" if isinstance(loss, torch.Tensor) else f"a {type(loss).__name__}"
-            raise UsageError(f"the loss must return a scalar tensor, the mean over the batch, but it returns {found}.")
-        return loss
+    def take(self, samples: Samples, rows: np.ndarray, seed: int) -> object:
+        """The batch of a pass.  The seed decides all that the pass draws."""
+        seed_torch(seed, self.device)
+        if self.passes.seeds_python:
+            seed_python(seed)
+        return samples.take(rows)
+
+    def loss_of(self, samples: Samples, rows: np.ndarray, seed: int, divisors: Divisors | None = None) -> torch.Tensor:
+        call = samples.form.call(samples.name, self.take(samples, rows, seed), self.device)
+        with nullcontext() if divisors is None else watched(divisors):
+            outputs = called(f"the module, on {samples.name},", self.module, *call.inputs, **call.named)
+            try:
+                return loss_in(samples.name, self.loss, outputs, call)
+            except UsageError:
+                if not self._has_overflowed(outputs):  # some losses, such as BCELoss, refuse NaN
+                    raise
+        return math.nan * torch.stack([weight.sum() for weight in self.weights]).sum()
 
     def _has_overflowed(self, outputs: object) -> bool:
         tensors = [*self.weights, outputs] if isinstance(outputs, torch.Tensor) else self.weights
         return not all(tensor.isfinite().all() for tensor in tensors)
 
-    def _gradients(self, loss: torch.Tensor) -> Sequence[torch.Tensor]:
+    def add_gradient(self, loss: torch.Tensor, weight: float, pieces: list[torch.Tensor]) -> None:
+        """Add a multiple of the gradient, after the user's hooks have seen it."""
         if not loss.requires_grad:
             raise UsageError("the loss has no gradient; compute it from the module's outputs, without detach or item.")
-        gradients = called("the backward pass", torch.autograd.grad, loss, self.weights, materialize_grads=True)
-        return [gradient.to_dense() for gradient in gradients]
+        gradients = called("the backward pass", torch.autograd.grad, loss, self.weights, allow_unused=True)
+        for piece, gradient, hooks in zip(pieces, gradients, self.hooks, strict=True):
+            if gradient is None:
+                continue
+            for hook in hooks:
+                changed = called("a hook on a gradient", hook, gradient)
+                gradient = gradient if changed is None else changed
+            piece.add_(gradient.detach().cpu(), alpha=weight)
 
-    def drawn_gradient(self, samples: Samples, gen: np.random.Generator, out: np.ndarray) -> None:
-        """Write the gradient of a batch.  It draws one number for each sample, and then one that seeds the dropout."""
-        self._set_mode(dropout=True, batch_statistics=True)
-        rows = (gen.random(self.batch) * samples.size).astype(np.int64)
-        loss = self._loss_of(samples, rows, int(gen.random() * SEEDS))
-        for piece, gradient in zip(self._pieces(out), self._gradients(loss), strict=True):
-            piece.copy_(gradient)
+    # --- drawn batches ---
 
-    def _in_batches(self, samples: Samples, factor: int = 1) -> list[np.ndarray]:
-        """All rows.  They are shuffled once, since batch norm must not see one class at a time."""
-        rows = np.random.default_rng(0).permutation(samples.size)
-        return np.array_split(rows, math.ceil(samples.size / (factor * max(self.batch, LEAST_PASS))))
+    def drawn_gradient(self, samples: Samples, gen: np.random.Generator, batches: int, out: np.ndarray) -> None:
+        """Write the mean gradient of some batches.  Each draws a number for each sample, and one as its seed."""
+        self.set_mode(dropout=True, batch_statistics=True)
+        out[:] = 0.0
+        pieces = self.pieces(out)
+        at_once = self.passes.room if self.passes.joins else 1
+        for done in range(0, batches, at_once):
+            uniform = gen.random((min(at_once, batches - done), self.batch + 1))
+            for loss, count in self._losses(samples, samples.drawn(uniform[:, :-1]), SEEDS * uniform[:, -1]):
+                self.add_gradient(loss, count / batches, pieces)
 
-    def _shares_of_loss(self, samples: Samples, factor: int = 1) -> Iterator[torch.Tensor]:
-        for seed, rows in enumerate(self._in_batches(samples, factor)):
-            enough = np.repeat(rows, 2) if len(rows) == 1 else rows  # batch norm refuses a single sample
-            yield self._loss_of(samples, enough, seed) * (len(rows) / samples.size)
+    def _losses(self, samples: Samples, rows: np.ndarray, seeds: np.ndarray) -> Iterator[tuple[torch.Tensor, int]]:
+        """Of each pass, with its number of batches.  A rare ignored target makes batches weigh differently."""
+        if len(rows) > 1:
+            divisors = Divisors()
+            loss = self.loss_of(samples, rows.ravel(), int(seeds[0]), divisors)
+            if divisors.is_even:
+                yield loss, len(rows)
+                return
+        for own, seed in zip(rows, seeds, strict=True):
+            yield self.loss_of(samples, own, int(seed)), 1
+
+    # --- all samples ---
+
+    def enough(self, rows: np.ndarray) -> np.ndarray:
+        """A sample that is left over is taken twice where batch norm would refuse it."""
+        is_left_over = len(rows) == 1 and self.batch > 1
+        is_refused = is_left_over and any(hasattr(layer, "track_running_stats") for layer in self.module.modules())
+        return np.repeat(rows, 2) if is_refused else rows
+
+    def _weighted_losses(self, samples: Samples) -> Iterator[tuple[torch.Tensor, float]]:
+        """The loss of each pass over the samples, with its weight in their mean."""
+        _, batch_statistics = self.mode
+        mixes_rows = bool(batch_statistics and self.norms)
+        may_regroup = self.passes.is_separable and not mixes_rows
+        most = self.batch * (self.passes.room if may_regroup else 1)
+        for seed, (rows, weight) in enumerate(samples.in_batches(most, may_regroup)):
+            enough = self.enough(rows)
+            divisors = Divisors()
+            loss = self.loss_of(samples, enough, seed, divisors if self.passes.is_separable else None)
+            if count := divisors.count(len(enough)):  # else all its targets are ignored
+                yield loss, weight * count * len(rows) / len(enough)
+
+    def _mean_loss(self, samples: Samples) -> float:
+        with torch.no_grad():
+            passes = [(float(loss), weight) for loss, weight in self._weighted_losses(samples)]
+        total = sum(weight for _, weight in passes)
+        return sum(loss * (weight / total) for loss, weight in passes) if passes else math.nan
 
     def full_gradient(self, samples: Samples, out: np.ndarray) -> None:
         """Write the gradient of ``training_loss``."""
-        self._set_mode(dropout=False, batch_statistics=True)
+        self.set_mode(dropout=False, batch_statistics=True)
         out[:] = 0.0
-        pieces = self._pieces(out)
-        for share in self._shares_of_loss(samples):
-            for piece, gradient in zip(pieces, self._gradients(share), strict=True):
-                piece.add_(gradient.cpu())
+        pieces = self.pieces(out)
+        total = 0.0
+        for loss, weight in self._weighted_losses(samples):
+            self.add_gradient(loss, weight, pieces)
+            total += weight
+        out /= total or 1.0
 
     def training_loss(self, samples: Samples) -> float:
         """The mean loss of all samples, without dropout.  Batch norm uses the statistics of each batch."""
-        with torch.no_grad():
-            self._set_mode(dropout=False, batch_statistics=True)
-            return sum(map(float, self._shares_of_loss(samples)))
+        self.set_mode(dropout=False, batch_statistics=True)
+        return self._mean_loss(samples)
 
-    def held_out_loss(self, samples: Samples, clients: Sequence[Samples]) -> float:
-        """The mean loss in evaluation mode."""
-        with torch.no_grad():
-            if self.norms:
-                self._calibrate(clients)
-            self._set_mode(dropout=False, batch_statistics=False)
-            return sum(map(float, self._shares_of_loss(samples, WITHOUT_GRADIENTS)))
+    def held_out_loss(self, samples: Samples, clients: Sequence[Samples], weights: np.ndarray) -> float:
+        """The mean loss in evaluation mode.  The clients' weights have the mean 1."""
+        if self.norms:
+            with torch.no_grad():
+                self._calibrate(clients, weights)
+        self.set_mode(dropout=False, batch_statistics=False)
+        return self._mean_loss(samples)
 
-    def _calibrate(self, clients: Sequence[Samples]) -> None:
+    def _calibrate(self, clients: Sequence[Samples], weights: np.ndarray) -> None:
         """Set the running statistics to the mean of the clients' batch statistics at the present weights."""
-        self._set_mode(dropout=False, batch_statistics=True)
-        for layer in self.norms:
-            for statistic in layer.buffers(recurse=False):
-                statistic.zero_()
+        self.set_mode(dropout=False, batch_statistics=True)
+        layers = [layer for layer in self.norms if getattr(layer, "momentum", None) != 0]
+        statistics = [(layer, buffer) for layer in layers for buffer in layer.buffers(recurse=False)]
+        means = [torch.zeros_like(buffer, dtype=torch.float64, device="cpu") for _, buffer in statistics]
         rng = np.random.default_rng(0)
-        size = max(self.batch, LEAST_PASS)
-        turns = [*clients] * math.ceil(CALIBRATION / (size * len(clients)))
-        for count, samples in enumerate(turns, start=1):
-            for layer in self.norms:
-                vars(layer)["momentum"] = 1 / count
-            self._loss_of(samples, rng.integers(samples.size, size=size), count)
+        size = self.batch * self.passes.room
+        turns = [*zip(clients, weights.tolist(), strict=True)] * math.ceil(CALIBRATION / (size * len(clients)))
+        for seed, (samples, weight) in enumerate(turns):
+            for _, buffer in statistics:
+                buffer.zero_()
+            self.loss_of(samples, samples.drawn(rng.random(size)), seed)
+            for (layer, buffer), mean in zip(statistics, means, strict=True):
+                mean += weight * buffer.cpu().double() / (_share_taken(layer) * len(turns))
+        for (_, buffer), mean in zip(statistics, means, strict=True):
+            buffer.copy_(mean)
 
-    def _constants(self) -> dict[str, torch.Tensor]:
+    # --- what it consists of ---
+
+    def constants(self) -> dict[str, torch.Tensor]:
         """The frozen weights, and all buffers but the running statistics."""
         changing = {*self.weights, *(buffer for layer in self.norms for buffer in layer.buffers(recurse=False))}
         named = [*self.module.named_parameters(), *self.module.named_buffers()]
         return {name: tensor for name, tensor in named if tensor not in changing}
-
-    def try_out(self, samples: Samples) -> None:
-        """Refuse a module or a loss whose runs would be wrong."""
-        buffers = dict(self.module.named_buffers())
-        before = {name: tensor.clone() for name, tensor in self._constants().items() if name in buffers}
-        gradient = np.empty_like(self.start)
-        self.drawn_gradient(samples, np.random.default_rng(0), gradient)
-        if not np.isfinite(gradient).all():
-            raise UsageError(f"the loss has no finite gradient on {samples.name}, at the module's own weights.")
-        after = self._constants()
-        for name in (name for name in before if not torch.equal(before[name].to_dense(), after[name].to_dense())):
-            raise UsageError(
-                f"the module changes its buffer {name} in training, but a run keeps only the weights; "
-                "put that layer into evaluation mode."
-            )
-        self._set_mode(dropout=False, batch_statistics=True)
-        rows = np.arange(max(self.batch, 2)) % samples.size
-        with torch.no_grad():
-            once, twice = (float(self._loss_of(samples, np.tile(rows, copies))) for copies in (1, 2))
-        if once and math.isclose(twice, 2 * once, rel_tol=0.01):
-            raise UsageError("the loss must be a mean over the batch, but it is a sum; use reduction='mean'.")
 
     def content(self, data: Sequence[Samples]) -> Iterator[object]:
         """The code, the settings, the fixed tensors and the data, for a digest."""
@@ -188,44 +236,57 @@ class Model:
         layers = [*self.module.modules(), *(self.loss.modules() if isinstance(self.loss, nn.Module) else ())]
         classes = dict.fromkeys(base for layer in layers for base in type(layer).__mro__)
         own = [cls for cls in classes if not cls.__module__.startswith(("torch.", "builtins"))]
-        functions = [f for cls in own for _, f in sorted(vars(cls).items()) if inspect.isfunction(f)]
-        functions += [f for layer in layers for f in vars(layer).values() if inspect.isfunction(f)]
-        yield str(torch.__version__), self.dtype, self.device, self.batch
-        yield fingerprint((functions, None if is_layer else self.loss))
+        functions: list[object] = [f for cls in own for _, f in sorted(vars(cls).items()) if inspect.isfunction(f)]
+        functions += [f for layer in layers for f in functions_of(layer)]
+        yield str(torch.__version__), [weight.dtype for weight in self.weights], self.device, self.batch, self.passes
+        yield fingerprint((functions, self.hooks, None if is_layer else self.loss))
         yield [(type(layer).__name__, layer in self.trained_layers, _settings(layer)) for layer in layers]
-        yield from map(_as_array, self._constants().values())
+        yield from map(_digestible, self.constants().values())
         for samples in data:
-            for rows in self._in_batches(samples, WITHOUT_GRADIENTS):
-                yield from map(_as_array, self._take(samples, rows, 0).tensors)
+            yield samples.form
+            yield samples.chances
+            for rows, _ in samples.in_batches(self.batch * self.passes.room):
+                yield from map(_digestible, leaves(self.take(samples, rows, 0)))
+
+
+def loss_in(name: str, loss: Loss, outputs: object, call: Call) -> torch.Tensor:
+    """The loss of the module's outputs.  Without a loss function, they hold it."""
+    found = _own_loss(outputs) if loss is None else called(f"the loss, on {name},", loss, outputs, call.targets)
+    if isinstance(found, torch.Tensor) and found.numel() == 1:
+        return found
+    what = f"the shape {tuple(found.shape)}" if isinstance(found, torch.Tensor) else f"a {type(found).__name__}"
+    if loss is None:
+        raise UsageError(
+            f"with loss=None the module must return its loss, alone, in a tuple or under the name loss, "
+            f"but on {name} it gives {what}; give it labels, or give a loss function."
+        )
+    raise UsageError(f"the loss must return a scalar tensor, the mean over the batch, but it returns {what}.")
+
+
+def _own_loss(outputs: object) -> object:
+    if isinstance(outputs, Mapping):
+        return outputs.get("loss")
+    if isinstance(outputs, (tuple, list)) and not hasattr(outputs, "loss"):
+        scalars = [tensor for tensor in tensors_in(outputs) if not tensor.ndim]
+        return scalars[0] if len(scalars) == 1 else outputs
+    return getattr(outputs, "loss", outputs)
+
+
+def _share_taken(layer: nn.Module) -> float:
+    """How much of a pass's statistics is in running ones that were 0 before.  TorchScript fixes the momentum."""
+    momentum = getattr(layer, "momentum", None)
+    calls = max(1, int(getattr(layer, "num_batches_tracked", 1)))
+    return 1.0 if momentum is None else 1 - (1 - momentum) ** calls
 
 
 def _settings(layer: nn.Module) -> list[tuple[str, object]]:
-    """Its plain attributes, without those that we change."""
+    """Its plain attributes, without the one that we change."""
     plain = {name: value for name, value in vars(layer).items() if isinstance(value, (int, float, str))}
-    return sorted((name, value) for name, value in plain.items() if name not in ("training", "momentum"))
+    return sorted((name, value) for name, value in plain.items() if name != "training")
 
 
-def _as_array(tensor: torch.Tensor) -> np.ndarray:
-    plain = tensor.detach().to_dense().cpu()
+def _digestible(value: object) -> object:
+    if not isinstance(value, torch.Tensor):
+        return fingerprint([value])
+    plain = value.detach().to_dense().cpu()
     return (plain.float() if plain.dtype == torch.bfloat16 else plain).numpy()  # NumPy has no bfloat16
-
-
-def _copied(module: object) -> nn.Module:
-    """In training mode.  Single layers that the user has put into evaluation mode stay there."""
-    if not isinstance(module, nn.Module):
-        found = "a class" if inspect.isclass(module) else f"a {type(module).__name__}"
-        raise UsageError(f"the module must be an instance of torch.nn.Module, not {found}.")
-    if any(map(nn.parameter.is_lazy, module.parameters())):
-        raise UsageError("the module has lazy layers without weights; call it once on a batch first.")
-    copied = called("copying the module", copy.deepcopy, module)
-    return copied if copied.training else copied.train()
-
-
-def _trained_weights(module: nn.Module) -> list[nn.Parameter]:
-    """Tied weights occur once."""
-    weights = [weight for weight in module.parameters() if weight.requires_grad and weight.numel()]
-    if not weights:
-        raise UsageError("the module has no weights to train: none of its parameters requires a gradient.")
-    if not all(weight.is_floating_point() and not weight.is_meta and weight.isfinite().all() for weight in weights):
-        raise UsageError("the module's weights must be finite real numbers.")
-    return weights

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import copy
 import importlib.util
 import math
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import ModuleType
 from typing import ClassVar
@@ -15,13 +16,28 @@ import numpy as np
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._data.clients import held_by
 from verify_rates.problems._known import NOTHING_KNOWN
-from verify_rates.problems._torch.data import Samples, is_array
+from verify_rates.problems._torch.copies import checked_module
+from verify_rates.problems._torch.data import Samples
 from verify_rates.problems._torch.model import Model
+from verify_rates.problems._torch.nested import is_array
+from verify_rates.problems._torch.plain import Plain, require_agreement
+from verify_rates.problems._torch.sources import Source, source_of
+from verify_rates.problems._torch.trial import try_out, warn
 from verify_rates.problems.base import FAMILIES, Problem, number
 from verify_rates.problems.custom import _free, _require_word
 from verify_rates.solvers._engine.arrays import to_host
 from verify_rates.solvers._tensors import Shapes
+from verify_rates.solvers._worker_weights import (
+    Weights,
+    has_weights,
+    read_weights,
+    weighted_mean,
+    weights_in_words,
+    weights_of,
+)
 from verify_rates.solvers.oracle import Constants, Data
+
+USUAL_BATCH = 32
 
 
 @dataclass(kw_only=True, eq=False, repr=False)
@@ -36,13 +52,23 @@ class TorchProblem(Problem):
     clients: list[Samples]
     held_out: Samples | None
     batch: int
+    weights: Weights = None
+    batches: int = 1  # of which a stochastic gradient is the mean
 
     def _check(self) -> None:
         self.name = self.label  # type: ignore[misc]
         self.start = self.model.start
         self.d = len(self.start)
-        with self.model.session():
-            self.model.try_out(self.clients[0])
+        self.worker_weights = read_weights(self.weights, self.n, [samples.size for samples in self.clients])
+
+    def of_clients(self, chosen: Sequence[int], batches: int) -> TorchProblem:
+        """The same model on some of the clients, who weigh the same."""
+        few = copy.copy(self)
+        few.clients = [self.clients[i] for i in chosen]
+        few.n = len(chosen)
+        few.worker_weights = None
+        few.batches = batches
+        return few
 
     def __repr__(self) -> str:
         return f"<{self.name}: {self.doc}>"
@@ -57,12 +83,13 @@ class TorchProblem(Problem):
         """The numbers of samples and clients."""
         sizes = [samples.size for samples in self.clients]
         held_out = f"{self.held_out.size} held-out samples and " if self.held_out else ""
-        return f"{held_out}{sum(sizes)} training samples, {held_by(sizes)}"
+        holders = held_by(sizes, has_weights=has_weights(self))
+        return f"{held_out}{sum(sizes)} training samples, {holders}{weights_in_words(self.weights, self)}"
 
     @property
     def tensor_shapes(self) -> Shapes:
         """Those of the trained weights, in the order of ``module.parameters()``."""
-        return tuple(tuple(weight.shape) for weight in self.model.weights)
+        return tuple(self.model.shapes)
 
     @property
     def model_bits(self) -> int:
@@ -84,6 +111,8 @@ class TorchProblem(Problem):
 
     def _content(self) -> Iterator[object]:
         """The gradient notices what the code alone does not show, such as the class weights of a loss."""
+        yield self.batches
+        yield self.worker_weights
         yield self.grads(self.start, np.random.default_rng(0).spawn(self.n))
         with self.model.session():
             yield from self.model.content([*self.clients, *filter(None, [self.held_out])])
@@ -92,14 +121,15 @@ class TorchProblem(Problem):
         """The mean of the clients' losses on all their samples, without dropout."""
         with self.model.session():
             self.model.load(x)
-            return _nan_as_inf(sum(map(self.model.training_loss, self.clients)) / self.n)
+            losses = np.array([self.model.training_loss(samples) for samples in self.clients])
+        return _nan_as_inf(float(weighted_mean(self, losses)))
 
     def held_out_value(self, x: np.ndarray) -> float:
         """The loss on all held-out samples, in evaluation mode."""
         assert self.held_out is not None
         with self.model.session():
             self.model.load(x)
-            return _nan_as_inf(self.model.held_out_loss(self.held_out, self.clients))
+            return _nan_as_inf(self.model.held_out_loss(self.held_out, self.clients, weights_of(self)))
 
     def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
         return self._sampled(x, [], xp)
@@ -112,7 +142,7 @@ class TorchProblem(Problem):
                 if i < len(points):  # a shared point is loaded once
                     self.model.load(points[i])
                 if gens:
-                    self.model.drawn_gradient(samples, gens[i], out[i])
+                    self.model.drawn_gradient(samples, gens[i], self.batches, out[i])
                 else:
                     self.model.full_gradient(samples, out[i])
         return xp.asarray(out)
@@ -132,26 +162,34 @@ def _nan_as_inf(loss: float) -> float:
 
 def torch_problem(
     module: object,
-    loss: Callable[..., object],
+    loss: Callable[..., object] | None,
     clients: Iterable[object] | Mapping[object, object],
     *,
-    batch: int = 32,
+    batch: int | None = None,
     held_out: object = None,
     name: str = "model",
+    collate_fn: Callable[..., object] | None = None,
+    weights: Weights = None,
 ) -> TorchProblem:
-    """Make a problem of a PyTorch model and its clients' data.  Every client is a worker, and all weigh the same.
+    """Make a problem of a PyTorch model and its clients' data.  Every client is a worker.
 
-    Runs start at the module's present weights, and work on a copy that stays on the module's device.  Dropout, batch
-    norm, and tied or frozen weights work.  Muon, PowerSGD and DeMo act on each tensor.
+    Runs start at the module's present weights, and work on a copy that stays on the module's device.  Each layer keeps
+    its mode.  Dropout, batch norm, and tied or frozen weights work.  Muon, PowerSGD and DeMo act on each tensor.
+    A batch's loss and gradient, and the held-out loss, are first compared with a plain loop over your own module.
 
     Parameters
     ----------
     module : a ``torch.nn.Module``.  Its parameters that require a gradient are trained.
     loss : ``loss(outputs, targets)``, the mean over a batch, such as ``torch.nn.functional.cross_entropy``.
-    clients : a list or a dict.  Each client is a pair of tensors (inputs, targets), or a ``Dataset`` of such pairs.
-    batch : the samples of one worker's gradient.  They are drawn with replacement.
+        None if the module takes the labels and returns its own loss, as those of Hugging Face do.
+    clients : a list or a dict.  Each client is a pair of tensors (inputs, targets), a dict of tensors with the entry
+        ``labels``, a ``Dataset`` of such rows, or a ``DataLoader``.  The inputs may be a tuple or a dict.
+    batch : the samples of one worker's gradient.  They are drawn with replacement.  By default it is the batch size of
+        the clients' DataLoaders, or else 32.
     held_out : data in the form of a client's, for the measure ``held_out_loss``.
     name : the name under which ``--problem`` finds it.
+    collate_fn : makes a batch of a list of rows, as in a ``DataLoader``.  Rows of unequal length need it.
+    weights : "size", or a positive number for each client.  By default all clients weigh the same.
 
     Returns
     -------
@@ -159,7 +197,8 @@ def torch_problem(
 
     Raises
     ------
-    UsageError for an empty client, a label that is NaN, a loss that is no mean, or a module that fails on a batch.
+    UsageError for an empty client, a label that is NaN, a loss that is no mean, a module that fails on a batch, or a
+    result that differs from that of the plain loop.
 
     Examples
     --------
@@ -173,24 +212,53 @@ def torch_problem(
     if importlib.util.find_spec("torch") is None:
         raise UsageError("this needs torch, of the extra 'torch'; install it with: pip install torch")
     _require_word(name)
-    if not callable(loss) or isinstance(loss, type):
+    if not (loss is None or callable(loss)) or isinstance(loss, type):
         raise UsageError(f"the loss must be a function of (outputs, targets), such as nn.MSELoss(), not {loss!r:.60}.")
+    if not (collate_fn is None or callable(collate_fn)):
+        raise UsageError(f"collate_fn must be a function that makes a batch of a list of rows, not {collate_fn!r:.60}.")
     caller = sys._getframe(1)
     home = "__main__" if caller.f_globals.get("__name__") == "__main__" else caller.f_code.co_filename
     if not isinstance(FAMILIES.get(name), TorchProblem):  # many models have the default name; the latest one keeps it
         _free(name, home)
-    model = Model(module, loss, number("batch", batch, 1, whole=True))
-    samples = [Samples(f"client {key}", given, model.dtype, model.device) for key, given in _by_name(clients).items()]
-    FAMILIES[name] = TorchProblem(
+    plain = Plain(
+        checked_module(module),
+        loss,
+        [source_of(f"client {key}", given, collate_fn) for key, given in _by_name(clients).items()],
+        None if held_out is None else source_of("held_out", held_out, collate_fn),
+    )
+    model = Model(plain.module, loss, _batch(batch, plain.clients))
+    problem = TorchProblem(
         label=name,
         home=home,
-        n=len(samples),
+        n=len(plain.clients),
         model=model,
-        clients=samples,
-        held_out=None if held_out is None else Samples("held_out", held_out, model.dtype, model.device),
-        batch=batch,
+        clients=[Samples(source) for source in plain.clients],
+        held_out=None if plain.held_out is None else Samples(plain.held_out),
+        batch=model.batch,
+        weights=weights,
     )
-    return FAMILIES[name]
+    with model.session():
+        try_out(model, plain.module, problem.clients, problem.held_out)
+    require_agreement(problem, plain)
+    if not plain.module.training:
+        warn(
+            "the module is in evaluation mode and stays so: it trains without dropout, and batch norm keeps its "
+            "statistics.  Call its train() first if you want otherwise."
+        )
+    FAMILIES[name] = problem
+    return problem
+
+
+def _batch(given: int | None, clients: Sequence[Source]) -> int:
+    if given is not None:
+        return number("batch", given, 1, whole=True)
+    sizes = sorted({source.batch for source in clients if source.batch}) or [USUAL_BATCH]
+    if len(sizes) > 1:
+        raise UsageError(
+            f"the clients' DataLoaders have batch sizes from {sizes[0]} to {sizes[-1]}, but all workers need the same "
+            f"one; give it, as in batch={sizes[0]}."
+        )
+    return sizes[0]
 
 
 def _by_name(clients: object) -> Mapping[object, object]:

@@ -179,7 +179,7 @@ BAD = {
     "label of sample 1 of client b is NaN": lambda: {"clients": {"b": (torch.ones(2, 6), np.array([0, math.nan]))}},
     "one row for each sample": lambda: {"clients": [(samples()[0], samples(3)[1])]},
     "a list with the data of each client": lambda: {"clients": samples()},
-    "is a DataLoader": lambda: {"held_out": torch.utils.data.DataLoader([1])},
+    "every item of held_out must be a pair": lambda: {"held_out": torch.utils.data.DataLoader([1])},
     r"scalar tensor.*shape \(8,\)": lambda: {"loss": nn.CrossEntropyLoss(reduction="none")},
     "it is a sum": lambda: {"loss": nn.CrossEntropyLoss(reduction="sum")},
     "must be a function": lambda: {"loss": nn.CrossEntropyLoss},

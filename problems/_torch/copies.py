@@ -1,0 +1,128 @@
+"""A private copy of a module, with a loss and hooks that read the copy wherever the user's read the module.
+
+``copy.deepcopy`` shares functions, and drops the hooks on gradients.  So a penalty on the weights would still read
+the user's module, which never moves.  If any function names a part of the module, the functions are made anew, with
+globals and closures of their own that hold the parts of the copy.
+"""
+
+from __future__ import annotations
+
+import copy
+import inspect
+from collections.abc import Callable
+from types import CellType, FunctionType
+from typing import NamedTuple, TypeVar, cast
+
+from verify_rates._support.later import later
+from verify_rates.errors import UsageError
+from verify_rates.solvers._own import called
+from verify_rates.solvers._traced.outside import _is_filled, _names, of_library, reached
+
+with later():
+    import torch
+    from torch import nn
+
+Loss = Callable[..., object] | None  # None if the module returns its own
+Hook = Callable[["torch.Tensor"], "torch.Tensor | None"]
+_Value = TypeVar("_Value")
+
+
+class Copy(NamedTuple):
+    module: nn.Module
+    loss: Loss
+    hooks: list[list[Hook]]  # on the gradient of each trained weight
+
+
+def trained_weights(module: nn.Module) -> dict[str, nn.Parameter]:
+    """Tied weights occur once."""
+    return {name: weight for name, weight in module.named_parameters() if weight.requires_grad and weight.numel()}
+
+
+def checked_module(module: object) -> nn.Module:
+    """UsageError unless it is a module with weights that a run can train."""
+    if not isinstance(module, nn.Module):
+        found = "a class" if inspect.isclass(module) else f"a {type(module).__name__}"
+        raise UsageError(f"the module must be an instance of torch.nn.Module, not {found}.")
+    if any(map(nn.parameter.is_lazy, module.parameters())):
+        raise UsageError("the module has lazy layers without weights; call it once on a batch first.")
+    weights = trained_weights(module)
+    if not weights:
+        raise UsageError("the module has no weights to train: none of its parameters requires a gradient.")
+    for name, weight in weights.items():
+        if not weight.is_floating_point() or weight.is_meta or not weight.isfinite().all():
+            raise UsageError("the module's weights must be finite real numbers.")
+        if weight._post_accumulate_grad_hooks:
+            raise UsageError(
+                f"the weight {name} has a hook that runs after its gradient is accumulated, which a run cannot "
+                "follow; remove it, or change the gradient with register_hook."
+            )
+    return module
+
+
+def copy_of(module: nn.Module, loss: Loss) -> Copy:
+    """Each layer keeps its mode."""
+    hooks = [list((weight._backward_hooks or {}).values()) for weight in trained_weights(module).values()]
+    copier = _Copier(module, [loss, hooks])
+    copied = called("copying the module", copy.deepcopy, module, copier.memo)
+    for tensor in (tensor for tensor in copied.parameters() if not tensor.is_leaf):
+        tensor.detach_().requires_grad_()  # TorchScript's copy would pass its gradient on to the original
+    called("copying the loss, which reads the module,", copier.fill_twins)
+    return Copy(copied, *called("copying the loss, which reads the module,", copier.rebound, (loss, hooks)))
+
+
+def functions_of(layer: nn.Module) -> list[object]:
+    """The hooks of a layer, and the functions that it has as attributes."""
+    hooks = [hook for name, held in vars(layer).items() if name.endswith("_hooks") and held for hook in held.values()]
+    return [*hooks, *filter(inspect.isfunction, vars(layer).values())]
+
+
+class _Copier:
+    """``memo`` is that of ``copy.deepcopy``.  It maps each function to its twin before anything is copied."""
+
+    def __init__(self, module: nn.Module, callers: list[object]) -> None:
+        layers = list(module.modules())
+        self.parts = {id(part) for part in (*layers, *module.parameters(), *module.buffers())}
+        self.memo: dict[int, object] = {id(result): result.detach().clone() for result in _results(layers)}
+        self.globals: dict[int, dict[str, object]] = {}
+        self.cells: dict[int, CellType] = {}
+        slots = reached([callers, *map(functions_of, layers)])
+        functions = list({id(slot.value): slot.value for slot in slots if type(slot.value) is FunctionType}.values())
+        readers = [function for function in functions if self.reads_module(function)]
+        # Functions that pass values to each other through a global must go on sharing it.
+        others = [function for function in functions if not of_library(function.__code__.co_filename)]
+        self.twins = {function: self._twin(function) for function in (*readers, *others)} if readers else {}
+        self.memo |= {id(function): twin for function, twin in self.twins.items()}
+
+    def reads_module(self, value: object) -> bool:
+        return any(id(slot.value) in self.parts for slot in reached([value]))
+
+    def _twin(self, function: FunctionType) -> FunctionType:
+        names = self.globals.setdefault(id(function.__globals__), dict(function.__globals__))
+        closure = tuple(self.cells.setdefault(id(cell), CellType()) for cell in function.__closure__ or ())
+        return FunctionType(function.__code__, names, function.__name__, closure=closure)
+
+    def fill_twins(self) -> None:
+        for function, twin in self.twins.items():
+            for name in _names(function.__code__) & function.__globals__.keys():
+                twin.__globals__[name] = self.rebound(function.__globals__[name])
+            for cell in filter(_is_filled, function.__closure__ or ()):
+                self.cells[id(cell)].cell_contents = self.rebound(cell.cell_contents)
+            twin.__defaults__ = self.rebound(function.__defaults__)
+            twin.__kwdefaults__ = self.rebound(function.__kwdefaults__)
+            vars(twin).update(self.rebound(vars(function)))
+
+    def rebound(self, value: _Value) -> _Value:
+        """The value itself, unless it leads to the module."""
+        if id(value) in self.memo:
+            return cast(_Value, self.memo[id(value)])
+        if type(value) is tuple:
+            return cast(_Value, tuple(map(self.rebound, value)))
+        if inspect.ismodule(value) or not self.reads_module(value):
+            return value
+        return copy.deepcopy(value, self.memo)
+
+
+def _results(layers: list[nn.Module]) -> list[torch.Tensor]:
+    """What layers have kept of their last pass, such as a pruned weight.  PyTorch refuses to copy it."""
+    kept = [value for layer in layers for value in vars(layer).values()]
+    return [value for value in kept if isinstance(value, torch.Tensor) and not value.is_leaf]

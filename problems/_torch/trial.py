@@ -1,0 +1,274 @@
+"""A few passes of the copy show how it takes a batch, what a pass may take, and whether its runs would be wrong."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Iterator, Mapping, Sequence
+
+import numpy as np
+
+from verify_rates._support.later import later
+from verify_rates.errors import UsageError
+from verify_rates.problems._torch.copies import trained_weights
+from verify_rates.problems._torch.data import Samples
+from verify_rates.problems._torch.draws import next_of_python, seed_python
+from verify_rates.problems._torch.forms import Form, forms_of
+from verify_rates.problems._torch.model import Model, Passes
+from verify_rates.problems._torch.nested import tensors_in
+from verify_rates.problems._torch.watched import Divisors, Memory, watched
+
+with later():
+    import torch
+    from torch import nn
+
+MOST_BATCHES = 8  # in one pass
+SMALL = 2**25  # bytes that all results of a pass of several batches may have together; any machine has them to spare
+SPLITS = 8  # batches whose loss is compared with that of their halves
+SUM_RTOL = 0.01  # a sum doubles with its rows, up to the rounding of half precision
+NUDGE = 0.01  # the share by which a weight is moved from the start; a weight of 0 is moved by its square
+
+
+def warn(text: str) -> None:
+    logging.getLogger("verify_rates").warning("warning: %s", text)
+
+
+def tolerance(model: Model) -> float:
+    """Two results agree if they share two thirds of the digits of the coarsest format.
+
+    A CPU gives the same bits for the same operations, so there half precision must be as close as float32.
+    """
+    eps = max(torch.finfo(dtype).eps for dtype in _formats(model))
+    return (min(eps, torch.finfo(torch.float32).eps) if model.device.type == "cpu" else eps) ** (2 / 3)
+
+
+def _formats(model: Model) -> set[torch.dtype]:
+    return {weight.dtype for weight in model.module.parameters() if weight.is_floating_point()}
+
+
+def agree(model: Model, one: np.ndarray | float, other: np.ndarray | float) -> bool:
+    """Entries that are finite in neither count as equal."""
+    is_finite = np.isfinite(one)
+    if not np.array_equal(is_finite, np.isfinite(other)):
+        return False
+    one, other = np.where(is_finite, one, 0), np.where(is_finite, other, 0)
+    return bool(np.abs(one - other).max() <= tolerance(model) * np.abs(other).max())
+
+
+def nearby(model: Model, seed: int = 0) -> np.ndarray:
+    """A point next to the start.  At the start itself, a zero weight or a penalty on the distance may hide a term."""
+    dtype = np.float64 if model.dtype.itemsize == 8 else np.float32
+    start = model.start.astype(dtype)
+    moves = NUDGE * np.random.default_rng(seed).standard_normal(len(start), dtype)
+    return start + moves * np.where(start == 0, NUDGE, start)
+
+
+def try_out(model: Model, original: nn.Module, clients: Sequence[Samples], held_out: Samples | None) -> None:
+    """Set the form of all samples and the model's passes, or refuse."""
+    everyone = [*clients, *filter(None, [held_out])]
+    first = clients[0]
+    _fit_forms(model, everyone)
+    if not np.isfinite(_gradient(model, first)).all():
+        raise UsageError(f"the loss has no finite gradient on {first.name}, at the module's own weights.")
+    x = nearby(model)
+    model.load(x)
+    _require_own_weights(model, original, first)
+    gradient, again = (_gradient(model, first) for _ in range(2))
+    _require_unchanged(model, original, x)
+    if not agree(model, gradient, again):
+        raise UsageError(
+            "the module and its loss give two gradients for one batch and one seed, but a run keeps only the weights; "
+            "keep no state between calls, and draw from the global generator of torch, NumPy or Python."
+        )
+    _require_mean(model, first)
+    seeds_python = any(samples.columns is None for samples in everyone) or _draws_from_python(model, first)
+    is_separable = all(_is_separable(model, samples) for samples in dict.fromkeys([first, everyone[-1]]))
+    model.passes = Passes(_room(model, first), is_separable, False, seeds_python)
+    if is_separable and not (model.norms or any(model.hooks)) and model.passes.room > 1:
+        joins = all(_joins(model, samples) for samples in dict.fromkeys([first, clients[-1]]))
+        model.passes = model.passes._replace(joins=joins)
+
+
+def _gradient(model: Model, samples: Samples, batches: int = 1) -> np.ndarray:
+    out = np.empty_like(model.start)
+    model.drawn_gradient(samples, np.random.default_rng(0), batches, out)
+    return out
+
+
+def _rows(samples: Samples, count: int, seed: int = 0) -> np.ndarray:
+    return samples.drawn(np.random.default_rng(seed).random(count))
+
+
+# --- the form of a batch ---
+
+
+def _fit_forms(model: Model, everyone: Sequence[Samples]) -> None:
+    """Clients whose batches look alike share one trial."""
+    found: dict[str, Form] = {}
+    for samples in everyone:
+        batch = model.take(samples, _rows(samples, model.batch), 0)
+        look = repr(_look(batch))
+        if look not in found:
+            found[look] = _fitting_form(model, samples, batch)
+        samples.form = found[look]
+    if left_out := dict.fromkeys(str(key) for form in found.values() for key in form.left_out):
+        warn(
+            f"the module takes no argument for these entries of the rows, so they are left out: {', '.join(left_out)}."
+        )
+    for part, formats in [
+        ("inputs", {form.input_format for form in found.values()}),
+        ("targets", {form.target_format for form in found.values()}),
+    ]:
+        for dtype in (dtype for dtype in formats if dtype is not None and dtype.itemsize < 4):
+            warn(f"the {part} are rounded to {dtype}, since the module or its loss fails on them as they are.")
+
+
+def _look(batch: object) -> object:
+    if isinstance(batch, Mapping):
+        return {key: _look(part) for key, part in batch.items()}
+    if isinstance(batch, (tuple, list)) and tensors_in(batch):
+        return [_look(part) for part in batch]
+    return getattr(batch, "dtype", None)
+
+
+def _fitting_form(model: Model, samples: Samples, batch: object) -> Form:
+    """If none fits, the refusal is that of the likeliest one, with all numbers in the module's format."""
+    refusals: list[UsageError] = []
+    for form in forms_of(samples.name, batch, model.module, model.loss is not None):
+        samples.form = form
+        try:
+            _gradient(model, samples)
+        except UsageError as refusal:
+            if not refusals:
+                likeliest = form[:3]
+            if form[:3] == likeliest:
+                refusals.append(refusal)
+        else:
+            return form
+    raise refusals[-1]
+
+
+# --- refusals ---
+
+
+def _leaves_of(loss: torch.Tensor) -> Iterator[torch.Tensor]:
+    """The tensors for which the loss has a gradient."""
+    seen = set()
+    left = [loss.grad_fn]
+    while left:
+        node = left.pop()
+        if node is not None and node not in seen:
+            seen.add(node)
+            left += [earlier for earlier, _ in node.next_functions]
+            if hasattr(node, "variable"):
+                yield node.variable
+
+
+def _require_own_weights(model: Model, original: nn.Module, samples: Samples) -> None:
+    read = set(_leaves_of(model.loss_of(samples, _rows(samples, model.batch), 0))) - set(model.weights)
+    for name in (name for name, weight in trained_weights(original).items() if weight in read):
+        raise UsageError(
+            f"the loss reads the weight {name} of your module in a way that cannot be led to the copy that runs "
+            "train; let the loss function name the module itself, or compute that term in forward."
+        )
+    if others := sum(tensor.numel() for tensor in read if isinstance(tensor, nn.Parameter)):
+        warn(f"the loss depends on {others} weights outside the module, which are not trained.")
+
+
+def _require_unchanged(model: Model, original: nn.Module, x: np.ndarray) -> None:
+    """The copy has made some passes at x, and the original has made none."""
+    loaded = dict(zip(trained_weights(model.module), model.pieces(x), strict=True))
+    before = dict([*original.named_parameters(), *original.named_buffers()]) | loaded
+    buffers = dict(model.module.named_buffers())
+    for name, tensor in (model.constants() | trained_weights(model.module)).items():
+        if name in before and is_same(tensor, before[name]):
+            continue
+        if name in buffers:
+            raise UsageError(
+                f"the module changes its buffer {name} in training, but a run keeps only the weights; "
+                "put that layer into evaluation mode."
+            )
+        raise UsageError(
+            f"the module changes its weight {name} in a pass, but in a run only the method moves the weights; "
+            "compute the changed weight without writing it back."
+        )
+
+
+def is_same(tensor: torch.Tensor, other: torch.Tensor) -> bool:
+    one, other = tensor.detach().to_dense(), other.detach().to_dense().to(tensor)
+    return one.shape == other.shape and bool(((one == other) | (one.isnan() & other.isnan())).all())
+
+
+def _evaluated(model: Model, samples: Samples, rows: np.ndarray) -> tuple[float, float]:
+    """The loss of one pass in evaluation mode, and its weight.  The loss is NaN if the module refuses so few rows."""
+    model.set_mode(dropout=False, batch_statistics=False)
+    divisors = Divisors()
+    try:
+        with torch.no_grad():
+            return float(model.loss_of(samples, rows, 0, divisors)), divisors.count(len(rows))
+    except UsageError:
+        return math.nan, len(rows)
+
+
+def _require_mean(model: Model, samples: Samples) -> None:
+    rows = _rows(samples, max(model.batch // 2, 1))
+    once, twice = (_evaluated(model, samples, np.tile(rows, copies))[0] for copies in (1, 2))
+    if once and math.isclose(twice, 2 * once, rel_tol=SUM_RTOL):
+        raise UsageError("the loss must be a mean over the batch, but it is a sum; use reduction='mean'.")
+
+
+# --- what a pass may take ---
+
+
+def _draws_from_python(model: Model, samples: Samples) -> bool:
+    seed_python(0)
+    untouched = next_of_python()
+    for is_training in (True, False):
+        model.set_mode(dropout=is_training, batch_statistics=True)
+        loss = model.loss_of(samples, _rows(samples, model.batch), 0)
+        if is_training:
+            model.add_gradient(loss, 1.0, model.pieces(np.zeros_like(model.start)))
+        if next_of_python() != untouched:
+            return True
+    return False
+
+
+def _is_separable(model: Model, samples: Samples) -> bool:
+    """Half precision rounds a loss too coarsely for the usual tolerance, and gets that of its own format."""
+    rtol = max(tolerance(model), *(2 * torch.finfo(dtype).eps for dtype in _formats(model)))
+    for seed in range(SPLITS):
+        rows = _rows(samples, max(model.batch, 2), seed)
+        whole, count = _evaluated(model, samples, rows)
+        halves = [_evaluated(model, samples, half) for half in np.array_split(rows, 2)]
+        total = sum(loss * weight for loss, weight in halves if weight)
+        if count and not math.isclose(total, whole * count, rel_tol=rtol):
+            return False
+    return True
+
+
+def _room(model: Model, samples: Samples) -> int:
+    """The results inside TorchScript cannot be seen.  In half precision, a larger pass would round differently."""
+    is_scripted = any(isinstance(layer, torch.jit.ScriptModule) for layer in model.module.modules())
+    if is_scripted or any(dtype.itemsize < 4 for dtype in _formats(model)):
+        return 1
+    model.set_mode(dropout=True, batch_statistics=True)
+    memory = Memory()
+    with watched(memory):
+        model.loss_of(samples, _rows(samples, model.batch), 0)
+    return int(np.clip(SMALL // memory.bytes, 1, MOST_BATCHES))
+
+
+def _joins(model: Model, samples: Samples) -> bool:
+    """Whether batches in one pass give the gradient that they give one by one."""
+    alone = model.passes
+    model.set_mode(dropout=True, batch_statistics=True)
+    divisors = Divisors()
+    expected = _gradient(model, samples, alone.room)
+    try:
+        model.loss_of(samples, _rows(samples, alone.room * model.batch), 0, divisors)
+        model.passes = alone._replace(joins=True)
+        return divisors.is_even and agree(model, _gradient(model, samples, alone.room), expected)
+    except UsageError:
+        return False
+    finally:
+        model.passes = alone
