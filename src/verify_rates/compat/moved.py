@@ -390,8 +390,8 @@ class _Finder:
         if PACKAGE + today != name:
             return ModuleSpec(name, _Alias(today))  # type: ignore[arg-type]  # importlib.abc.Loader is slow to import
         places = homes(today)
-        has_lost_names = _entries(RETIRED, today) or _entries(FORMER_CONSTANTS, today) or today in _WITH_FORMER_PARTS
-        if places is None and not has_lost_names:
+        has_lost_names = bool(_entries(RETIRED, today)) or bool(_entries(FORMER_CONSTANTS, today))
+        if places is None and not has_lost_names and today not in _WITH_FORMER_PARTS:
             return None
         spec: Any = PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=places == [])
         spec.loader = _Loader(spec.loader, places or [])
