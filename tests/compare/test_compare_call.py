@@ -10,6 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates._compare.answer.comparison import long_text
 from verify_rates._compare.answer.result import Basis
 from verify_rates._compare.runs import runner
 from verify_rates._compare.theory import exponents
@@ -69,12 +70,13 @@ def test_a_wrong_claim_exits_with_1_and_is_named(one_probe):
     Path("accelerated_draft.py").write_text(ACCELERATED)
     try:
         result = run(f"--from accelerated_draft.py --claim draft.accelerated {SMALL_OPTIONS}")
+        details = run(f"--from accelerated_draft.py --claim draft.accelerated {SMALL_OPTIONS} --details")
     finally:
         vr.arguments.userfile.forget("accelerated_draft.py")
     assert result.exit_code == 1, result.output
     assert result.stdout.startswith("disagrees")
     assert "gd against draft.accelerated: no C works" in result.stdout
-    assert "has unknown constants" in result.stdout
+    assert "has unknown constants" in details.stdout
 
 
 @pytest.mark.slow
@@ -111,9 +113,10 @@ def test_an_interrupt_loses_no_finished_run(one_probe, monkeypatch):
 
 @pytest.mark.slow
 def test_the_command_writes_figures_data_and_theorems(one_probe):
-    result = run(f"gd {SMALL_OPTIONS} --plot figure.svg --latex theorems.tex --details")
+    result = run(f"gd {SMALL_OPTIONS} --plot figure.svg --bands --latex theorems.tex --html report.html --details")
     assert result.exit_code == 0, result.output
-    assert result.stdout.splitlines()[-1].startswith("The verdict is 'consistent'. Wrote figure.svg, figure.gap.svg")
+    assert result.stdout.splitlines()[-1].startswith("Wrote figure.svg, figure.gap.svg")
+    assert "Why the bounds lie above the runs" in Path("report.html").read_text(encoding="utf-8")
     assert json.loads(Path("figure.data.json").read_text())["verdict"] == "consistent"
     assert r"\text{gd:}" in Path("theorems.tex").read_text()
 
@@ -122,13 +125,13 @@ def test_the_command_writes_figures_data_and_theorems(one_probe):
 def test_a_theorem_for_unbiased_compressors_says_so(one_probe):
     result = vr.compare("diana", **SMALL, delta=0.5)
     assert "unbiased compressors" in result.latex() and "(1 - \\delta)" not in result.latex()
-    assert "scaled rand-k" in str(result)
+    assert "scaled rand-k" in long_text(result)
 
 
 @pytest.mark.slow
 def test_a_claim_that_does_not_apply_to_the_problem_says_why(one_probe):
     result = vr.compare(claim="proved.gd", **SMALL)
-    assert "needs sigma2 = 0" in str(result) and "never" not in str(result)
+    assert "needs sigma2 = 0" in long_text(result) and "never" not in long_text(result)
 
 
 @pytest.mark.exhaustive

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison, long_text
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.winners import fastest, is_undecided, tied
 from verify_rates._compare.question.axes import axes_of
@@ -71,7 +71,7 @@ def points(result):
 
 
 def said(result):
-    return " ".join(str(result).split())
+    return " ".join(long_text(result).split())
 
 
 def subject_of(method, problem="quadratic(d=4, n=4, mu=0.01)"):
@@ -110,7 +110,7 @@ def test_sgd_does_not_idle_on_a_slow_link():
     sgd, _ = points(result)
     assert sgd.tuned == pytest.approx(plain, rel=0.25) and sgd.at_given_batch > 15 * sgd.tuned
     assert "local steps do not pay: the best H is 1, which is plain SGD" in said(result)
-    assert "SGD at the given batch" in [text.get_text() for text in result.plot().legends[0].get_texts()]
+    assert "SGD at the given batch" in [text.get_text() for text in result.plot(bands=True).legends[0].get_texts()]
 
 
 # --- wider tuning ---
@@ -251,7 +251,7 @@ def test_a_share_that_the_dimension_raises_is_named(compressor, share):
 
 def test_without_a_worst_case_the_answer_opens_with_the_winner():
     result = runs(["gd", "local_sgd(H=4)"], "quadratic(d=4)")
-    assert "Local SGD (H=4) is the fastest" in str(result).splitlines()[1] and "inconclusive" not in str(result)
+    assert "Local SGD (H=4) is the fastest" in long_text(result).splitlines()[1] and "inconclusive" not in str(result)
 
 
 @slow
@@ -271,7 +271,7 @@ def test_the_errors_are_drawn_from_the_measured_runs():
 @slow
 @pytest.mark.parametrize("latency", ["1ms,1s", "1ms,2ms", "1ms,100ms"])
 def test_the_axis_of_seconds_has_two_numbers(latency):
-    (axes,) = runs(["gd", "local_sgd(H=2)"], "quadratic", latency=latency).plot().axes
+    (axes,) = runs(["gd", "local_sgd(H=2)"], "quadratic", latency=latency).plot(bands=True).axes
     low, high = axes.get_ylim()
     assert sum(low <= tick <= high for tick in axes.get_yticks()) >= 2
 

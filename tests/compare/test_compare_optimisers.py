@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates._compare.answer.comparison import long_text
 from verify_rates._compare.answer.result import Basis
 from verify_rates._compare.question.entries import entries_of
 from verify_rates._compare.study import Studying
@@ -44,7 +45,7 @@ def clipped_descent(s, w, h, t):
 def study_of(method, **options):
     options = {"latency": "10ms", "seeds": 3, "engine": "numpy", "worst_case": False, "accumulate": 1} | options
     result = vr.compare([method], **options)
-    return result.studies[0], " ".join(str(result).split())
+    return result.studies[0], " ".join(long_text(result).split())
 
 
 class Accepted(Exception):

@@ -13,6 +13,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates import _sweeps as sweeps
 from verify_rates._compare import work
+from verify_rates._compare.answer.comparison import long_text
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._work.shared import shared_out
 from verify_rates.cli import main
@@ -71,7 +72,7 @@ def test_a_problem_without_constants_is_tuned_to_a_loss(shift):
 def test_the_first_method_needs_its_budget():
     result = vr.compare(["gd", "local_sgd(H=2)"], problem=valley(), budget=20, engine="numpy", **ONE_LINK)
     assert [study.points[0].tuned_steps for study in result.studies] == pytest.approx([20, 20], abs=2)
-    assert "the loss that SGD reaches in 20 steps" in str(result)
+    assert "the loss that SGD reaches in 20 steps" in long_text(result)
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
+from verify_rates._compare.answer.comparison import long_text
 from verify_rates._compare.question import task
 from verify_rates._compare.runs.runner import Runner
 from verify_rates.cli import main
@@ -50,7 +51,8 @@ def test_no_view_speaks_of_measurements(no_runs):
         assert "measured" not in text
         assert "no run reaches" not in text.lower()
     assert "There is no prediction for Adam" in str(result)
-    assert "is predicted to be the fastest among the others" in str(result)
+    assert "is predicted to be the fastest among the others" in long_text(result)
+    assert "among the methods with a prediction" in " ".join(str(result).split())
     assert "no prediction: Adam" in drawn
     assert not result.ok
     assert str(type(result).from_dict(json.loads(result.to_json()))) == str(result)

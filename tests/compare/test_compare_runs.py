@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison, long_text
 from verify_rates._compare.runs import runner
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
@@ -66,9 +66,9 @@ def test_by_default_both_ranges_get_three_answers():
         for point in (point for study in sweep.studies for point in study.points):
             assert 0.5 < point.predicted / point.tuned < 2
             assert point.forced <= point.bound <= 30 * point.forced
-    text = " ".join(str(result).split())
+    text = " ".join(long_text(result).split())
     assert text.startswith("consistent") and "Local SGD is the fastest" in text and "seconds are modelled" in text
-    assert len(result.plot().axes) == 4
+    assert len(result.plot().axes) == 2 and len(result.plot(bands=True).axes) == 4
     assert str(Comparison.from_dict(result.to_dict())) == str(result)
 
 
@@ -95,8 +95,8 @@ def test_a_wrong_prediction_is_marked_and_does_not_move_the_measurement(monkeypa
     result = runs("gd", seed=2)
     assert first_point(result).prediction_failed and not right.prediction_failed
     assert first_point(result).tuned == pytest.approx(right.tuned, rel=0.4)
-    assert "The prediction failed in 1 case" in str(result)
-    assert "prediction failed" in [text.get_text() for text in result.plot().legends[0].get_texts()]
+    assert "The prediction failed in 1 case" in long_text(result)
+    assert "prediction failed" in [text.get_text() for text in result.plot(bands=True).legends[0].get_texts()]
 
 
 def test_a_copy_of_a_method_gets_its_bound():
@@ -118,14 +118,14 @@ def test_a_method_runs_and_is_timed_with_its_compressor(method, options, compres
     line = vr.timeline(method.partition("(")[0], compute="10ms", **SLOW_LINK, size="50MB", n=4, compressor=compressor)
     steps = first_point(result).tuned / line.seconds_per_step
     assert steps == pytest.approx(round(steps)) and first_point(result).tuned_settings == {}
-    assert f"runs with the compressor {compressor}" in " ".join(str(result).split())
+    assert f"runs with the compressor {compressor}" in " ".join(long_text(result).split())
 
 
 def test_a_bound_takes_the_constant_of_a_quantiser_or_says_that_it_cannot():
     covered = vr.compare("ef_sgd", problem=HARD, **SLOW_LINK, compressor="scaled_sign")
     assert first_point(covered).settings == {"delta": 1 / 16} and math.isfinite(first_point(covered).bound)
     outside = vr.compare("ef_sgd", problem=HARD, **SLOW_LINK, compressor="sign")
-    assert "needs a contractive compressor" in " ".join(str(outside).split())
+    assert "needs a contractive compressor" in " ".join(long_text(outside).split())
 
 
 def test_a_count_of_entries_is_timed_as_its_share():
@@ -140,7 +140,7 @@ def test_the_answer_names_what_was_left_at_a_default():
 def test_a_mask_moves():
     problem = "logistic(lam=0.1, shards=label, n=4, samples=80)"
     result = runs("loscar(H=2, Q=1)", problem=problem, delta=0.2, target=1e-5)
-    assert math.isfinite(first_point(result).tuned) and "a random mask" in str(result)
+    assert math.isfinite(first_point(result).tuned) and "a random mask" in long_text(result)
 
 
 def test_a_step_size_that_is_a_length_does_not_change_with_the_scale():
@@ -151,12 +151,12 @@ def test_a_step_size_that_is_a_length_does_not_change_with_the_scale():
 @pytest.mark.parametrize(("step", "says"), [(climbs, "diverge at every step size"), (shrinks, "the error stays at")])
 def test_never_is_said_of_divergence_and_of_a_floor(step, says):
     result = runs(Method(step.__name__, step, State, Hyper), problem="hard", engine="numpy")
-    assert first_point(result).tuned == math.inf and says in " ".join(str(result).split())
+    assert first_point(result).tuned == math.inf and says in " ".join(long_text(result).split())
 
 
 def test_never_is_not_said_of_a_run_that_was_cut():
     result = runs("gd", problem="logistic(lam=0.02)", data=with_a_large_column(0, 5000))
-    assert math.isnan(first_point(result).tuned) and "cut at 400,000 steps" in " ".join(str(result).split())
+    assert math.isnan(first_point(result).tuned) and "cut at 400,000 steps" in " ".join(long_text(result).split())
 
 
 def test_the_hard_function_starts_as_far_away_as_the_data():
@@ -174,7 +174,7 @@ def test_a_clipped_step_that_is_far_too_long_is_no_floor():
 
 def test_a_bound_with_a_floor_says_which_accuracy_it_promises():
     result = vr.compare("ef21", problem="hard(sigma2=1)", latency="100ms", seeds=3, accumulate=1)
-    assert first_point(result).bound == math.inf and "at best it promises" in " ".join(str(result).split())
+    assert first_point(result).bound == math.inf and "at best it promises" in " ".join(long_text(result).split())
 
 
 def test_a_graph_gets_no_kept_runs_of_another(tmp_path):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from verify_rates.theory._letters.units import with_prefix
@@ -26,6 +26,25 @@ def short(number: float) -> str:
         return "-" if math.isnan(number) else "never"
     rounded = float(f"{number:.3g}")
     return f"{rounded:.0f}" if 100 <= rounded < 1e7 else f"{rounded:g}"
+
+
+def factor(ratio: float) -> str:
+    """Two digits of a ratio above 1.
+
+    >>> factor(2.0), factor(9.97), factor(1234.0)
+    ('2.0', '10', '1200')
+    """
+    rounded = float(f"{ratio:.2g}")
+    return f"{rounded:.1f}" if rounded < 10 else short(rounded)
+
+
+def span(numbers: Sequence[float], written: Callable[[float], str]) -> str:
+    """From the least to the largest.
+
+    >>> span([3.0, 1.26], factor), span([2.01, 2.0], factor)
+    ('1.3 to 3.0', '2.0')
+    """
+    return " to ".join(dict.fromkeys(written(pick(numbers)) for pick in (min, max)))
 
 
 def duration(seconds: float) -> str:

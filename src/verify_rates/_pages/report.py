@@ -6,7 +6,6 @@ It has filters and pictures of the witnesses, and it loads nothing from elsewher
 from __future__ import annotations
 
 import base64
-import io
 import json
 import math
 import shlex
@@ -14,15 +13,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
 from html import escape
-from importlib import resources
 from pathlib import Path
-from string import Template
 
 import sympy as sp
 from matplotlib.figure import Figure
 
+from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._pages import mathml
+from verify_rates._pages.comparison_report import page_of
 from verify_rates._pages.evidence import assumptions, refuting
+from verify_rates._pages.markup import embedded, filled
 from verify_rates._pages.methods import code_of, rule_of
 from verify_rates._pages.sampled import draws_workers, means_are_sampled, samples_by_p, sampling
 from verify_rates._pages.words import as_typed, formula_rows, in_own_letters, letters_as_typed, renamed_in, tex, typeset
@@ -70,12 +70,12 @@ BOUNDED = {  # what a claim assumes by using a letter
 }
 
 
-def write_html(report: Report, path: str | Path) -> Path:
+def write_html(report: Report | Comparison, path: str | Path) -> Path:
     """Write a report as one HTML file.
 
     Parameters
     ----------
-    report : the result of :func:`verify_rates.check`.
+    report : the result of :func:`verify_rates.check` or :func:`verify_rates.compare`.
     path : the file to write.
 
     Returns
@@ -96,6 +96,8 @@ def write_html(report: Report, path: str | Path) -> Path:
     ...     "matcha.1" in path.read_text(encoding="utf-8")
     True
     """
+    if isinstance(report, Comparison):
+        return save_text(path, page_of(report))
     order = sorted(report.results, key=_rank)
     files = "".join(f" --from {shlex.quote(Path(f).name)}" for f in report.settings.get("files", ()))
     shipped = claims()
@@ -111,7 +113,8 @@ def write_html(report: Report, path: str | Path) -> Path:
         sections.append(f"<details id=ours>{heading}{''.join(ours)}</details>")
     settings = {name: report.settings.get(name) for name in ("suite", "seed", "attack")}
     how = point({name: value for name, value in settings.items() if value is not None})
-    page = Template(resources.files("verify_rates._pages").joinpath("report.html").read_text("utf-8")).substitute(
+    page = filled(
+        "report.html",
         summary=escape(_title(report)),
         notes="".join(f"<p>{escape(line)}</p>" for line in _notes(report)),
         scope="".join(f"<p>{escape(in_shell(line))}</p>" for line in _scope(report)),
@@ -401,10 +404,7 @@ def _picture(claim: Claim, check: Check) -> str:
             return ""
     except (Unsupported, UsageError):
         return ""
-    png = io.BytesIO()
-    figure.savefig(png, format="png", dpi=120, bbox_inches="tight", metadata={"Software": None})
-    image = f'<img alt="{caption}" src="data:image/png;base64,{base64.b64encode(png.getvalue()).decode()}">'
-    return f"<figure>{image}<figcaption>{caption}</figcaption></figure>"
+    return embedded(figure, caption)
 
 
 def _by_length(claim: Claim, witness: Json) -> Figure:

@@ -1,8 +1,9 @@
-"""The figure of a comparison: measured dots on predicted lines, under a strip with the bands of the worst case."""
+"""The figure of a comparison over a range: measured dots on predicted lines, and the bands of the worst case."""
 
 from __future__ import annotations
 
 import math
+import re
 import textwrap
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
@@ -43,6 +44,7 @@ AXES = {"latency": "latency", "bandwidth": "bandwidth in bit/s", "delta": r"shar
 EDGES = {Basis.THEOREM: "-", Basis.RATE: "-", Basis.CLAIM: "-.", Basis.ORDER: "--"}
 CLAIMED = {Basis.CLAIM: "claimed bound", Basis.ORDER: "claimed order, constants 1"}
 DURATIONS = {"1 ms": 1e-3, "1 s": 1, "1 min": 60, "1 hour": 3600, "1 day": 86400, "1 month": YEAR / 12, "1 year": YEAR}
+DIGITS = re.compile(r"^digits(_squares)?(?= |$)")
 LOSSES = {"logistic": "Logistic regression", "sigmoid": "Sigmoid loss", "mlp": "Neural network"}
 
 
@@ -51,22 +53,26 @@ def name_of(study: Study) -> str:
     return no_formula(f"{study.title}, {study.origin}" if study.is_claim else study.title)
 
 
-def seconds_figure(result: Comparison, width: float) -> Figure:
-    """A part for each problem, and in it a column for each range of networks."""
+def seconds_figure(result: Comparison, width: float, has_strip: bool) -> Figure:
+    """A part for each problem, and in it a column for each range of networks.  A strip above them has the bands."""
     problems = list(zip(*(by_problem(sweep.studies) for sweep in result.sweeps), strict=True))
     across = min(len(problems), MOST_ACROSS if width > house.NARROW else 1)
     down = math.ceil(len(problems) / across)
-    has_strip = any(math.isfinite(point.bound) for study in result.studies for point in study.points)
     figure = new_figure(width, MARGIN + down * (PANEL_HEIGHT + STRIP_HEIGHT * has_strip))
     parts = np.ravel(figure.subfigures(down, across, squeeze=False))
     for part, groups in zip(parts, problems, strict=False):
         _problem(part, result, groups, has_strip)
-    _legends(figure, result, width)
-    batch = ", with its batch," * any(study.tuning and len(study.tuning.batches) > 1 for study in result.studies)
-    modelled = f"Each method{batch} is tuned for each network. "
-    modelled += f"Steps are {source_of_steps(result.studies[0])}, and seconds modelled: {result.network}."
-    figure.supxlabel(no_formula(textwrap.fill(modelled, round(LETTERS_AN_INCH * width))), size=7)
+    _legends(figure, result, width, has_strip)
+    caption = tuned_and_modelled(result.studies, result.network)
+    figure.supxlabel(no_formula(textwrap.fill(caption, round(LETTERS_AN_INCH * width))), size=7)
     return figure
+
+
+def tuned_and_modelled(studies: Sequence[Study], network: str) -> str:
+    """For a caption."""
+    batch = ", with its batch," * any(study.tuning and len(study.tuning.batches) > 1 for study in studies)
+    tuned = f"Each method{batch} is tuned for each network."
+    return f"{tuned} Steps are {source_of_steps(studies[0])}, and seconds modelled: {network}."
 
 
 def _problem(part: SubFigure, result: Comparison, groups: Sequence[Sequence[Study]], has_strip: bool) -> None:
@@ -91,10 +97,15 @@ def _problem(part: SubFigure, result: Comparison, groups: Sequence[Sequence[Stud
     part.suptitle(title_of(first, part), size=9, weight="bold")
 
 
+def problem_in_words(problem: str) -> str:
+    """As ``Logistic regression on the digits``."""
+    loss, on, data = problem.partition(" on ")
+    return f"{LOSSES.get(loss, loss)}{on}{DIGITS.sub('the digits', data)}".replace("_", " ")
+
+
 def title_of(study: Study, part: SubFigure) -> str:
     """That of its problem, in lines that fit this part of the figure."""
-    loss, on, data = study.problem.partition(" on ")
-    title = f"{LOSSES.get(loss, loss)}{on}{data.replace('digits_squares', 'the digits')}".replace("_", " ")
+    title = problem_in_words(study.problem)
     letters = round(TITLE_LETTERS_AN_INCH * part.bbox.width / part.dpi)
     kind = f"({kind_of_problem(study)})"
     between = " " if len(title) + len(kind) < letters else "\n"
@@ -226,7 +237,7 @@ def _key(study: Study, number: int) -> Line2D:
     return Line2D([], [], color=colour, marker=marker, ms=4, mec="white", mew=0.4, label=no_formula(study.title))
 
 
-def _legends(figure: Figure, result: Comparison, width: float) -> None:
+def _legends(figure: Figure, result: Comparison, width: float, has_strip: bool) -> None:
     """The methods in the first row, and the meaning of the marks in the second."""
     studies = [study for sweep in result.sweeps for study in sweep.studies]
     methods: list[Artist] = [_key(study, number) for number, study in enumerate(by_problem(result.studies)[0])]
@@ -246,7 +257,7 @@ def _legends(figure: Figure, result: Comparison, width: float) -> None:
         marks.append(Line2D([], [], color=ink, label="theory, with nothing fitted"))
     if any(point.prediction_failed for study in studies for point in study.points):
         marks.append(Line2D([], [], color=ink, marker="o", ms=3.6, ls="", mfc="white", label="prediction failed"))
-    if any(math.isfinite(point.forced) for study in studies for point in study.points):
+    if has_strip and any(math.isfinite(point.forced) for study in studies for point in study.points):
         marks.append(Patch(color=ink, alpha=BAND_ALPHA, lw=0, label="from a hard function up to the bound"))
     for basis, name in CLAIMED.items():
         if ids := dict.fromkeys(study.origin for study in studies if study.basis is basis):

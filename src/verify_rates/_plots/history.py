@@ -158,7 +158,7 @@ def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> N
     recorded = positions(history, x, network)
     places = np.interp(proved.steps, history.steps, recorded)
     bound = "proved bound" if x == "steps" else "proved bound after $t$ steps"
-    axes.plot(places, proved.bound, color=figures.ORANGE, lw=1.8, label=f"{bound}: {_formula(proved)}")
+    axes.plot(places, proved.bound, color=figures.ORANGE, lw=1.8, label=bound)
     if proved.rate.floor:
         source = "noise floor" if set(proved.rate.floor_parts) == {"sigma2"} else "floor"
         axes.axhline(proved.rate.floor, color=figures.ORANGE, lw=0.9, ls=":", label=f"its {source}")
@@ -173,7 +173,7 @@ def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> N
     if proved.running_mean and places[0] > 0:  # a rate of order 1/k is then a straight line
         axes.set_xscale("log")
     axes.margins(x=0.01)
-    axes.set_title(no_formula(history.title))
+    axes.set_title(f"{no_formula(history.title)}\n{_theorem(proved)}", linespacing=1.5)
     _label_x(axes, x)
     axes.legend()
 
@@ -197,6 +197,14 @@ def _draw_worst_cases(axes: Axes, proved: Guarantee, recorded: np.ndarray) -> No
     exact = np.allclose(lower, upper, rtol=ENDS_MEET_RTOL, atol=0)
     label = "exact worst case" if exact else "worst case, upper bound"
     axes.plot(places, upper, "o", color=figures.BLACK, markersize=3, zorder=4, label=label)
+
+
+def _theorem(proved: Guarantee) -> str:
+    assert proved.rate is not None
+    expected = rf"$\mathbb{{E}}\,{QUANTITIES[proved.measure]}$"
+    left = f"mean so far of {expected}" if proved.running_mean else expected
+    when = ", after whole rounds" if proved.rate.steps_per_round > 1 else ""
+    return rf"Proved:  {left} $\leq$ {_formula(proved)}{when}"
 
 
 def _formula(proved: Guarantee) -> str:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import html
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, is_dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -23,6 +22,7 @@ from verify_rates._compare.answer.result import (
     Trace,
     Tuning,
 )
+from verify_rates._compare.answer.short import short_answer
 from verify_rates._compare.answer.winners import summary
 from verify_rates._support import views
 from verify_rates._support.later import later
@@ -90,24 +90,28 @@ class Comparison(Plain):
             raise AssertionError("\n".join(text.head(self.studies)))
 
     def __str__(self) -> str:
-        return "\n\n".join([summary(self.sweeps), *tables.of_seconds(self.sweeps), notes(self.sweeps, self.network)])
+        return short_answer(self.sweeps, self.network)
 
     __repr__ = __str__
 
     def _repr_html_(self) -> str:
-        return f"<pre>{html.escape(str(self))}</pre>"
+        return views.with_details(views.preformatted(str(self)), views.preformatted(long_text(self)))
 
     def details(self) -> str:
-        """The theorems, their tests, the settings of every point, and the gap, which needs more runs."""
-        return "\n\n".join(tables.details(self.sweeps, place) for place in range(len(self.studies)))
+        """All tables with their intervals, the notes, the theorems, and the gap, which needs more runs."""
+        return "\n\n".join([long_text(self), *of_each_study(self)])
 
     def latex(self) -> Latex:
         """The theorems side by side: their bounds, their step sizes, and their orders in seconds."""
         return side_by_side(self.studies)
 
-    def plot(self, path: str | Path | None = None, *, venue: str = "icml") -> Figure:
-        """The seconds, at the width of the venue's page.  The file holds the data too."""
-        return views.figure(self, path, part="seconds", venue=venue)
+    def plot(self, path: str | Path | None = None, *, venue: str = "icml", bands: bool = False) -> Figure:
+        """The seconds, at the width of the venue's page: bars for up to three networks, and else lines.
+
+        ``bands`` draws lines under the bands of the worst case, which a comparison with a claim always has.
+        The file holds the data too.
+        """
+        return views.figure(self, path, part="seconds", venue=venue, bands=bands)
 
     def plot_errors(
         self, path: str | Path | None = None, *, at: str | float | None = None, bits: str = "up", venue: str = "icml"
@@ -154,6 +158,17 @@ class Comparison(Plain):
         studies = [study_from(study) for study in data["studies"]]
         over_bandwidth = cls.from_dict(data["over_bandwidth"]) if data.get("over_bandwidth") else None
         return cls(data["axis"], data["values"], data["network"], studies, over_bandwidth, data.get("fixed", {}))
+
+
+def long_text(result: Comparison) -> str:
+    """The winners on each network, the whole tables and the notes.  They need no further runs."""
+    sweeps = result.sweeps
+    return "\n\n".join([summary(sweeps), *tables.of_seconds(sweeps), notes(sweeps, result.network)])
+
+
+def of_each_study(result: Comparison) -> Iterator[str]:
+    """Its theorem, its settings and its gap.  The runs for the gap are made when its text is due."""
+    return (tables.details(result.sweeps, place) for place in range(len(result.studies)))
 
 
 def without_traces(data: Data) -> Data:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
+from verify_rates._compare.answer.caveats import FAIR_BASELINE, has_fair_baseline
 from verify_rates._compare.answer.result import Basis, Study
 from verify_rates._compare.answer.text import (
     Sweep,
@@ -16,6 +17,10 @@ from verify_rates._compare.words import in_a_row, percent, short
 
 
 def notes(sweeps: Sequence[Sweep], network: str) -> str:
+    return "\n".join(["Notes:", *map(wrapped, sentences_of_notes(sweeps, network))])
+
+
+def sentences_of_notes(sweeps: Sequence[Sweep], network: str) -> list[str]:
     """What was modelled, what was left at its default, and what is missing.  A note names its problem if it must."""
     studies = sweeps[0].studies
     problems: dict[str, list[str]] = {}
@@ -29,14 +34,15 @@ def notes(sweeps: Sequence[Sweep], network: str) -> str:
         lines.append("A prediction is an estimate on the problem's quadratic model. Only runs show whether it holds.")
     if any(point.tuned_low < point.tuned_high for study in studies for point in study.points):
         lines.append(
-            "Intervals have 95 % over fresh seeds. Times tie if these overlap, or if they differ by under 10 %."
+            "Intervals have 95 % over fresh seeds. Times tie if they differ by under 10 %, or by under 25 % while "
+            "their intervals overlap. If the intervals of more distant times overlap, the order is undecided."
         )
     if any(math.isfinite(point.forced) for study in studies for point in study.points):
         lines.append("The worst case lies between what an explicit function forces and the bound.")
     for note, where in problems.items():
         is_general = len(where) >= len(by_problem(studies))
         lines.append(f"{note}." if is_general else f"On {in_a_row(where)}: {note}.")
-    return "\n".join(["Notes:", *map(wrapped, lines)])
+    return lines
 
 
 def _tuning(group: Sequence[Study]) -> Iterator[str]:
@@ -59,10 +65,9 @@ def _tuning(group: Sequence[Study]) -> Iterator[str]:
 def _warnings(groups: Sequence[Sequence[Study]]) -> Iterator[str]:
     with_momentum = [study.title for study in groups[0] if study.tuning and study.tuning.has_momentum]
     if 0 < len(with_momentum) < len(groups[0]):
-        yield (
-            f"Warning: only {in_a_row(with_momentum)} {'has' if len(with_momentum) == 1 else 'have'} momentum, "
-            "which alone may explain a lead; a fair baseline is 'sgd_momentum(beta=[0, 0.5, 0.9])'"
-        )
+        only = f"{in_a_row(with_momentum)} {'has' if len(with_momentum) == 1 else 'have'} momentum"
+        warning = f"Warning: only {only}, which alone may explain a lead; a fair baseline is {FAIR_BASELINE}"
+        yield f"Only {only}" if has_fair_baseline(groups[0]) else warning
     ends = [f"{p.at_ends} of {study.title}" for group in groups for study in group for p in study.points if p.at_ends]
     if ends:
         named = in_a_row(list(dict.fromkeys(ends)))

@@ -24,13 +24,19 @@ def fixed_in_words(sweep: Sweep) -> str:
 
 def of_seconds(sweeps: Sequence[Sweep]) -> Iterator[str]:
     """A table for each problem, with the sweeps side by side."""
+    for title, cells in cells_of_seconds(sweeps):
+        yield "\n".join([title, _above(sweeps, cells), *aligned(cells, left=2)])
+
+
+def cells_of_seconds(sweeps: Sequence[Sweep]) -> Iterator[tuple[str, list[list[str]]]]:
+    """The title and the rows of each table.  The first row has the networks, and two columns name the others."""
     for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
         cells = [["", "", *(value_in_words(sweep.axis, value) + " " for sweep in sweeps for value in sweep.values)]]
         for studies in zip(*groups, strict=True):
             rows = _rows(studies[0], [point for study in studies for point in study.points])
             for place, (name, row) in enumerate(rows.items()):
                 cells.append(["" if place else studies[0].title, name, *row])
-        yield "\n".join([_title(groups[0]), _above(sweeps, cells), *_aligned(cells, left=2)])
+        yield _title(groups[0]), cells
 
 
 def _rows(study: Study, points: Sequence[Point]) -> dict[str, list[str]]:
@@ -98,7 +104,7 @@ def _above(sweeps: Sequence[Sweep], cells: Sequence[Sequence[str]]) -> str:
     return line.rstrip()
 
 
-def _aligned(cells: Sequence[Sequence[str]], left: int) -> list[str]:
+def aligned(cells: Sequence[Sequence[str]], left: int = 1) -> list[str]:
     """The first ``left`` columns stand left, and the others right."""
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     lines = []
@@ -141,7 +147,7 @@ def _points(axis: str, points: Sequence[Point]) -> list[str]:
         ]
         seconds = map(short, (point.bound, point.at_numbers, point.hard, point.data, point.tuned))
         cells.append([value_in_words(axis, point.value), *choices, point.regime or "-", *seconds])
-    return _aligned(cells, left=4)
+    return aligned(cells, left=4)
 
 
 def _predicted_points(axis: str, points: Sequence[Point]) -> list[str]:
@@ -149,7 +155,7 @@ def _predicted_points(axis: str, points: Sequence[Point]) -> list[str]:
     for point in points:
         choice = _choice(point.predicted_settings, point.predicted_batches, point.predicted_gamma)
         cells.append([value_in_words(axis, point.value), choice, short(point.predicted)])
-    return _aligned(cells, left=2)
+    return aligned(cells, left=2)
 
 
 def _choice(settings: dict[str, float], batches: int, gamma: float) -> str:
@@ -173,7 +179,7 @@ def _exponents(study: Study) -> list[str]:
     for e in study.exponents:
         bound = " to ".join(name for name, _ in itertools.groupby(map(_exponent, sorted((e.near, e.bound)))))
         cells.append([e.name, e.growth, bound, _exponent(e.measured), f"{_exponent(e.low)} to {_exponent(e.high)}"])
-    return _aligned(cells, left=2) if study.exponents else []
+    return aligned(cells, left=2) if study.exponents else []
 
 
 def _exponent(number: float) -> str:

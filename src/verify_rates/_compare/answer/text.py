@@ -76,6 +76,11 @@ def wrapped(sentence: str) -> str:
     return textwrap.fill(sentence, WIDTH, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False)
 
 
+def unwrapped(printed: str) -> list[str]:
+    """The heading and the items of such a list."""
+    return [line.strip() for line in printed.replace("\n    ", " ").splitlines()]
+
+
 # --- the verdict ------------------------------------------------------------------------------------------------------
 
 
@@ -87,6 +92,16 @@ def verdict(studies: Sequence[Study]) -> str:
     return CONSISTENT if is_tested and not any(study.is_doubtful for study in studies) else INCONCLUSIVE
 
 
+def has_verdict(studies: Sequence[Study]) -> bool:
+    """Whether bounds were asked for."""
+    return any(study.origin or study.bound_accuracy for study in studies)
+
+
+def is_verdict_first(studies: Sequence[Study]) -> bool:
+    """It is the answer if a claim was named, or if a bound is wrong."""
+    return any(study.is_claim or study.objections for study in studies)
+
+
 def objections(studies: Sequence[Study]) -> list[str]:
     found = (f"{_bound_name(study)}: {objection}" for study in studies for objection in study.objections)
     return list(dict.fromkeys(found))
@@ -94,14 +109,14 @@ def objections(studies: Sequence[Study]) -> list[str]:
 
 def head(studies: Sequence[Study]) -> list[str]:
     """The verdict, and what it rests on."""
-    return [_first_line(studies), *map(wrapped, dict.fromkeys(_findings(studies)))]
+    return [first_line(studies), *map(wrapped, findings(studies))]
 
 
 def _bound_name(study: Study) -> str:
     return f"{study.method} against {study.origin}" if study.is_claim else f"{study.method}, {kind(study)}"
 
 
-def _first_line(studies: Sequence[Study]) -> str:
+def first_line(studies: Sequence[Study]) -> str:
     found = verdict(studies)
     if found == DISAGREES:
         return f"disagrees: runs contradict {counted(len({_bound_name(s) for s in studies if s.objections}), 'bound')}"
@@ -110,6 +125,11 @@ def _first_line(studies: Sequence[Study]) -> str:
     if doubtful := {_bound_name(study) for study in studies if study.is_doubtful}:
         return f"inconclusive: the test of {counted(len(doubtful), 'bound')} is open"
     return "inconclusive: no bound was tested"
+
+
+def findings(studies: Sequence[Study]) -> list[str]:
+    """A sentence on each bound that is not simply proved and consistent."""
+    return list(dict.fromkeys(_findings(studies)))
 
 
 def _findings(studies: Sequence[Study]) -> Iterator[str]:
@@ -121,4 +141,4 @@ def _findings(studies: Sequence[Study]) -> Iterator[str]:
         elif study.finding and not study.objections and _bound_name(study) not in proved:
             yield f"{_bound_name(study)}: {study.outcome}; {study.finding}."
     if proved:
-        yield f"Runs on hard functions were held against {counted(len(proved), 'proved bound')}; see the details."
+        yield f"Runs on hard functions were held against {counted(len(proved), 'proved bound')}."

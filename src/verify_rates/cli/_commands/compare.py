@@ -18,6 +18,7 @@ from verify_rates.cli._common.options import (
     _WEIGHTS,
     AS_JSON,
     COUNT,
+    DETAILS,
     FROM,
     NATURAL,
     NUMBER,
@@ -27,13 +28,16 @@ from verify_rates.cli._common.options import (
 )
 from verify_rates.cli._common.output import print_json, say
 from verify_rates.cli._front import main
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 if TYPE_CHECKING:
     from verify_rates._compare.answer.comparison import Comparison
 
 with later():
     from verify_rates._compare import call
+    from verify_rates._compare.answer import comparison, text
+    from verify_rates._pages import report
     from verify_rates._plots import figures
 
 EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
@@ -71,13 +75,15 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option(
     "--formula-seconds", type=Value(least=0), help="Seconds of work to search for each theorem that is not stored."
 )
-@click.option("--details", is_flag=True, help="Also print the theorems and the settings, and explain the gap (slow).")
+@DETAILS
 @click.option(
     "--plot",
     type=PICTURE,
     metavar="FILE",
     help="Draw the seconds. The errors and the data go beside it, and FILE.gap.* with --details.",
 )
+@click.option("--bands", is_flag=True, help="Also draw the bands of the worst case in that figure.")
+@click.option("--html", type=OUTPUT, metavar="FILE", help="Write the whole answer and its figures as one HTML file.")
 @click.option("--venue", default="icml", show_default=True, help="Whose page the figures fit.")
 @click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorems side by side.")
 @click.option("--seeds", type=COUNT, help="Fresh runs that measure a time (default: 8, or 3 for a loss).")
@@ -93,6 +99,8 @@ def compare(
     measured: Sequence[str],
     details: bool,
     plot: str | None,
+    bands: bool,
+    html: str | None,
     venue: str,
     latex: str | None,
     files: Sequence[str],
@@ -105,6 +113,7 @@ def compare(
 
     A method may fix its parameters, as 'slowmo(beta=0.5)', or tune them, as 'slowmo(beta=[0, 0.5, 0.9])'.
     The step size, the batch, H, tau and delta are chosen for each network.
+    The details have all intervals, settings and theorems. They also explain the bounds' gap, which needs more runs.
     Finished runs are kept, so the same command continues after an interrupt.
 
     Exits with 1 if a run contradicts a bound, and with 4 if the verdict is inconclusive.
@@ -113,26 +122,36 @@ def compare(
     load_all(files)
     given = {name: value for name, value in options.items() if value not in (None, ())}
     given |= _rest_of_network(measured, given)
+    if bands and (not plot or not options["worst_case"] or options["predict_only"]):
+        raise UsageError("--bands draws the worst case, so give it --plot, and no --no-worst-case or --predict-only.")
     if plot:
         figures.style(venue)  # refuses an unknown one before the work
     result = call.compare(list(methods), **given)
-    explained = f"\n\n{result.details()}" if details else ""
-    if as_json:
-        print_json(result.to_dict())
-    else:
-        click.echo(f"{result}{explained}")
-    written = [*_figures(result, plot, venue, details), *_theorems(result, latex)]
-    has_verdict = any(study.origin or study.bound_accuracy for study in result.studies)
+    _print(result, details, as_json)
+    written = [*_figures(result, plot, venue, details, bands), *_theorems(result, latex)]
+    written += [str(report.write_html(result, html))] if html else []
     if written and not as_json:
-        verdict = f"The verdict is '{result.verdict}'. " if has_verdict else ""
-        click.echo(f"\n{verdict}Wrote {', '.join(written)}.")
-    return EXIT_CODES[result.verdict] if has_verdict else 0
+        click.echo(f"Wrote {', '.join(written)}.")
+    return EXIT_CODES[result.verdict] if text.has_verdict(result.studies) else 0
 
 
-def _figures(result: Comparison, plot: str | None, venue: str, with_gap: bool) -> Iterator[str]:
+def _print(result: Comparison, details: bool, as_json: bool) -> None:
+    if as_json:
+        if details:
+            result.details()  # makes the runs of the gap, which the data then have
+        print_json(result.to_dict())
+    elif details:
+        click.echo(comparison.long_text(result))
+        for part in comparison.of_each_study(result):
+            click.echo(f"\n{part}")
+    else:
+        click.echo(in_shell(str(result)))
+
+
+def _figures(result: Comparison, plot: str | None, venue: str, with_gap: bool, bands: bool) -> Iterator[str]:
     if plot is None:
         return
-    result.plot(plot, venue=venue)
+    result.plot(plot, venue=venue, bands=bands)
     yield plot
     gap, data = Path(plot).with_suffix(f".gap{Path(plot).suffix}"), Path(plot).with_suffix(".data.json")
     with suppress(Unsupported):  # there are runs alone, as the verdict says

@@ -1,0 +1,86 @@
+"""What a short answer must add, because it can change the choice of a method.  The notes have the rest."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.answer.races import Race, Split
+from verify_rates._compare.answer.result import Study
+from verify_rates._compare.answer.text import Sweep, by_problem
+from verify_rates._compare.answer.winners import fastest, given_up_early
+from verify_rates._compare.words import in_a_row
+
+WARNING = "Warning: "  # opens a sentence on a task or a study that belongs in the short answer
+FAIR_BASELINE = "'sgd_momentum(beta=[0, 0.5, 0.9])'"
+
+
+def caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
+    """The gravest come first.  A sentence names its problem unless it holds for all."""
+    problems: dict[str, list[str]] = {}
+    for race, *groups in zip(races, *(by_problem(sweep.studies) for sweep in sweeps), strict=True):
+        for sentence in dict.fromkeys([*_warnings(race), *given_up_early(sweeps, groups), *_missing(race)]):
+            problems.setdefault(sentence, []).append(race.name)
+    sentences = [
+        sentence if len(names) == len(races) else f"{sentence.removesuffix('.')} ({'; '.join(names)})."
+        for sentence, names in problems.items()
+    ]
+    if len(races[0].studies) > 1:
+        sentences += [*_on_the_split(races), *_on_momentum(races), *_on_ranges(races)]
+    return sentences
+
+
+def _warnings(race: Race) -> Iterator[str]:
+    for study in race.studies:
+        yield from (f"{sentence}." for sentence in (*study.task, *study.remarks) if sentence.startswith(WARNING))
+
+
+def _missing(race: Race) -> Iterator[str]:
+    """A method without a time has not simply lost."""
+    for study in race.studies:
+        if study.shortfall:
+            yield f"{study.title} misses the target on some network: {study.shortfall}."
+    if titles := [study.title for study in race.studies if study.why_no_prediction and not study.is_measured]:
+        yield f"There is no prediction for {in_a_row(titles)}, which may be faster."
+
+
+def _on_the_split(races: Sequence[Race]) -> Iterator[str]:
+    splits = {race.split for race in races} - {None}
+    if splits == {Split.BY_LABEL}:
+        yield (
+            "The samples are sorted by label, so the workers are unlike. That can decide the result, above all for "
+            "local steps. A problem with shards=homogeneous deals them at random."
+        )
+    elif splits == {Split.AT_RANDOM}:
+        yield "The samples are dealt at random. With the problem's option shards=label, another method may win."
+
+
+def has_fair_baseline(studies: Sequence[Study]) -> bool:
+    """Whether SGD with momentum is there to show what momentum gains alone."""
+    return any(study.method.partition("(")[0] == "sgd_momentum" for study in studies)
+
+
+def _on_momentum(races: Sequence[Race]) -> Iterator[str]:
+    """If the winners on some network have it, and another method lacks it."""
+    studies = races[0].studies
+    with_momentum = {place for place, study in enumerate(studies) if study.tuning and study.tuning.has_momentum}
+    if len(with_momentum) == len(studies) or has_fair_baseline(studies):
+        return
+    firsts = {first for race in races for points in race.cases if (first := fastest(points))}
+    if leaders := sorted({place for first in firsts if with_momentum.issuperset(first) for place in first}):
+        yield (
+            f"Momentum alone may explain the lead of {in_a_row([studies[place].title for place in leaders])}; "
+            f"a fair baseline is {FAIR_BASELINE}."
+        )
+
+
+def _on_ranges(races: Sequence[Race]) -> Iterator[str]:
+    """A wider range cannot take the first place from a method that has it alone."""
+    ends = [
+        f"{point.at_ends} of {study.title}"
+        for race in races
+        for points in race.cases
+        for place, (study, point) in enumerate(zip(race.studies, points, strict=True))
+        if point.at_ends and fastest(points) != (place,)
+    ]
+    if ends:
+        yield f"Tuning ended at the edge of its range, at {in_a_row(list(dict.fromkeys(ends)))}."

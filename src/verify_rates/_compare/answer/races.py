@@ -1,0 +1,79 @@
+"""A comparison as its short answer and its bars show it: one race for each problem, on the distinct networks."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from verify_rates._compare.answer.result import Point, Study
+from verify_rates._compare.answer.text import Sweep, by_problem
+from verify_rates._compare.answer.winners import fastest, points_by_network
+
+_SHARDS = re.compile(r" \(shards=\w+\)$")  # it ends the name of a problem that differs from another in its split alone
+
+
+class Split(StrEnum):
+    """How the samples were dealt, in the words of the sentence on a task's data."""
+
+    AT_RANDOM = "given to the workers at random"
+    BY_LABEL = "given to the workers by label"
+
+
+WORKERS = {Split.AT_RANDOM: "alike workers", Split.BY_LABEL: "unlike workers"}
+
+
+@dataclass(frozen=True)
+class Race:
+    """All methods on one problem.
+
+    Attributes
+    ----------
+    studies : one for each method.
+    networks : the latency, the bandwidth and delta of each, as far as they are known.
+    cases : for each network, the points of all methods.  Without runs, their times are the predicted ones.
+    """
+
+    studies: Sequence[Study]
+    networks: Sequence[Mapping[str, float]]
+    cases: Sequence[Sequence[Point]]
+
+    @property
+    def split(self) -> Split | None:
+        return next((split for split in Split if any(split in sentence for sentence in self.studies[0].task)), None)
+
+    @property
+    def problem(self) -> str:
+        """Its name without the split."""
+        return _SHARDS.sub("", self.studies[0].problem)
+
+    @property
+    def workers(self) -> str:
+        """Whether they are alike, if nothing else tells this race from another."""
+        return WORKERS[self.split] if self.split and self.problem != self.studies[0].problem else ""
+
+    @property
+    def name(self) -> str:
+        return f"{self.problem}, {self.workers}" if self.workers else self.studies[0].problem
+
+    def gains(self, method: int) -> list[float]:
+        """The first method's seconds over its own, on the networks on which it is clearly the faster of the two."""
+        pairs = ((points[0], points[method]) for points in self.cases)
+        return [first.tuned / own.tuned for first, own in pairs if fastest([first, own]) == (1,)]
+
+
+def races_of(sweeps: Sequence[Sweep]) -> list[Race]:
+    every = ({**sweep.fixed, sweep.axis: value} for sweep in sweeps for value in sweep.values)
+    networks = list({frozenset(network.items()): network for network in every}.values())
+    races = []
+    for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
+        cases = points_by_network(sweeps, groups)
+        if not groups[0][0].is_measured:
+            cases = [[_as_predicted(point) for point in points] for points in cases]
+        races.append(Race(groups[0], networks, cases))
+    return races
+
+
+def _as_predicted(point: Point) -> Point:
+    return replace(point, tuned=point.predicted, tuned_low=point.predicted, tuned_high=point.predicted)

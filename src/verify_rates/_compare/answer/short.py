@@ -1,0 +1,144 @@
+"""The short answer of a comparison: the winners, one table of seconds, and the caveats.  It fits a screen."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.answer import text
+from verify_rates._compare.answer.caveats import caveats
+from verify_rates._compare.answer.headline import Finish, headline
+from verify_rates._compare.answer.races import Race, races_of
+from verify_rates._compare.answer.result import CLOSE, Basis, Point, Study
+from verify_rates._compare.answer.tables import aligned
+from verify_rates._compare.answer.text import Sweep
+from verify_rates._compare.answer.winners import prediction_ratios
+from verify_rates._compare.words import short, value_in_words
+from verify_rates._support.screen import COLUMNS, LINES, wrapped
+from verify_rates.checks.reports._notes import counted
+from verify_rates.theory._symbolic.vectors.hints import Hint
+
+ROOM = LINES - 1  # the command adds a line on the files that it wrote
+FASTEST, TIED, UNDECIDED = "*", "=", "?"
+MARKS = {FASTEST: "fastest", TIED: "tied for first", UNDECIDED: "undecided"}
+GIGABIT = 1e9
+MOST_COLUMNS = 12  # of times
+NETWORK_ROWS = {"latency": "latency", "bandwidth": "bandwidth, Gbit/s", "delta": "delta"}
+
+
+def short_answer(sweeps: Sequence[Sweep], network: str) -> str:
+    """If it would be too long, it leaves out blank lines, then problems, and then the last caveats."""
+    races = races_of(sweeps)
+    opening = _opening(sweeps[0].studies, races)
+    warnings = [*caveats(sweeps, races), *_open_verdict(sweeps[0].studies)]
+    closing = _closing(sweeps[0].studies, races, network)
+    answer = ""
+    for shown, kept, gap in _ever_shorter(len(races), len(warnings)):
+        ending = [*_first_of(warnings, kept), *closing]
+        answer = gap.join(map("\n".join, [opening, _table(races, shown), ending]))
+        if len(answer.splitlines()) <= ROOM:
+            break
+    return answer
+
+
+def _ever_shorter(problems: int, warnings: int) -> Iterator[tuple[int, int, str]]:
+    """The numbers of problems and of caveats that are shown, and what stands between the parts."""
+    for shown in range(problems, 0, -1):
+        yield shown, warnings, "\n\n"
+        yield shown, warnings, "\n"
+    for kept in range(warnings, -1, -1):
+        yield 0, kept, "\n"
+
+
+def _first_of(warnings: Sequence[str], kept: int) -> list[str]:
+    more = [f"The details have {counted(len(warnings) - kept, 'more warning')}."] if kept < len(warnings) else []
+    return [wrapped(warning, later="  ") for warning in warnings[:kept]] + more
+
+
+def _opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]:
+    winners = [wrapped(paragraph) for paragraph in headline(races)]
+    if not text.is_verdict_first(studies):
+        return winners
+    findings = text.findings([study for study in studies if text.is_verdict_first([study])])
+    return [text.first_line(studies), *(wrapped(finding, "  ", "    ") for finding in findings), *winners]
+
+
+def _open_verdict(studies: Sequence[Study]) -> Iterator[str]:
+    """It explains the exit code."""
+    if text.has_verdict(studies) and text.verdict(studies) == text.INCONCLUSIVE and not text.is_verdict_first(studies):
+        yield f"The verdict on the bounds is {text.first_line(studies)}."
+        yield from text.findings([study for study in studies if not study.is_tested])
+
+
+def _closing(studies: Sequence[Study], races: Sequence[Race], network: str) -> list[str]:
+    lines = [" ".join(_on_theory(studies, races)), f"The seconds are modelled: {network}.", f"{Hint.WHOLE_COMPARISON}."]
+    return [wrapped(line, later="  ") for line in lines if line]
+
+
+def _on_theory(studies: Sequence[Study], races: Sequence[Race]) -> Iterator[str]:
+    if not studies[0].is_measured:
+        yield "The steps are predicted on a quadratic model, and only runs show whether that holds."
+    elif ratios := [ratio for race in races for ratio in prediction_ratios(race.cases)]:
+        close = sum(1 / CLOSE <= ratio <= CLOSE for ratio in ratios)
+        yield f"Theory predicts {close} of {counted(len(ratios), 'distinct run')} within a factor of {CLOSE}."
+    if text.verdict(studies) == text.CONSISTENT and not text.is_verdict_first(studies):
+        has_all = all(study.is_tested and study.basis is not Basis.RUNS for study in studies)
+        yield f"No run lies above its bound{'' if has_all else ', but not all bounds could be tested'}."
+
+
+# --- the table --------------------------------------------------------------------------------------------------------
+
+
+def table_of(sweeps: Sequence[Sweep]) -> list[str]:
+    """The seconds of all problems, methods and networks, as far as the columns allow."""
+    races = races_of(sweeps)
+    return _table(races, len(races))
+
+
+def _table(races: Sequence[Race], shown: int) -> list[str]:
+    """Of the first problems.  If it would be too wide, it takes fewer networks, evenly spread."""
+    if not shown:
+        return ["The details have the table of seconds."]
+    count = len(races[0].networks)
+    for columns in range(min(count, MOST_COLUMNS), 0, -1):
+        places = [round(column * (count - 1) / max(columns - 1, 1)) for column in range(columns)]
+        rows = aligned([*_networks(races[0], places), *(row for race in races[:shown] for row in _rows(race, places))])
+        if max(map(len, rows)) <= COLUMNS:
+            break
+    methods = len(races[0].studies)
+    top = len(rows) - shown * methods
+    lines = rows[:top]
+    for number, race in enumerate(races[:shown]):
+        seconds = "seconds" if race.studies[0].is_measured else "predicted seconds"
+        lines.append(wrapped(f"{race.name}: {seconds} until {race.studies[0].accuracy}"))
+        lines += rows[top + number * methods : top + (number + 1) * methods]
+    used = {_mark(race.cases[place], method) for race in races[:shown] for place in places for method in range(methods)}
+    legend = [f"{mark} {meaning}" for mark, meaning in MARKS.items() if mark in used]
+    for left_out, what in ((count - len(places), "more network"), (len(races) - shown, "more problem")):
+        legend += [f"the details have {counted(left_out, what)}"] if left_out else []
+    return lines + ([wrapped("; ".join(legend), "  ")] if legend else [])
+
+
+def _networks(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
+    for name, label in NETWORK_ROWS.items():
+        if name in race.networks[0]:
+            values = [race.networks[place][name] for place in places]
+            cells = [short(value / GIGABIT) if name == "bandwidth" else value_in_words(name, value) for value in values]
+            yield [label, *(f"{cell} " for cell in cells)]
+
+
+def _rows(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
+    cases = [race.cases[place] for place in places]
+    for method, study in enumerate(race.studies):
+        yield [_label(study), *(short(points[method].tuned) + _mark(points, method) for points in cases)]
+
+
+def _label(study: Study) -> str:
+    """Half of the columns stay for the numbers."""
+    return study.title if len(study.title) <= COLUMNS // 2 else f"{study.title[: COLUMNS // 2 - 3]}..."
+
+
+def _mark(points: Sequence[Point], method: int) -> str:
+    finish = Finish.of(points)
+    if len(points) == 1 or method not in finish.first:
+        return " "
+    return FASTEST if finish.is_won else UNDECIDED if finish.is_undecided else TIED

@@ -1,0 +1,139 @@
+"""The figure of a comparison on few networks: a labelled bar for each method, and a tick at its predicted time."""
+
+from __future__ import annotations
+
+import math
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
+
+import numpy as np
+from matplotlib.artist import Artist
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure, SubFigure
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
+
+from verify_rates._compare.answer.headline import Finish
+from verify_rates._compare.answer.races import Race, Split
+from verify_rates._compare.answer.result import Point
+from verify_rates._compare.words import short, value_in_words
+from verify_rates._plots import figures as house
+from verify_rates._plots.canvas import new_figure
+from verify_rates._plots.compare_seconds import (
+    LETTERS_AN_INCH,
+    TITLE_LETTERS_AN_INCH,
+    problem_in_words,
+    tuned_and_modelled,
+)
+from verify_rates._support.plain import no_formula
+
+MOST_NETWORKS = 3  # they stand side by side
+BAR_HEIGHT, LINE_HEIGHT, ROW_MARGIN, MARGIN = 0.2, 0.16, 0.42, 0.35  # inches
+NUMBERS = 0.32  # the room for the numbers left of the bars, as a share of the longest bar
+FARTHEST = 1.5  # multiple of the longest bar; a prediction beyond it is drawn as an arrow
+LABEL_LETTERS = 30
+FIRST, UNDECIDED, OTHER = house.ORANGE, "#f7c4a8", "#c8c8c8"
+FIRST_IN_TEXT = "#c24e08"
+MEANINGS = {FIRST: "fastest, or tied for first", UNDECIDED: "first place undecided"}
+DEALT = {Split.AT_RANDOM: "samples dealt at random", Split.BY_LABEL: "samples sorted by label"}
+
+
+def bars_figure(races: Sequence[Race], network: str, width: float) -> Figure:
+    """A row for each problem, and in it a panel for each network.  Every panel has its own linear scale."""
+    studies = races[0].studies
+    tasks = [f"{problem_in_words(race.problem)}: seconds until {race.studies[0].accuracy}" for race in races]
+    is_one_task = len(set(tasks)) == 1 and all(race.workers for race in races)
+    headings = [_heading(race, "" if is_one_task else task, width) for race, task in zip(races, tasks, strict=True)]
+    sentences = [f"{tasks[0]}."] if is_one_task else []
+    sentences += [*_on_the_panels(races), tuned_and_modelled(studies, network)]
+    caption = _filled(" ".join(sentences), LETTERS_AN_INCH * width)
+    labels = [_filled(study.title, LABEL_LETTERS) for study in studies]
+    bars_height = BAR_HEIGHT * len(labels) * max(map(_lines, labels))
+    row_height = ROW_MARGIN + LINE_HEIGHT * max(map(_lines, headings)) + bars_height
+    figure = new_figure(width, MARGIN + LINE_HEIGHT * _lines(caption) + len(races) * row_height)
+    for part, race, heading in zip(np.ravel(figure.subfigures(len(races))), races, headings, strict=True):
+        _row(part, race, labels)
+        part.suptitle(heading, x=0.01, ha="left", size=9.5, weight="bold")
+    figure.supxlabel(caption, size=7)
+    keys = _keys(races)
+    figure.legend(handles=keys, loc="outside upper right", ncols=len(keys), handlelength=1.2, columnspacing=1.2)
+    return figure
+
+
+def _on_the_panels(races: Sequence[Race]) -> Iterator[str]:
+    if len(races) * len(races[0].cases) > 1:
+        yield "Each panel has its own scale."
+    missing = dict.fromkeys(study.title for race in races for study in race.studies if study.why_no_prediction)
+    if missing and not races[0].studies[0].is_measured:
+        yield f"With no prediction: {', '.join(missing)}."
+
+
+def _filled(text: str, letters: float) -> str:
+    return no_formula(textwrap.fill(text, round(letters)))
+
+
+def _lines(text: str) -> int:
+    return len(text.splitlines())
+
+
+def _heading(race: Race, task: str, width: float) -> str:
+    dealt = f"{race.workers.capitalize()} ({DEALT[race.split]})" if race.workers and race.split else ""
+    return _filled(". ".join(filter(None, [dealt, task])), TITLE_LETTERS_AN_INCH * width)
+
+
+def _row(part: SubFigure, race: Race, labels: Sequence[str]) -> None:
+    (row,) = part.subplots(1, len(race.cases), sharey=True, squeeze=False)
+    for axes, network, points in zip(row, race.networks, race.cases, strict=True):
+        _panel(axes, points, race.studies[0].is_measured)
+        axes.set_title(_network_in_words(network), size=8.5, style="italic", pad=3)
+    row[0].set_yticks(range(len(labels)), labels)
+    row[0].set_ylim(len(race.studies) - 0.5, -0.5)
+
+
+def _network_in_words(network: Mapping[str, float]) -> str:
+    names = (name for name in ("latency", "bandwidth", "delta") if name in network)
+    return ", ".join(f"{name} " * (name != "bandwidth") + value_in_words(name, network[name]) for name in names)
+
+
+def _panel(axes: Axes, points: Sequence[Point], is_measured: bool) -> None:
+    longest = max((point.tuned for point in points if math.isfinite(point.tuned)), default=1.0)
+    ends = [seconds for point in points for seconds in (point.tuned_high, point.predicted) if math.isfinite(seconds)]
+    right = min(max([longest, *ends]), FARTHEST * longest)
+    for place, (point, colour) in enumerate(zip(points, _colours(points), strict=True)):
+        font = {"weight": "bold", "color": FIRST_IN_TEXT} if colour == FIRST else {}
+        axes.text(-0.03 * right, place, _seconds(point.tuned), font, ha="right", va="center_baseline", size=8.5)
+        if math.isfinite(point.tuned):
+            axes.barh(place, point.tuned, height=0.72, color=colour)
+        if math.isfinite(point.tuned) and point.tuned_low < point.tuned_high:
+            axes.hlines(place, point.tuned_low, min(point.tuned_high, right), color=house.BLACK, lw=0.7)
+        if is_measured and not math.isnan(point.predicted):
+            marker, size = (">", 3.5) if point.predicted > right else ("|", 10)
+            axes.plot(min(point.predicted, right), place, marker, color=house.BLUE, ms=size, mew=1.0)
+    axes.set(xlim=(-NUMBERS * right, 1.06 * right), xticks=[], frame_on=False)
+    axes.tick_params(axis="y", length=0, labelsize=8.5)
+    axes.grid(False)
+
+
+def _seconds(seconds: float) -> str:
+    return short(seconds) + " s" * math.isfinite(seconds)
+
+
+def _colours(points: Sequence[Point]) -> list[str]:
+    finish = Finish.of(points)
+    leading = UNDECIDED if finish.is_undecided else FIRST
+    return [leading if place in finish.first and len(points) > 1 else OTHER for place in range(len(points))]
+
+
+def _keys(races: Sequence[Race]) -> list[Artist]:
+    """Of the marks that the figure has."""
+    cases = [points for race in races for points in race.cases]
+    every = [point for points in cases for point in points]
+    colours = {colour for points in cases for colour in _colours(points)}
+    is_measured = races[0].studies[0].is_measured
+    keys: list[Artist] = [Patch(color=OTHER, label="tuned runs" if is_measured else "predicted time")]
+    keys += [Patch(color=colour, label=meaning) for colour, meaning in MEANINGS.items() if colour in colours]
+    if any(point.tuned_low < point.tuned_high for point in every):
+        keys.append(Line2D([], [], color=house.BLACK, lw=0.7, label="95 % interval"))
+    if is_measured and not all(math.isnan(point.predicted) for point in every):
+        keys.append(Line2D([], [], color=house.BLUE, marker="|", ms=9, mew=1.0, ls="", label="predicted by theory"))
+    return keys

@@ -1,0 +1,212 @@
+"""What a comparison shows: its short answer, its bars and its report.  Nearly all times here are made up."""
+
+import gzip
+import json
+import math
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+from screen import assert_fits_a_screen
+
+import verify_rates as vr
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.races import Split
+from verify_rates._compare.answer.result import Basis, Pending, Point, Study, Tuning
+from verify_rates._support.screen import LINES
+from verify_rates.cli import main
+from verify_rates.problems._tasks import default_tasks
+
+RELEASED = Path(__file__).resolve().parents[1] / "data" / "released"
+NEVER, CUT = math.inf, math.nan
+ACCURACY = "the squared distance is 1 % of its start"
+
+
+def study(title, times, problem="toy", spread=1.01, **fields):
+    points = [Point(place + 1.0, time, time / spread, time * spread, {}, 0.1) for place, time in enumerate(times)]
+    return Study(title, problem, True, ACCURACY, Basis.RUNS, "", points, title=title, **fields)
+
+
+def comparison(*studies):
+    return Comparison("latency", [point.value for point in studies[0].points], "4 workers", list(studies))
+
+
+def of_times(**times):
+    return comparison(*(study(title, each) for title, each in times.items()))
+
+
+def said(result):
+    return " ".join(str(result).split())
+
+
+def dealt(split, **times):
+    shards = "label" if split is Split.BY_LABEL else "homogeneous"
+    return [
+        study(title, each, f"toy (shards={shards})", task=[f"The data are {split}"]) for title, each in times.items()
+    ]
+
+
+@pytest.fixture(scope="module")
+def stored():
+    files = sorted(RELEASED.glob("*/comparisons.json.gz"))
+    return [
+        Comparison.from_dict(data) for file in files for data in json.loads(gzip.decompress(file.read_bytes())).values()
+    ]
+
+
+# --- the text ---
+
+
+@pytest.mark.parametrize(
+    ("times", "opening"),
+    [
+        ({"A": [10], "B": [5]}, "B is fastest, by 2.0 times."),
+        ({"A": [10, 30], "B": [5, 10]}, "B is fastest in both cases, by 2.0 to 3.0 times."),
+        ({"A": [10, 5], "B": [5, 5], "C": [8, 9]}, "B is fastest in 1 of 2 cases, by 1.6 times. The other is a tie."),
+        ({"A": [1, 9, 9], "B": [4, 3, 3]}, "B is fastest in 2 of 3 cases, by 3.0 times. A is fastest in 1, by 4.0"),
+        ({"A": [10], "B": [10.5], "C": [20]}, "A and B tie for first place."),
+        ({"A": [10], "B": [10], "C": [10]}, "All 3 methods tie for first place."),
+        ({"A": [10], "B": [NEVER]}, "A is fastest. "),
+        ({"A": [10], "B": [CUT], "C": [100]}, "A is fastest. "),
+        ({"A": [NEVER], "B": [CUT]}, "No run reaches the target."),
+        ({"A": [10, 200, NEVER]}, "A needs 10 to 200 s to the target in 2 of 3 cases."),
+    ],
+)
+def test_the_answer_opens_with_the_winner(times, opening):
+    assert said(of_times(**times)).startswith(opening)
+
+
+def test_distant_times_with_wide_intervals_are_no_tie():
+    text = said(comparison(study("A", [10], spread=3), study("B", [38], spread=3)))
+    assert text.startswith("First place is undecided between A and B.")
+    assert "10? B 38?" in text and not re.search(r"\btie", text)
+
+
+def test_the_table_marks_the_first_place():
+    assert "A 10 5= B 5* 5= * fastest; = tied for first" in said(of_times(A=[10, 5], B=[5, 5]))
+
+
+def test_a_method_without_a_gain_is_named_unless_its_time_is_unknown():
+    assert "B is never clearly faster than A." in said(of_times(A=[10], B=[10], C=[5]))
+    assert "never clearly" not in said(of_times(A=[10], B=[CUT], C=[5]))
+
+
+def test_stored_answers_fit_a_screen(stored):
+    assert stored
+    for result in stored:
+        assert_fits_a_screen(f"{result}\nWrote figure.pdf.")
+
+
+@pytest.mark.parametrize(("methods", "problems", "networks"), [(8, 1, 100), (8, 6, 9), (2, 30, 1)])
+def test_a_large_comparison_fits_and_says_what_it_leaves_out(methods, problems, networks):
+    studies = [
+        study(f"Method {method} with {'long ' * 9}name", [12345.0 * (method + 1)] * networks, f"problem {problem}")
+        for problem in range(problems)
+        for method in range(methods)
+    ]
+    result = comparison(*studies)
+    assert_fits_a_screen(str(result))
+    assert ("more networks" in said(result)) == (networks > 1)
+    assert ("more problems" in said(result)) == (problems > 1)
+
+
+def test_warnings_stay_at_the_cost_of_the_table_and_other_remarks_do_not():
+    remarks = ["It is green", *(f"Warning: number {number}" for number in range(2 * LINES))]
+    result = comparison(study("A", [1], remarks=remarks), study("B", [2]))
+    assert_fits_a_screen(str(result))
+    shown = len(re.findall("Warning: number", str(result)))
+    assert f"The details have {2 * LINES - shown} more warnings." in str(result) and shown > LINES / 2
+    assert "green" not in str(result) and "green" in result.details()
+
+
+@pytest.mark.parametrize(
+    ("other", "seconds", "warns"), [("gd", 20, True), ("gd", 5, False), ("sgd_momentum(beta=0.9)", 20, False)]
+)
+def test_a_lead_with_momentum_asks_for_the_fair_baseline(other, seconds, warns):
+    heavy = study("Heavy", [10], tuning=Tuning([], [1], "constant", has_momentum=True))
+    assert ("Momentum alone may explain the lead of Heavy" in said(comparison(study(other, [seconds]), heavy))) == warns
+
+
+@pytest.mark.parametrize(("seconds", "warns"), [(20, True), (5, False)])
+def test_the_end_of_a_range_matters_only_for_a_method_that_has_not_won(seconds, warns):
+    local = study("Local", [seconds])
+    local = replace(local, points=[replace(local.points[0], at_ends="H = 1024")])
+    assert ("H = 1024 of Local" in said(comparison(study("A", [10]), local))) == warns
+
+
+# --- the split of the data ---
+
+
+def test_the_default_tasks_say_how_they_are_split():
+    assert all(Split.BY_LABEL in task.data_read for task in default_tasks())
+    assert Split.AT_RANDOM in vr.get_problem("logistic(data=digits)").data_read
+
+
+def test_sorted_samples_come_with_the_option_that_shuffles_them():
+    assert "shards=homogeneous deals them at random" in said(comparison(*dealt(Split.BY_LABEL, A=[5], B=[5])))
+
+
+@pytest.mark.parametrize(("unlike", "decides"), [(200, True), (50, False)])
+def test_two_splits_say_whether_they_decide_the_winner(unlike, decides):
+    text = said(comparison(*dealt(Split.AT_RANDOM, A=[100], B=[10]), *dealt(Split.BY_LABEL, A=[100], B=[unlike])))
+    assert "toy, alike workers" in text and "toy, unlike workers" in text and "shards=" not in text
+    assert ("The split of the data decides the winner" in text) == decides
+    assert ("B is up to 10 times faster than A with alike workers" in text) == decides
+
+
+@pytest.mark.exhaustive
+def test_where_local_steps_do_not_pay_the_answer_names_the_split():
+    result = vr.compare(["gd", "local_sgd"], latency="1s", bandwidth="10Gbit/s", worst_case=False, seeds=3, jobs=1)
+    assert "local steps do not pay" in result.studies[1].points[0].unpaid
+    assert "shards=homogeneous deals them at random" in said(result)
+    assert_fits_a_screen(str(result))
+
+
+# --- notebooks, figures and the report ---
+
+
+def with_pending_gap():
+    """Reading its gap fails the test."""
+    return comparison(study("<b>A</b> $x^$", [10, 20], gap=Pending(pytest.fail, None)), study("B", [5, 40]))
+
+
+def test_a_notebook_folds_the_details_and_makes_no_runs():
+    answer, folded = with_pending_gap()._repr_html_().split("<details>")
+    assert "fastest in 1 of 2 cases" in answer and "Notes:" not in answer and "Notes:" in folded
+    assert "<b>" not in answer + folded
+
+
+@pytest.mark.slow
+def test_few_networks_get_bars_with_their_predictions():
+    fast, slow = study("A", [5]), study("B", [10])
+    fast = replace(fast, points=[replace(fast.points[0], predicted=6.0)])
+    slow = replace(slow, points=[replace(slow.points[0], predicted=1000.0)])
+    (axes,) = comparison(fast, slow, study("C", [NEVER])).plot().axes
+    assert [(bar.get_x(), bar.get_width()) for bar in axes.patches] == [(0, 5), (0, 10)]
+    assert [label.get_text() for label in axes.texts] == ["5 s", "10 s", "never"]
+    tick, beyond = axes.lines
+    assert (tick.get_marker(), tick.get_xdata()[0], beyond.get_marker()) == ("|", 6.0, ">")
+
+
+@pytest.mark.slow
+def test_the_bands_are_drawn_on_request_and_in_the_report(stored, tmp_path):
+    result = next(one for one in stored if all(study.basis is Basis.THEOREM for study in one.studies))
+    assert len(result.plot(bands=True).axes) == 2 * len(result.plot().axes)
+    page = vr.write_html(result, tmp_path / "report.html").read_text(encoding="utf-8")
+    assert "<h2>The worst case</h2>" in page and "<th>proved" in page and "<th>forced" in page
+
+
+@pytest.mark.slow
+def test_the_report_makes_no_runs_loads_nothing_and_keeps_names_as_text(tmp_path):
+    page = vr.write_html(with_pending_gap(), tmp_path / "report.html").read_text(encoding="utf-8")
+    assert "is fastest in 1 of 2 cases" in re.search("<h1>(.*)</h1>", page)[1]
+    assert "&lt;b&gt;A&lt;/b&gt; $x^$" in page and "<b>" not in page
+    assert re.findall(r'(?:src|href)="(\w+)', page) == ["data"]
+
+
+@pytest.mark.parametrize("options", ["", "--plot figure.png --no-worst-case", "--plot figure.png --predict-only"])
+def test_bands_without_a_figure_or_without_bounds_are_refused(options):
+    refused = CliRunner().invoke(main, f"compare gd --bands {options}".split())
+    assert refused.exit_code == 2 and "--bands draws the worst case" in refused.stderr
