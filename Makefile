@@ -1,5 +1,5 @@
 # make install: on a fresh machine with Python 3.11 or newer, into .venv
-# make demo:    the same, and measure, predict and bound four methods on real data
+# make demo:    the same, and draw the README's two figures: four methods on slow networks, and runs under their bound
 # make verify:  the same as install, and check the claims on embedded real data
 # make test:    the same as install with the tools for testing, and the quick tests; all are quick the second time
 
@@ -23,7 +23,9 @@ install: $(VENV)/.installed
 
 demo: $(VENV)/.installed
 	@mkdir -p build
-	$(BIN)/verify-rates compare gd ef_sgd local_sgd dd_ef_sgd --plot build/demo.png
+	$(BIN)/verify-rates compare gd 'sgd_momentum(beta=0.9)' ef_sgd local_sgd --problem 'logistic(data=digits, lam=0.0005, batch=8)' --problem 'logistic(data=digits, lam=0.0005, batch=8, shards=label)' --latency 1ms,1s --bandwidth 100Mbit/s,10Gbit/s --no-worst-case --plot build/compare.png
+	@$(BIN)/verify-rates simulate ef_sgd gamma=0.15/L_max --problem 'logistic(lam=0.1, batch=32)' --compressor topk:20 --steps 100 --seeds 20 --measure distance --guarantee --plot build/bound.png > build/bound.txt
+	@echo "Wrote build/bound.png, and its theorem to build/bound.txt."
 
 verify: $(VENV)/.installed
 	@$(BIN)/verify-rates check --suite quick; code=$$?; case $$code in \

@@ -30,8 +30,12 @@ ADDRESS = re.compile(r"(?<= at )0x[0-9a-f]+")  # of an object in memory
 REPORT = "measured/bound"  # a heading of a report's table, whose last column has the time of each check
 CHECK_TIME = re.compile(r"(?:[\d.]+ s|cached)(?= *$|</td></tr>)", re.MULTILINE)
 PADDING = re.compile(r"[ ─]+")  # it follows the width of that column
+DEMO = re.compile(r"/verify-rates (.* --plot) build/(\S+)")  # a command of `make demo`, and its figure
 FIGURES = (
-    f"{TOOL} compare gd ef_sgd local_sgd dd_ef_sgd --plot docs/figures/compare.png",
+    *(
+        f"{TOOL} {command} docs/figures/{file}"
+        for command, file in DEMO.findall((ROOT / "Makefile").read_text("utf-8"))
+    ),
     f"{TOOL} simulate ef_sgd gamma=0.15/L_max --problem 'logistic(lam=0.1, batch=32)' --compressor topk:20 --steps 100"
     " --seeds 20 --measure distance --guarantee --worst-cases 2,4,6 --plot docs/figures/guarantee.png",
     f"{TOOL} figures --out docs/figures --only error-feedback",

@@ -103,22 +103,31 @@ def test_the_make_targets_of_the_readme_exist():
 
 
 def demo():
-    """The arguments of the Makefile's command, without the figure's file."""
-    line = re.search(r"^demo:.*\n(?:\t@.*\n)*\t\S+ (.+)", (ROOT / "Makefile").read_text(), re.MULTILINE)[1]
-    return shlex.split(line)[:-1]
+    """The arguments of each of the Makefile's commands, by the name of its figure."""
+    commands = re.findall(r"/verify-rates (.* --plot) build/(\S+)", (ROOT / "Makefile").read_text())
+    return {figure: shlex.split(command) for command, figure in commands}
 
 
-def test_make_demo_is_the_first_command_of_the_readme():
-    assert block("console", README).splitlines()[0].split()[2:-1] == demo()
+def test_make_demo_draws_the_figures_of_the_readme_with_its_command():
+    assert sorted(demo()) == sorted(re.findall(r'src="docs/figures/([^"]+)"', README))
+    for page in README, (ROOT / "docs" / "guides" / "compare.md").read_text(encoding="utf-8"):
+        assert shlex.split(re.search("verify-rates (compare .*)", page)[1])[:-1] == demo()["compare.png"]
 
 
-@pytest.mark.exhaustive
-def test_make_demo_ends_with_the_verdict_and_the_figure(tmp_path):
-    result = CliRunner().invoke(main, [*demo(), str(tmp_path / "demo.png")])
+def test_the_readme_shows_the_first_lines_of_the_answer_in_the_guide():
+    """A test of the manual runs the guide's command."""
+    _, *shown, left_out = block("console", README).splitlines()
+    answer = block("text", (ROOT / "docs" / "guides" / "compare.md").read_text(encoding="utf-8"))
+    assert answer.splitlines()[: len(shown)] == shown and left_out == "..."
+
+
+@pytest.mark.slow
+def test_the_runs_of_the_demo_lie_under_their_bound(tmp_path):
+    figure = tmp_path / "bound.png"
+    result = CliRunner().invoke(main, [*demo()["bound.png"], str(figure), "--json"])
     assert result.exit_code == 0, result.output
-    first, *_, last = result.stdout.splitlines()
-    assert first == block("console", README).splitlines()[1]
-    assert "consistent" in last and "demo.png" in last and (tmp_path / "demo.png").exists()
+    proved = json.loads(result.stdout)["guarantee"]
+    assert np.all(np.array(proved["mean"]) <= proved["bound"]) and figure.exists()
 
 
 @pytest.mark.slow

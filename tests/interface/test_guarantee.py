@@ -2,6 +2,7 @@
 
 import json
 import pickle
+import re
 
 import numpy as np
 import pytest
@@ -205,6 +206,15 @@ def test_a_nonconvex_claim_needs_no_minimiser_unless_it_counts_from_one(start, a
     proved = vr.guarantee(history, claim=mine)
     assert (proved.claimed is not None) == applies
     assert applies or "minimiser" in proved.notes[-1]
+
+
+@pytest.mark.slow
+def test_the_title_states_the_bound_that_is_drawn():
+    proved = vr.guarantee(run())
+    stated = proved.plot().axes[0].get_title().splitlines()[1]
+    assert stated.startswith(r"Proved:  $\mathbb{E}\,f(x_t) - f^\star$ $\leq$")
+    start, factor = map(float, re.search(r"\$([\d.]+) \\cdot ([\d.]+)\^", stated).groups())
+    assert start * factor ** proved.steps[1] + proved.rate.floor == pytest.approx(proved.bound[1], rel=0.01)
 
 
 def test_a_legend_on_an_axis_of_seconds_says_what_t_counts():

@@ -29,7 +29,7 @@ from verify_rates._support.plain import no_formula
 
 MOST_NETWORKS = 3  # they stand side by side
 BAR_HEIGHT, LINE_HEIGHT, ROW_MARGIN, MARGIN = 0.2, 0.16, 0.42, 0.35  # inches
-NUMBERS = 0.32  # the room for the numbers left of the bars, as a share of the longest bar
+NUMBERS = 0.11  # the room for the numbers left of the bars, as a share of a row
 FARTHEST = 1.5  # multiple of the longest bar; a prediction beyond it is drawn as an arrow
 LABEL_LETTERS = 30
 FIRST, UNDECIDED, OTHER = house.ORANGE, "#f7c4a8", "#c8c8c8"
@@ -84,7 +84,7 @@ def _heading(race: Race, task: str, width: float) -> str:
 def _row(part: SubFigure, race: Race, labels: Sequence[str]) -> None:
     (row,) = part.subplots(1, len(race.cases), sharey=True, squeeze=False)
     for axes, network, points in zip(row, race.networks, race.cases, strict=True):
-        _panel(axes, points, race.studies[0].is_measured)
+        _panel(axes, points, race.studies[0].is_measured, room=NUMBERS * len(row))
         axes.set_title(_network_in_words(network), size=8.5, style="italic", pad=3)
     row[0].set_yticks(range(len(labels)), labels)
     row[0].set_ylim(len(race.studies) - 0.5, -0.5)
@@ -95,13 +95,14 @@ def _network_in_words(network: Mapping[str, float]) -> str:
     return ", ".join(f"{name} " * (name != "bandwidth") + value_in_words(name, network[name]) for name in names)
 
 
-def _panel(axes: Axes, points: Sequence[Point], is_measured: bool) -> None:
+def _panel(axes: Axes, points: Sequence[Point], is_measured: bool, room: float) -> None:
     longest = max((point.tuned for point in points if math.isfinite(point.tuned)), default=1.0)
-    ends = [seconds for point in points for seconds in (point.tuned_high, point.predicted) if math.isfinite(seconds)]
-    right = min(max([longest, *ends]), FARTHEST * longest)
+    ends = [point.tuned_high for point in points if math.isfinite(point.tuned) and math.isfinite(point.tuned_high)]
+    ticks = [min(point.predicted, FARTHEST * longest) for point in points if not math.isnan(point.predicted)]
+    right = max([longest, *ends, *ticks])
     for place, (point, colour) in enumerate(zip(points, _colours(points), strict=True)):
         font = {"weight": "bold", "color": FIRST_IN_TEXT} if colour == FIRST else {}
-        axes.text(-0.03 * right, place, _seconds(point.tuned), font, ha="right", va="center_baseline", size=8.5)
+        axes.text(-0.1 * room * right, place, _seconds(point.tuned), font, ha="right", va="center_baseline", size=8.5)
         if math.isfinite(point.tuned):
             axes.barh(place, point.tuned, height=0.72, color=colour)
         if math.isfinite(point.tuned) and point.tuned_low < point.tuned_high:
@@ -109,7 +110,7 @@ def _panel(axes: Axes, points: Sequence[Point], is_measured: bool) -> None:
         if is_measured and not math.isnan(point.predicted):
             marker, size = (">", 3.5) if point.predicted > right else ("|", 10)
             axes.plot(min(point.predicted, right), place, marker, color=house.BLUE, ms=size, mew=1.0)
-    axes.set(xlim=(-NUMBERS * right, 1.06 * right), xticks=[], frame_on=False)
+    axes.set(xlim=(-room * right, 1.06 * right), xticks=[], frame_on=False)
     axes.tick_params(axis="y", length=0, labelsize=8.5)
     axes.grid(False)
 
