@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import re
 import runpy
 import subprocess
@@ -88,7 +89,10 @@ def outputs(notebook):
 
 
 def text_of(notebook):
-    return "\n".join(output.get("text") or output.data["text/plain"] for output in outputs(notebook))
+    """With the details that are folded under an answer."""
+    texts = [output.get("text") or output.data["text/plain"] for output in outputs(notebook)]
+    pages = (output.data.get("text/html", "") for output in outputs(notebook) if "data" in output)
+    return "\n".join([*texts, *(html.unescape(page.partition("<details>")[2]) for page in pages)])
 
 
 def assert_tells_its_story(name, notebook):

@@ -15,17 +15,18 @@ FAIR_BASELINE = "'sgd_momentum(beta=[0, 0.5, 0.9])'"
 
 
 def caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
-    """The gravest come first.  A sentence names its problem unless it holds for all."""
+    """A sentence names its problem unless it holds for all."""
     problems: dict[str, list[str]] = {}
     for race, *groups in zip(races, *(by_problem(sweep.studies) for sweep in sweeps), strict=True):
-        for sentence in dict.fromkeys([*_warnings(race), *given_up_early(sweeps, groups), *_missing(race)]):
+        found = [*_warnings(race), *given_up_early(sweeps, groups), *_missing(race), *_on_the_split(race)]
+        for sentence in dict.fromkeys(found):
             problems.setdefault(sentence, []).append(race.name)
     sentences = [
         sentence if len(names) == len(races) else f"{sentence.removesuffix('.')} ({'; '.join(names)})."
         for sentence, names in problems.items()
     ]
     if len(races[0].studies) > 1:
-        sentences += [*_on_the_split(races), *_on_momentum(races), *_on_ranges(races)]
+        sentences += [*_on_momentum(races), *_on_ranges(races)]
     return sentences
 
 
@@ -43,14 +44,16 @@ def _missing(race: Race) -> Iterator[str]:
         yield f"There is no prediction for {in_a_row(titles)}, which may be faster."
 
 
-def _on_the_split(races: Sequence[Race]) -> Iterator[str]:
-    splits = {race.split for race in races} - {None}
-    if splits == {Split.BY_LABEL}:
+def _on_the_split(race: Race) -> Iterator[str]:
+    """Unless the comparison has this problem with another split too."""
+    if race.workers or len(race.studies) == 1:
+        return
+    if race.split is Split.BY_LABEL:
         yield (
             "The samples are sorted by label, so the workers are unlike. That can decide the result, above all for "
-            "local steps. A problem with shards=homogeneous deals them at random."
+            "local steps. The problem's option shards=homogeneous deals them at random."
         )
-    elif splits == {Split.AT_RANDOM}:
+    elif race.split is Split.AT_RANDOM:
         yield "The samples are dealt at random. With the problem's option shards=label, another method may win."
 
 

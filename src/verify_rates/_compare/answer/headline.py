@@ -39,11 +39,13 @@ def headline(races: Sequence[Race]) -> list[str]:
     if len(titles) == 1:
         return [_alone(titles[0], [point.tuned for (point,) in cases], is_measured), *_on_the_batch(cases)]
     answer, *others = _finishes(titles, cases, is_measured)
-    if not is_measured and any(study.why_no_prediction for race in races for study in race.studies):
+    causes = []
+    if is_measured:
+        others += _without_gain(races, titles)
+        causes = [*_on_the_split(races, titles), *_on_the_batch(cases)]
+    elif any(study.why_no_prediction for race in races for study in race.studies):
         answer = f"{answer.removesuffix('.')}, among the methods with a prediction."
-    results = [*others, *_without_gain(races, titles)]
-    causes = [*_on_the_split(races, titles), *_on_the_batch(cases)]
-    return [" ".join(sentences) for sentences in ([answer], results, causes) if sentences]
+    return [" ".join(sentences) for sentences in ([answer], others, causes) if sentences]
 
 
 def _alone(title: str, seconds: Sequence[float], is_measured: bool) -> str:

@@ -82,7 +82,7 @@ def _on_theory(studies: Sequence[Study], races: Sequence[Race]) -> Iterator[str]
         yield f"Theory predicts {close} of {counted(len(ratios), 'distinct run')} within a factor of {CLOSE}."
     if text.verdict(studies) == text.CONSISTENT and not text.is_verdict_first(studies):
         has_all = all(study.is_tested and study.basis is not Basis.RUNS for study in studies)
-        yield f"No run lies above its bound{'' if has_all else ', but not all bounds could be tested'}."
+        yield f"No run lies above its bound{'' if has_all else ', but some methods have no tested bound'}."
 
 
 # --- the table --------------------------------------------------------------------------------------------------------
