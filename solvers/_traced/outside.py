@@ -7,6 +7,7 @@ is found by what it touches.
 from __future__ import annotations
 
 import collections
+import dis
 import enum
 import functools
 import gc
@@ -19,6 +20,8 @@ import random
 import re
 import sys
 import sysconfig
+import threading
+import time
 import types
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -32,12 +35,14 @@ MAX_WATCHED_ENTRIES = 100_000  # of an array; a larger one is taken to stay as i
 MAX_LISTED_ITEMS = 64  # a longer sequence of numbers is one value
 MAX_DEPTH = 100
 CONFIRMING_CALLS = 3
+LEAST_PAUSE = 0.05  # seconds in which a thread that keeps drawing is seen to do so
 OWN_DRAWS = "it draws its own random numbers; chance(w, p) is a coin that analyses can read"
 
 _PLAIN = (bool, int, float, complex, str, bytes, type(None), enum.Enum)
 _SEQUENCES = (list, tuple, collections.deque)
 _STANDARD = tuple(os.path.realpath(sysconfig.get_paths()[name]) + os.sep for name in ("stdlib", "platstdlib"))
 _INSTALLED = {"site-packages", "dist-packages"}  # of any environment
+_SOURCES_OF_DRAWS = ("random", "numpy.random", "scipy.stats")
 _TRACING = (f"{PACKAGE}solvers._traced.", f"{PACKAGE}solvers.words", "numpy.", "copy")
 
 
@@ -88,9 +93,16 @@ class Slot(NamedTuple):
     put: Callable[[Any], None] | None = None  # replaces the value
 
 
+def _codes(code: types.CodeType) -> Iterator[types.CodeType]:
+    """The code of a function, and of those that are written inside it."""
+    yield code
+    for const in code.co_consts:
+        if isinstance(const, types.CodeType):
+            yield from _codes(const)
+
+
 def _names(code: types.CodeType) -> set[str]:
-    inner = (const for const in code.co_consts if isinstance(const, types.CodeType))
-    return set(code.co_names).union(*map(_names, inner))
+    return {name for inner in _codes(code) for name in inner.co_names}
 
 
 def module_of(value: object) -> str:
@@ -223,8 +235,18 @@ def code_parts(code: types.CodeType) -> Iterator[str]:
             yield repr(sorted(map(repr, const))) if isinstance(const, frozenset) else repr(const)
 
 
+def _is_opaque(value: object) -> bool:
+    """Whether only pickle shows all that it holds."""
+    kind = type(value)
+    is_seen = issubclass(kind, (*_PLAIN, *_SEQUENCES, dict, set, frozenset, types.FunctionType, types.ModuleType, type))
+    return not (is_seen or _is_wrapper(kind) or "._traced." in kind.__module__)
+
+
 def _summary(value: Any, thorough: bool) -> str:
-    """A text that changes with the value, but not with the values that have slots of their own."""
+    """A text that changes with the value, but not with the values that have slots of their own.
+
+    A thorough one has the code of a function, and leaves opaque objects to :class:`Contents`.
+    """
     kind = type(value)
     if issubclass(kind, _PLAIN):
         return repr(value)
@@ -236,9 +258,8 @@ def _summary(value: Any, thorough: bool) -> str:
         return repr(value) if not issubclass(kind, dict) and _is_table(value) else f"{len(value)} items"
     if kind is types.ModuleType or issubclass(kind, type):
         return value.__name__
-    ours = kind.__module__.startswith(PACKAGE)
     large = kind.__name__ == "ndarray" and value.size > MAX_WATCHED_ENTRIES
-    if _is_wrapper(kind) or "._traced." in kind.__module__ or ((ours or large) and not thorough):
+    if thorough or large or kind.__module__.startswith(PACKAGE) or not _is_opaque(value):
         return kind.__name__
     try:
         return _hashed(pickle.dumps(value))
@@ -246,9 +267,144 @@ def _summary(value: Any, thorough: bool) -> str:
         return kind.__name__
 
 
+class _Digester(pickle.Pickler):
+    """Hashes an object as pickle sees it, but equally in every process.  It sets the code that it meets aside."""
+
+    def __init__(self) -> None:
+        self.hash = hashlib.sha256()
+        self.code: list[object] = []
+        super().__init__(types.SimpleNamespace(write=self.hash.update), protocol=5)
+
+    def persistent_id(self, value: Any) -> object:
+        kind = type(value)
+        if kind is str:  # pickle would tell equal texts apart by their addresses
+            return value.encode(errors="surrogatepass") + b"\0\0"
+        if kind in (set, frozenset):
+            return sorted(map(_label, value))
+        if issubclass(kind, (types.FunctionType, types.ModuleType, type)):
+            self.code.append(value)
+            return f"{module_of(value)} {getattr(value, '__qualname__', '')}".encode()
+        if (torch := sys.modules.get("torch")) and issubclass(kind, torch.Tensor) and value.layout == torch.strided:
+            entries = value.detach().cpu().flatten().contiguous().view(torch.uint8)  # its own pickle has an address
+            return str(value.dtype), list(value.shape), value.requires_grad, hashlib.sha256(entries.numpy()).digest()
+        return None
+
+
+class Contents(_Reach):
+    """All that the results of a function may depend on.  It is wider than what a step is watched for.
+
+    An object or a module may be handed from one function to another.  So a member counts if any reached function has
+    its name, and a class counts with all its methods.  Modules that a function imports are followed too, and so is the
+    user's code inside the objects of a library.
+    """
+
+    def __init__(self, function: object) -> None:
+        self.names: set[str] = set()
+        self.of_modules: set[tuple[str, str]] = set()  # each member that is read through its module, with that module
+        self._holders: list[tuple[str, Any, set[str]]] = []  # modules and classes, with the members that were visited
+        self._digests: dict[int, str] = {}
+        super().__init__(function)
+        self._follow_members()
+
+    def add(self, slot: Slot) -> None:
+        """Take in a further value, with all that it reaches."""
+        self.visit(slot, set(), 0)
+        self._follow_members()
+
+    def _follow_members(self) -> None:
+        count = 0
+        while count < len(self.slots):  # a member may bring further names
+            count = len(self.slots)
+            for name, holder, visited in self._holders:
+                self._visit_members(name, holder, visited)
+
+    def summaries(self) -> list[tuple[str, str]]:
+        """The name of each slot, and a text that changes with its value."""
+        return [(slot.name, self._digests.get(id(slot.value)) or _summary(slot.value, True)) for slot in self.slots]
+
+    def inside(self, name: str, value: Any, names: set[str]) -> Iterator[Slot]:
+        kind = type(value)
+        if kind is types.ModuleType or issubclass(kind, type):
+            if self.is_users(value):
+                self._holders.append((name, value, set()))
+                bases = () if kind is types.ModuleType else value.__bases__
+                yield from (Slot(f"{name}.{base.__name__}", base) for base in bases)
+            return
+        yield from super().inside(name, value, names)
+        if _is_opaque(value):
+            yield from self._code_inside(name, value)
+        elif issubclass(kind, (dict, *_SEQUENCES)) and self.is_users(kind):
+            yield Slot(f"{name}.{kind.__name__}", kind)
+
+    def of_function(self, function: types.FunctionType, names: set[str]) -> Iterator[Slot]:
+        if self.is_users(function):
+            texts = {const for code in _codes(function.__code__) for const in code.co_consts if type(const) is str}
+            self.names |= names | texts
+            if "globals" in names:
+                names = names | texts | _settings(function.__globals__)
+            yield from self.imported_by(function)
+        yield from super().of_function(function, names)
+
+    def imported_by(self, function: types.FunctionType) -> Iterator[Slot]:
+        """The modules that it imports while it runs, as far as they are loaded."""
+        for name in _imports_in(function.__code__, function.__globals__.get("__package__") or ""):
+            if name in sys.modules and self.is_users(sys.modules[name]):
+                yield Slot(name, sys.modules[name])
+
+    def _visit_members(self, name: str, holder: Any, visited: set[str]) -> None:
+        members = dict(vars(holder))
+        if type(holder) is types.ModuleType:
+            is_looked_up = not self.names.isdisjoint(("getattr", "vars", "__dict__"))
+            wanted = {key for key in self.names & members.keys() if not key.startswith("__")}
+            wanted |= _settings(members) if is_looked_up else set()
+            self.of_modules |= {(holder.__name__, key) for key in wanted}
+        else:
+            wanted = {key for key, member in members.items() if _is_member(key, member, self.names)}
+        for key in sorted(wanted - visited):
+            visited.add(key)
+            self.visit(Slot(f"{name}.{key}".lstrip("."), members[key]), set(), 0)
+
+    def _code_inside(self, name: str, value: object) -> Iterator[Slot]:
+        digester = _Digester()
+        try:
+            digester.dump(value)
+            self._digests[id(value)] = digester.hash.hexdigest()
+        except Exception:  # any object may refuse in its own way; its attributes have slots if it is the user's
+            self._digests[id(value)] = type(value).__name__
+        for code in digester.code:
+            if id(code) not in self.seen and self.is_users(code):
+                yield Slot(f"{name}.{getattr(code, '__name__', '')}", code)
+
+
+@functools.lru_cache(maxsize=1024)
+def _imports_in(code: types.CodeType, package: str) -> list[str]:
+    """The names that the imports inside a function may stand for."""
+    names: list[str] = []
+    source = ""
+    for instruction in (one for inner in _codes(code) for one in dis.get_instructions(inner)):
+        if instruction.opname == "IMPORT_NAME":
+            source = instruction.argval
+            names.append(source)
+        elif instruction.opname == "IMPORT_FROM":
+            names.append(f"{source}.{instruction.argval}".lstrip("."))
+    relative = [f"{package}.{name}".rstrip(".") for name in names if package]
+    return sorted({*names, *relative} - {""})
+
+
+def _settings(members: dict[str, object]) -> set[str]:
+    """The numbers and texts of a module.  Code that looks names up may read any of them."""
+    return {key for key, value in members.items() if issubclass(type(value), _PLAIN) and not key.startswith("_")}
+
+
+def _is_member(key: str, member: object, names: set[str]) -> bool:
+    """Whether it belongs to what a class does, and not to Python's records about the class."""
+    is_code = type(member) is types.FunctionType or _is_wrapper(type(member))
+    return is_code or not key.startswith("_") or (key in names and not key.startswith("__"))
+
+
 def fingerprint(function: object) -> str:
-    """A hash of the function's code and of all that it reaches."""
-    return _hashed(repr([(slot.name, _summary(slot.value, True)) for slot in reached(function)]).encode())[:24]
+    """A hash of the function's code and of all that it reaches.  It is the same in every process."""
+    return _hashed(repr(Contents(function).summaries()).encode())[:24]
 
 
 def snapshot(function: object) -> list[tuple[str, str]]:
@@ -310,21 +466,41 @@ def _is_generator(value: object) -> bool:
     return issubclass(type(value), random.Random) or type(value).__module__.startswith(("numpy.random", "scipy.stats"))
 
 
-def _state_of_numpy() -> list[object]:
-    """The state behind ``np.random.random()``."""
+def _random_state() -> list[object]:
+    """The states behind ``random.random()`` and ``np.random.random()``."""
     numpy_random = sys.modules.get("numpy.random")
-    state = numpy_random.get_state(legacy=False)["state"] if numpy_random else {}
-    return [value.tobytes() if hasattr(value, "tobytes") else value for value in state.values()]
+    state = numpy_random.get_state(legacy=False) if numpy_random else {}
+    values = [state.get("has_gauss"), *state.get("state", {}).values()]  # normal numbers are made in pairs
+    return [random.getstate(), *(value.tobytes() if hasattr(value, "tobytes") else value for value in values)]
 
 
-def _draws_again(call: Callable[[], object]) -> bool:
-    """Other threads, such as those of a dask worker, draw from ``random`` too.  They rarely do so in every call."""
-    for _ in range(CONFIRMING_CALLS):
-        before = random.getstate()
-        call()
-        if random.getstate() == before:
-            return False
-    return True
+def _has_drawn(call: Callable[[], object], slots: list[Slot]) -> bool:
+    """Whether a change of these states is the call's own.  They belong to all threads, and others may draw too.
+
+    If there are others, two of three signs must agree: the function names a source of draws, the change recurs in each
+    further call, and the states stand still during a pause.
+    """
+    if threading.active_count() == 1:
+        return True
+    names_draws = any(_names_draws(slot.value) for slot in slots)
+    began = time.monotonic()
+    recurs = all(_changes_state(call) for _ in range(CONFIRMING_CALLS))
+    if names_draws == recurs:
+        return recurs
+    pause = max(LEAST_PAUSE, time.monotonic() - began)
+    return not _changes_state(functools.partial(time.sleep, pause))
+
+
+def _changes_state(call: Callable[[], object]) -> bool:
+    before = _random_state()
+    call()
+    return _random_state() != before
+
+
+def _names_draws(value: Any) -> bool:
+    if type(value) is types.FunctionType:
+        return not _names(value.__code__).isdisjoint(("random", "rvs"))
+    return _is_generator(value) or (type(value) is types.ModuleType and value.__name__ in _SOURCES_OF_DRAWS)
 
 
 class _Listener:
@@ -376,8 +552,7 @@ def effects_of(function: object, call: Callable[[], object]) -> Effects:
     """
     reach = _Reach(function)
     before = [(slot, _summary(slot.value, False)) for slot in reach.slots]
-    of_python = random.getstate()
-    of_numpy = _state_of_numpy()
+    state = _random_state()
     listener = _Listener(reach)
     free = sys.getprofile() is None  # a profiler cannot be put back
     collects = gc.isenabled()
@@ -392,8 +567,7 @@ def effects_of(function: object, call: Callable[[], object]) -> Effects:
         if collects:
             gc.enable()
     effects = listener.effects
-    may_draw = of_python != random.getstate()
-    if not effects.flaw and (of_numpy != _state_of_numpy() or (may_draw and _draws_again(call))):
+    if not effects.flaw and _random_state() != state and _has_drawn(call, reach.slots):
         effects.flaw = f"in {_line_naming(('random', 'rvs'), reach.slots)}, {OWN_DRAWS}"
     after: dict[str, list[Slot]] = collections.defaultdict(list)
     for slot in reached(function):

@@ -195,6 +195,7 @@ def rows_of(
         jobs if len(tasks) > 1 else 1,
         scheduler,
         data=sorted(filter(os.path.isfile, names)),
+        names=names - problems.keys(),
         if_killed=_row(math.nan, math.nan, math.nan, f"failed: {KILLED}"),
     )
     for done, (place, row) in enumerate(solved, 1):

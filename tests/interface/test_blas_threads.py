@@ -1,11 +1,13 @@
 """Two threads add up a product in another order than one does.  No answer may show that."""
 
 import pickle
+import threading
 
 import numpy as np
 import pytest
 import scipy.linalg  # noqa: F401  a limit reaches only the libraries that are loaded
 from threadpoolctl import threadpool_info, threadpool_limits
+from waiting import HUNG
 
 import verify_rates as vr
 from verify_rates._compare.theory import predicted
@@ -50,3 +52,37 @@ def test_a_call_gives_the_threads_back():
         with pytest.raises(vr.UsageError):
             vr.get_problem("quadratic", n=0)
         assert threadpool_info() == before
+
+
+def blas_threads():
+    return {pool["num_threads"] for pool in threadpool_info() if pool["user_api"] == "blas"}
+
+
+@pytest.mark.parametrize("first_is_main", [True, False])
+def test_calls_that_overlap_have_one_thread_and_give_the_others_back(first_is_main):
+    first_runs, second_runs, first_has_ended = (threading.Event() for _ in range(3))
+    seen = []
+
+    def run(announce, wait_for):
+        def progress(_):
+            announce.set()
+            wait_for.wait(HUNG)
+            seen.append(blas_threads())
+
+        vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=4, engine="numpy", progress=progress)
+
+    def first():
+        run(first_runs, second_runs)
+        first_has_ended.set()
+
+    def second():
+        first_runs.wait(HUNG)
+        run(second_runs, first_has_ended)
+
+    with threadpool_limits(2, user_api="blas"):
+        before = blas_threads()
+        other = threading.Thread(target=second if first_is_main else first)
+        other.start()
+        (first if first_is_main else second)()
+        other.join()
+        assert blas_threads() == before and seen and all(threads == {1} for threads in seen)

@@ -96,7 +96,7 @@ def _studied(subjects: Sequence[Subject], jobs: int, scheduler: str | None) -> I
     names = {name for one in subjects for name in names_in(*_named_parts(one.entry, one.plan).values())}
     files = sorted(filter(os.path.isfile, names))
     with shown("compare"), followed(logs) if len(pieces) > 1 else nullcontext():
-        for number, studied in shared_out(_done, pieces, processes, scheduler, files):
+        for number, studied in shared_out(_done, pieces, processes, scheduler, files, names):
             if (place := number - len(ahead)) >= 0:
                 logs[place].is_finished = True
                 yield place, studied

@@ -56,7 +56,7 @@ def loaded_files() -> tuple[str, ...]:
     return tuple(filter(os.path.isfile, (str(module.__file__) for module in userfile.loaded_modules())))
 
 
-def stamp_of_files(files: Iterable[str], data: Iterable[str] = ()) -> str:
+def _stamp_of_files(files: Iterable[str], data: Iterable[str] = ()) -> str:
     """Of this package, its libraries, these files of Python with their neighbours, and these files of data."""
     read = {source for file in files for source in userfile.local_sources(file)} | set(map(Path, data))
     return json.dumps([package_digest(), versions(), userfile.digest(sorted(read))])
@@ -65,7 +65,7 @@ def stamp_of_files(files: Iterable[str], data: Iterable[str] = ()) -> str:
 def stamp_of(method: Method, names: frozenset[str], files: Iterable[str] = ()) -> str:
     """The same, with the user's functions and the values that they read."""
     functions = [cache.values_key(function) for function in own_functions(method, names)]
-    return json.dumps([stamp_of_files(files, filter(os.path.isfile, names)), functions])
+    return json.dumps([_stamp_of_files(files, filter(os.path.isfile, names)), functions])
 
 
 def stamp_of_step(method: Method, hyper: Hyper) -> str:

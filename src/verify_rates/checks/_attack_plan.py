@@ -128,7 +128,7 @@ class _Campaign:
         so_far = {name: self.attacks.get(name) for name in names}
         work = partial(_advanced, self.own, so_far, self.settings, seconds, self.points)
         if len(names) > 1 and not self.own:
-            return side_by_side(work, names, self.jobs)
+            return side_by_side(work, names, self.jobs, code=self.settings["files"], names=names)
         return ((name, work(name)) for name in names)
 
     def _urgency(self, name: str) -> tuple[bool, float]:

@@ -261,7 +261,7 @@ def _from_this_machine(
         return _guarded(claim_id, check_one, claim_id, settings, fresh)
 
     if jobs > 1 and len(ids) > 1:
-        for claim_id, outcome in side_by_side(work, ids, jobs):
+        for claim_id, outcome in side_by_side(work, ids, jobs, code=settings["files"], names=ids):
             yield outcome or _killed(claim_id)
         return
     for claim_id in ids:
@@ -285,8 +285,8 @@ def _from_cluster(ids: list[str], settings: Json, fresh: bool, scheduler: str) -
     def work(task: tuple[str, str]) -> Result | _Failure:
         return _on_worker(*task, settings)
 
-    files = [*settings["files"], *paths_in(settings["data"])]
-    for (claim_id, entry), outcome in side_by_side(work, list(entries.items()), 1, scheduler, files):
+    tasks, data = list(entries.items()), paths_in(settings["data"])
+    for (claim_id, entry), outcome in side_by_side(work, tasks, 1, scheduler, data, code=settings["files"], names=ids):
         if isinstance(outcome, Result):
             Store().put(entry, outcome)
         yield outcome or _killed(claim_id)

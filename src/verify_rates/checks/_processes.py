@@ -1,18 +1,22 @@
-"""Run tasks in several processes or on a dask cluster.  Checks, attacks and sweeps all use this runner."""
+"""Run tasks in several processes or on a dask cluster.  Checks, attacks, sweeps and comparisons all use this runner."""
 
 from __future__ import annotations
 
 import importlib
+import logging
+import os
+import threading
+import time
 import warnings
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
+from dataclasses import dataclass, field
 from types import ModuleType
-from typing import TypeVar
-
-from threadpoolctl import threadpool_limits
+from typing import TypeVar, cast
 
 from verify_rates._support.later import later
 from verify_rates.checks._cluster import on_cluster
+from verify_rates.checks._parcels import Declined, Parcel, done_here, parcels_of, unpacked
 from verify_rates.errors import UsageError
 
 with later():
@@ -23,6 +27,7 @@ DIFFERS = (
     "a worker sees other code, data or library versions than this process; make them equal and run the command again."
 )
 AHEAD = 2  # tasks for each process that are handed out at any moment
+WATCH = 0.5  # seconds between two looks of a worker at its parent
 
 Task = TypeVar("Task")
 Answer = TypeVar("Answer")
@@ -37,47 +42,133 @@ def optional(module: str, extra: str) -> ModuleType:
         raise UsageError(f"this needs {module}, of the extra '{extra}'; {advice}") from None
 
 
+@dataclass
+class _Workers:
+    """The processes of this machine, which outlive a call."""
+
+    generation: int = 0  # a new number replaces them
+    in_vain: set[tuple[str, str]] = field(default_factory=set)  # what new ones declined too, and the files then
+
+
+_workers = _Workers()
+
+
+def tell(sentence: str) -> None:
+    """Say something about the work that is no part of its answer."""
+    logging.getLogger("verify_rates").warning("verify-rates: %s.", sentence)
+
+
 def side_by_side(
     work: Callable[[Task], Answer],
     tasks: Sequence[Task],
     jobs: int,
     scheduler: str | None = None,
     files: Sequence[str] = (),
+    *,
+    code: Sequence[str] = (),
+    names: Iterable[str] = (),
 ) -> Iterator[tuple[Task, Answer | None]]:
     """Yield ``(task, work(task))`` in the order in which the tasks finish.
 
-    The tasks of a killed process run again.  The answer is None for a task that keeps killing its process.
-    ``files`` are those that the workers of a cluster must see as this process does.
+    Another process takes a task only if it has the caller's code.  What cannot be done elsewhere is done here, unless a
+    cluster was asked for.  The tasks of a killed process run again, and the answer is None for a task that keeps
+    killing its process.
+
+    ``files`` are those that the workers of a cluster must see as this process does.  ``code`` are the user's files of
+    Python that a worker loads, and ``names`` the words by which the work may look up a part of them.
     """
-    if scheduler and tasks:
-        optional("distributed", "cluster")
-        answers = on_cluster(lambda numbered: _one_thread(*numbered, work)[1], list(enumerate(tasks)), scheduler, files)
-        yield from ((task, answer) for (_, task), answer in answers)
-        return
     waiting = dict(enumerate(tasks))
-    jobs = min(jobs, max(2, len(tasks)))  # with 1, joblib would run the task in this process
+    if waiting and (scheduler or jobs > 1):
+        parcels = _packed(work, tasks, code, names, is_local=not scheduler)
+        answers = _from_cluster(parcels, scheduler, [*code, *files]) if scheduler else _from_workers(parcels, jobs)
+        for number, answer in answers:
+            if not isinstance(answer, Declined):
+                yield waiting.pop(number), cast(Answer | None, answer)
+                continue
+            task = waiting.pop(number)
+            result = done_here(work, task)  # a fault of the input is raised here
+            tell(f"a part of the work ran in this process, since it failed in another ({answer.reason})")
+            yield task, result
+    for task in waiting.values():
+        yield task, done_here(work, task)
+
+
+def _packed(
+    work: Callable[[Task], Answer], tasks: Sequence[Task], code: Sequence[str], names: Iterable[str], is_local: bool
+) -> list[Parcel]:
+    try:
+        return parcels_of(work, tasks, code, names, is_local)
+    except Exception as error:  # any object may refuse in its own way
+        if not is_local:
+            raise UsageError(f"your method or problem cannot be sent to a cluster ({error}); run it here.") from None
+        tell(f"going on in one process, since your method or problem cannot be sent to another ({error})")
+        return []
+
+
+def _from_cluster(parcels: Sequence[Parcel], scheduler: str, files: Sequence[str]) -> Iterator[tuple[int, object]]:
+    optional("distributed", "cluster")
+    for parcel, answer in on_cluster(unpacked, parcels, scheduler, files):
+        if isinstance(answer, Declined):
+            advice = "save your changes to the files and restart the workers, or run it here"
+            raise UsageError(f"a dask worker has other code than this process ({answer.reason}); {advice}.")
+        yield parcel.number, answer
+
+
+def _from_workers(parcels: Sequence[Parcel], jobs: int) -> Iterator[tuple[int, object]]:
+    """It leaves out the parcels for which not even a new process has the caller's code."""
+    left = {parcel.number: parcel for parcel in parcels}
+    for are_new in (False, True):
+        reason = ""
+        for number, answer in _answers(left, jobs):
+            if isinstance(answer, Declined) and answer.has_other_code:
+                reason = answer.reason
+                continue
+            del left[number]
+            yield number, answer
+        if not left or (case := (reason, parcels[0].identity.sources)) in _workers.in_vain:
+            return
+        if are_new:
+            _workers.in_vain.add(case)
+            tell(f"going on in one process, since another would not compute with your code ({reason})")
+        else:
+            _workers.generation += 1
+
+
+def _answers(parcels: Mapping[int, Parcel], jobs: int) -> Iterator[tuple[int, object]]:
+    waiting = dict(parcels)
+    jobs = min(jobs, max(2, len(waiting)))  # with 1, joblib would run the task in this process
     while waiting:
-        for number, answer in _until_killed(work, dict(waiting), jobs):
-            yield waiting.pop(number), answer
+        for number, answer in _until_killed(list(waiting.values()), jobs):
+            del waiting[number]
+            yield number, answer
         under_way = list(waiting)[: AHEAD * jobs]
         for number in under_way:  # each runs alone, to find the one that kills
-            task = waiting.pop(number)
-            yield task, dict(_until_killed(work, {number: task}, jobs)).get(number)
+            yield number, dict(_until_killed([waiting.pop(number)], jobs)).get(number)
 
 
-def _until_killed(work: Callable[[Task], Answer], tasks: dict[int, Task], jobs: int) -> Iterator[tuple[int, Answer]]:
+def _until_killed(parcels: Sequence[Parcel], jobs: int) -> Iterator[tuple[int, object]]:
     # Compiled code makes workers grow, and then they are replaced.
     warnings.filterwarnings("ignore", "A worker stopped", UserWarning)
+    start = {"initializer": _end_with, "initargs": (os.getpid(), _workers.generation)}
     try:
-        with parallel_config(backend="loky", inner_max_num_threads=1):
+        with parallel_config(backend="loky", inner_max_num_threads=1, **start):
             pool = Parallel(n_jobs=jobs, return_as="generator_unordered", batch_size=1, pre_dispatch=AHEAD * jobs)
-            yield from pool(delayed(_one_thread)(number, task, work) for number, task in tasks.items())
+            yield from pool(map(delayed(_numbered), parcels))
     except BrokenProcessPool:
         return
 
 
-def _one_thread(number: int, task: Task, work: Callable[[Task], Answer]) -> tuple[int, Answer]:
-    """Do a task with one BLAS thread, so that its bits do not depend on the number of processors."""
-    importlib.import_module("scipy.linalg")  # the limit reaches only libraries that are already loaded
-    with threadpool_limits(1):
-        return number, work(task)
+def _numbered(parcel: Parcel) -> tuple[int, object]:
+    return parcel.number, unpacked(parcel)
+
+
+def _end_with(parent: int, generation: int) -> None:
+    """End this worker once its parent is gone.  joblib starts new workers whenever these arguments change."""
+
+    def watch() -> None:
+        while os.getppid() == parent:
+            time.sleep(WATCH)
+        os._exit(1)
+
+    if os.name == "posix":  # elsewhere the number of the parent tells nothing
+        threading.Thread(target=watch, daemon=True).start()
