@@ -13,8 +13,10 @@ import functools
 import gc
 import hashlib
 import linecache
+import numbers
 import operator
 import os
+import pathlib
 import pickle
 import random
 import re
@@ -186,7 +188,11 @@ def _is_filled(cell: types.CellType) -> bool:
 
 
 def _label(key: object) -> str:
-    return repr(key) if type(key) in _PLAIN else type(key).__name__
+    kind = type(key)
+    if issubclass(kind, tuple):
+        return f"({', '.join(map(_label, key))})"
+    is_value = kind in _PLAIN or issubclass(kind, (enum.Enum, numbers.Number, pathlib.PurePath))
+    return repr(key) if is_value and not kind.__module__.startswith(PACKAGE) else kind.__name__
 
 
 def _is_table(sequence: Any) -> bool:
@@ -258,6 +264,8 @@ def _summary(value: Any, thorough: bool) -> str:
         return repr(value) if not issubclass(kind, dict) and _is_table(value) else f"{len(value)} items"
     if kind is types.ModuleType or issubclass(kind, type):
         return value.__name__
+    if kind is types.BuiltinFunctionType and thorough:
+        return value.__name__
     large = kind.__name__ == "ndarray" and value.size > MAX_WATCHED_ENTRIES
     if thorough or large or kind.__module__.startswith(PACKAGE) or not _is_opaque(value):
         return kind.__name__
@@ -318,6 +326,13 @@ class Contents(_Reach):
             for name, holder, visited in self._holders:
                 self._visit_members(name, holder, visited)
 
+    def visit(self, slot: Slot, names: set[str], depth: int) -> None:
+        super().visit(slot, names, depth)
+        kind = type(slot.value)
+        is_derived = issubclass(kind, (*_PLAIN, *_SEQUENCES, dict)) and kind.__module__ != "builtins"
+        if is_derived and id(kind) not in self.seen and self.is_users(kind):
+            super().visit(Slot(f"{slot.name}.{kind.__name__}", kind), names, depth)  # such a class may have methods
+
     def summaries(self) -> list[tuple[str, str]]:
         """The name of each slot, and a text that changes with its value."""
         return [(slot.name, self._digests.get(id(slot.value)) or _summary(slot.value, True)) for slot in self.slots]
@@ -333,8 +348,6 @@ class Contents(_Reach):
         yield from super().inside(name, value, names)
         if _is_opaque(value):
             yield from self._code_inside(name, value)
-        elif issubclass(kind, (dict, *_SEQUENCES)) and self.is_users(kind):
-            yield Slot(f"{name}.{kind.__name__}", kind)
 
     def of_function(self, function: types.FunctionType, names: set[str]) -> Iterator[Slot]:
         if self.is_users(function):

@@ -94,6 +94,36 @@ CHANGES = {
         "import numpy as np\nSCALE = 1\nf = np.vectorize(lambda x: SCALE * x)\ndef work(item):\n    return f(item)",
         "mine.SCALE = 2",
     ),
+    "parsed arguments": (
+        "import argparse\nARGS = argparse.Namespace(scale=1)\ndef work(item):\n    return ARGS.scale",
+        "mine.ARGS.scale = 2",
+    ),
+    "a private constant of a class": (
+        "class A:\n _SCALE = 1\n def __call__(self, item): return self._SCALE\nwork = A()",
+        "mine.A._SCALE = 2",
+    ),
+    "a variable of a closure": (
+        "def make(scale):\n    return lambda: scale\nread = make(1)\ndef work(item):\n    return read()",
+        "mine.read.__closure__[0].cell_contents = 2",
+    ),
+    "one function of a library for another": (
+        "from math import floor as f\ndef work(item):\n return f(1.5)",
+        "import math; mine.f = math.ceil",
+    ),
+    "one written in Python for another": (
+        "from statistics import mean as f\ndef work(item):\n    return f([1])",
+        "import statistics; mine.f = statistics.median",
+    ),
+    "a pair in a set": ("EDGES = {(0, 1)}\ndef work(item):\n return max(EDGES)[1]", "mine.EDGES = {(0, 2)}"),
+    "a pair as a key": ("EDGES = {(0, 1): 5}\ndef work(item):\n return max(EDGES)[1]", "mine.EDGES = {(0, 2): 5}"),
+    "a function behind a cache": (
+        "import functools\nSCALE = 1\n@functools.cache\ndef read(): return SCALE\ndef work(item): return read()",
+        "mine.SCALE = 2",
+    ),
+    "a method of a member of an enum": (
+        "import enum\nclass E(enum.Enum):\n A = 1\n def f(self): return 1\nMODE = E.A\ndef work(_): return MODE.f()",
+        "mine.E.f = lambda self: 2",
+    ),
 }
 
 
