@@ -8,9 +8,10 @@ globals and closures of their own that hold the parts of the copy.
 from __future__ import annotations
 
 import copy
+import functools
 import inspect
 from collections.abc import Callable
-from types import CellType, FunctionType
+from types import CellType, FunctionType, MethodType
 from typing import NamedTuple, TypeVar, cast
 
 from verify_rates._support.later import later
@@ -83,6 +84,7 @@ class _Copier:
         layers = list(module.modules())
         self.parts = {id(part) for part in (*layers, *module.parameters(), *module.buffers())}
         self.memo: dict[int, object] = {id(result): result.detach().clone() for result in _results(layers)}
+        self.originals: list[object] = []  # they stay alive, so that no other object gets their id
         self.globals: dict[int, dict[str, object]] = {}
         self.cells: dict[int, CellType] = {}
         slots = reached([callers, *map(functions_of, layers)])
@@ -115,11 +117,30 @@ class _Copier:
         """The value itself, unless it leads to the module."""
         if id(value) in self.memo:
             return cast(_Value, self.memo[id(value)])
-        if type(value) is tuple:
-            return cast(_Value, tuple(map(self.rebound, value)))
-        if inspect.ismodule(value) or not self.reads_module(value):
+        if inspect.ismodule(value) or inspect.isclass(value) or not self.reads_module(value):
             return value
-        return copy.deepcopy(value, self.memo)
+        self.originals.append(value)
+        return cast(_Value, self._remade(value))
+
+    def _remade(self, value: object) -> object:
+        """Only the way to the module is copied.  A trainer that holds it may also hold data and open files."""
+        if isinstance(value, MethodType):
+            return MethodType(self.rebound(value.__func__), self.rebound(value.__self__))
+        if isinstance(value, functools.partial):
+            return functools.partial(
+                self.rebound(value.func), *self.rebound(value.args), **self.rebound(value.keywords)
+            )
+        if type(value) is tuple:
+            return tuple(map(self.rebound, value))
+        if not (isinstance(value, (list, dict)) or hasattr(value, "__dict__")):
+            return copy.deepcopy(value, self.memo)
+        remade = self.memo[id(value)] = copy.copy(value)
+        if isinstance(remade, list):
+            remade[:] = map(self.rebound, remade)
+        else:
+            held = remade if isinstance(remade, dict) else vars(remade)
+            held.update({key: self.rebound(part) for key, part in held.items()})
+        return remade
 
 
 def _results(layers: list[nn.Module]) -> list[torch.Tensor]:

@@ -56,7 +56,9 @@ class Samples:
         """These samples as a batch.  A Dataset may draw from the global generators."""
         if self.source is None:
             places = torch.from_numpy(rows)
-            return mapped(lambda column: column[places], self.columns)
+            return mapped(
+                lambda column: column.index_select(0, places) if column.is_cpu else column[places], self.columns
+            )
         batch = self.source.read(rows)
         self._require_finite(batch, rows)
         return batch

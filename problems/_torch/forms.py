@@ -70,7 +70,12 @@ class Form(NamedTuple):
 
 
 def _moved(nest: object, device: torch.device, dtype: torch.dtype | None) -> object:
-    return mapped(lambda tensor: tensor.to(device, dtype if tensor.is_floating_point() else None), nest)
+    def moved(tensor: torch.Tensor) -> torch.Tensor:
+        if dtype is not None and tensor.is_floating_point():
+            return tensor.to(device, dtype)
+        return tensor if tensor.device == device else tensor.to(device)
+
+    return mapped(moved, nest)
 
 
 def _label_in(names: Mapping[str, object] | list[str]) -> str:
@@ -129,7 +134,8 @@ def _layouts(batch: object, inputs: list[object], arguments: list[str], has_loss
         return
     assert isinstance(last, Mapping)
     label = _label_in(batch)
-    by_name = label and (label if label in arguments else _label_in([one for one in arguments if one not in last]))
+    free = [name for name in arguments if name not in last and (name == "labels" or not has_loss)]
+    by_name = label and (label if label in arguments else _label_in(free))
     needed = "" if has_loss or not label else IN_ORDER
     texts = tuple(key for key in last if not tensors_in(last[key]) and key not in arguments)
     unknown = tuple(key for key in last if key not in arguments)

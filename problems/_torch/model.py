@@ -63,8 +63,7 @@ class Model:
         self.device = self.weights[0].device
         self.start = torch.cat([weight.detach().cpu().double().ravel() for weight in self.weights]).numpy()
         self.trained_layers = [layer for layer in self.module.modules() if layer.training]
-        self.norms = [layer for layer in self.trained_layers if getattr(layer, "track_running_stats", False)]
-        self.mode = True, True
+        self.norms = dict.fromkeys(one for one in self.trained_layers if getattr(one, "track_running_stats", False))
         self.passes = Passes()
 
     @contextmanager
@@ -85,12 +84,10 @@ class Model:
 
     def set_mode(self, dropout: bool, batch_statistics: bool) -> None:
         """Layers that came in evaluation mode stay there."""
-        if self.mode != (dropout, batch_statistics):
-            for layer in self.trained_layers:
-                layer.training = dropout
-            for layer in self.norms:
-                layer.training = batch_statistics
-            self.mode = dropout, batch_statistics
+        for layer in self.trained_layers:
+            is_training = batch_statistics if layer in self.norms else dropout
+            if layer.training != is_training:  # a module's assignment is slow
+                layer.training = is_training
 
     # --- one pass ---
 
@@ -116,18 +113,19 @@ class Model:
         tensors = [*self.weights, outputs] if isinstance(outputs, torch.Tensor) else self.weights
         return not all(tensor.isfinite().all() for tensor in tensors)
 
-    def add_gradient(self, loss: torch.Tensor, weight: float, pieces: list[torch.Tensor]) -> None:
+    def add_gradient(self, loss: torch.Tensor, weight: float, out: np.ndarray) -> None:
         """Add a multiple of the gradient, after the user's hooks have seen it."""
         if not loss.requires_grad:
             raise UsageError("the loss has no gradient; compute it from the module's outputs, without detach or item.")
         gradients = called("the backward pass", torch.autograd.grad, loss, self.weights, allow_unused=True)
-        for piece, gradient, hooks in zip(pieces, gradients, self.hooks, strict=True):
+        for span, gradient, hooks in zip(self.spans, gradients, self.hooks, strict=True):
             if gradient is None:
                 continue
             for hook in hooks:
                 changed = called("a hook on a gradient", hook, gradient)
                 gradient = gradient if changed is None else changed
-            piece.add_(gradient.detach().cpu(), alpha=weight)
+            entries = _as_array(gradient).ravel()
+            out[span] += entries if weight == 1 else np.multiply(entries, weight, dtype=out.dtype)
 
     # --- drawn batches ---
 
@@ -135,12 +133,11 @@ class Model:
         """Write the mean gradient of some batches.  Each draws a number for each sample, and one as its seed."""
         self.set_mode(dropout=True, batch_statistics=True)
         out[:] = 0.0
-        pieces = self.pieces(out)
         at_once = self.passes.room if self.passes.joins else 1
         for done in range(0, batches, at_once):
             uniform = gen.random((min(at_once, batches - done), self.batch + 1))
             for loss, count in self._losses(samples, samples.drawn(uniform[:, :-1]), SEEDS * uniform[:, -1]):
-                self.add_gradient(loss, count / batches, pieces)
+                self.add_gradient(loss, count / batches, out)
 
     def _losses(self, samples: Samples, rows: np.ndarray, seeds: np.ndarray) -> Iterator[tuple[torch.Tensor, int]]:
         """Of each pass, with its number of batches.  A rare ignored target makes batches weigh differently."""
@@ -163,8 +160,7 @@ class Model:
 
     def _weighted_losses(self, samples: Samples) -> Iterator[tuple[torch.Tensor, float]]:
         """The loss of each pass over the samples, with its weight in their mean."""
-        _, batch_statistics = self.mode
-        mixes_rows = bool(batch_statistics and self.norms)
+        mixes_rows = any(layer.training for layer in self.norms)
         may_regroup = self.passes.is_separable and not mixes_rows
         most = self.batch * (self.passes.room if may_regroup else 1)
         for seed, (rows, weight) in enumerate(samples.in_batches(most, may_regroup)):
@@ -184,10 +180,9 @@ class Model:
         """Write the gradient of ``training_loss``."""
         self.set_mode(dropout=False, batch_statistics=True)
         out[:] = 0.0
-        pieces = self.pieces(out)
         total = 0.0
         for loss, weight in self._weighted_losses(samples):
-            self.add_gradient(loss, weight, pieces)
+            self.add_gradient(loss, weight, out)
             total += weight
         out /= total or 1.0
 
@@ -286,7 +281,12 @@ def _settings(layer: nn.Module) -> list[tuple[str, object]]:
 
 
 def _digestible(value: object) -> object:
-    if not isinstance(value, torch.Tensor):
-        return fingerprint([value])
-    plain = value.detach().to_dense().cpu()
-    return (plain.float() if plain.dtype == torch.bfloat16 else plain).numpy()  # NumPy has no bfloat16
+    return _as_array(value) if isinstance(value, torch.Tensor) else fingerprint([value])
+
+
+def _as_array(tensor: torch.Tensor) -> np.ndarray:
+    if tensor.layout is not torch.strided:
+        tensor = tensor.to_dense()
+    if tensor.dtype is torch.bfloat16:  # NumPy has none
+        tensor = tensor.float()
+    return tensor.numpy() if tensor.is_cpu and not tensor.requires_grad else tensor.numpy(force=True)

@@ -10,6 +10,7 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import Protocol
 
 import numpy as np
@@ -78,14 +79,14 @@ class Plain:
 
     def gradient(self, source: Source, form: Form, batches: Sequence[tuple[np.ndarray, int]]) -> np.ndarray:
         """The mean over batches, each of which is given by its rows and its seed."""
-        gradients = []
+        total = torch.zeros(sum(weight.numel() for weight in self.weights), dtype=torch.float64)
         for rows, seed in batches:
             for weight in self.weights:
                 weight.grad = None
             called("the backward pass", self.loss_of(source, form, rows, seed).backward, inputs=self.weights)
             pieces = [torch.zeros_like(weight) if weight.grad is None else weight.grad for weight in self.weights]
-            gradients.append(torch.cat([piece.to_dense().cpu().double().ravel() for piece in pieces]).numpy())
-        return np.mean(gradients, axis=0)
+            total += torch.cat([piece.detach().to_dense().cpu().ravel() for piece in pieces])
+        return total.div_(len(batches)).numpy()
 
     def as_given(self, source: Source, form: Form, batch: tuple[np.ndarray, int]) -> Form:
         """The form without each conversion that the module and the loss can do without."""
@@ -168,20 +169,30 @@ def _in_evaluation(problem: Checked, plain: Plain) -> str:
                 buffer.data.copy_(statistic)
     plain.module.eval()
     with torch.no_grad():
-        expected = _mean_loss(model, samples, lambda rows, seed: plain.loss_of(source, form, rows, seed))
+        expected = _mean_loss(model, _batches(model, samples, source), partial(plain.loss_of, source, form))
     if agree(model, ours, expected):
         return ""
     return f"the held-out loss is {_beside(ours, expected)} after eval()"
 
 
-def _mean_loss(model: Model, samples: Samples, loss_of: Callable[[np.ndarray, int], torch.Tensor]) -> float:
+def _batches(model: Model, samples: Samples, source: Source) -> list[tuple[np.ndarray, float]]:
+    """Each with the weight of a row.  A loss may depend on which rows meet, so they are shuffled as in a run."""
+    if source.chances is not None:
+        return samples.in_batches(model.batch, model.passes.is_separable)
+    shuffled = np.random.default_rng(0).permutation(source.size)
+    return [(rows, 1.0) for rows in np.array_split(shuffled, math.ceil(source.size / model.batch))]
+
+
+def _mean_loss(
+    model: Model, batches: list[tuple[np.ndarray, float]], loss_of: Callable[[np.ndarray, int], torch.Tensor]
+) -> float:
     total = weights = 0.0
-    for seed, (rows, weight) in enumerate(samples.in_batches(model.batch, model.passes.is_separable)):
-        divisors = Divisors()
+    for seed, (rows, weight) in enumerate(batches):
+        enough, divisors = model.enough(rows), Divisors()
         with watched(divisors):
-            loss = loss_of(model.enough(rows), seed).item()
-        per_row = divisors.count(len(model.enough(rows))) / len(model.enough(rows))
-        count = len(rows) * (per_row if model.passes.is_separable else 1)
+            loss = loss_of(enough, seed).item()
+        per_row = divisors.count(len(enough)) / len(enough) if model.passes.is_separable else 1
+        count = len(rows) * per_row
         total += weight * count * loss if count else 0.0
         weights += weight * count
     return total / weights if weights else math.nan
@@ -206,7 +217,8 @@ def _put_back(module: nn.Module) -> Iterator[None]:
                 continue
             for key in held.keys() - content:
                 del held[key]
-            dict.update(held, content)
+            for key, value in content.items():
+                held[key] = value
         for layer, mode in zip(layers, modes, strict=True):
             layer.training = mode
         for tensor, (storage, values) in zip(tensors, numbers, strict=True):

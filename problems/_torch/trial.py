@@ -227,7 +227,7 @@ def _draws_from_python(model: Model, samples: Samples) -> bool:
         model.set_mode(dropout=is_training, batch_statistics=True)
         loss = model.loss_of(samples, _rows(samples, model.batch), 0)
         if is_training:
-            model.add_gradient(loss, 1.0, model.pieces(np.zeros_like(model.start)))
+            model.add_gradient(loss, 1.0, np.zeros_like(model.start))
         if next_of_python() != untouched:
             return True
     return False

@@ -13,6 +13,7 @@ REASONS = (
     "Perfetto's trace processor needs Node.js",
     "SimGrid is not installed",
     "could not import 'torchft'",
+    "could not import 'transformers'",
     "the cap on memory is Linux's",
     "the stand-in for Lean is a shell script",
     "this is no git checkout",
