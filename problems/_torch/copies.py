@@ -73,7 +73,8 @@ def copy_of(module: nn.Module, loss: Loss) -> Copy:
 
 def functions_of(layer: nn.Module) -> list[object]:
     """The hooks of a layer, and the functions that it has as attributes."""
-    hooks = [hook for name, held in vars(layer).items() if name.endswith("_hooks") and held for hook in held.values()]
+    tables = [held for name, held in vars(layer).items() if name.endswith("_hooks") and isinstance(held, dict)]
+    hooks = [hook for table in tables for hook in table.values()]
     return [*hooks, *filter(inspect.isfunction, vars(layer).values())]
 
 

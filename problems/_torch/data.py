@@ -103,6 +103,8 @@ def _columns(source: Source) -> object:
         items, places = items.dataset, indices if places is None else indices[places]
     if source.collate is not None or not (isinstance(items, Columns) or type(items) is data.TensorDataset):
         return None
+    if any(column.layout != torch.strided for column in tensors_in(items.tensors)):
+        raise UsageError(f"{source.name} has a sparse tensor; make it dense, or give its rows and a collate_fn.")
     rows = slice(None) if places is None else torch.from_numpy(places)
     return mapped(lambda column: column.detach()[rows], items.tensors)
 

@@ -494,6 +494,7 @@ REFUSED = {
         "clients": [dict(zip(["x", "answer"], samples(), strict=True))]
     },
     "targets of client 0 must be tensors": lambda: {"clients": [[(torch.ones(5), "cat")]]},
+    "has a sparse tensor": lambda: {"clients": [(torch.eye(5).to_sparse(), torch.zeros(5).long())]},
     "collate_fn must be a function": lambda: {"collate_fn": "pad"},
     "give a list of rows, and pad": lambda: {"clients": [{"input_ids": [[1], [1, 2]], "labels": [0, 1]}]},
     "with loss=None the module must return its loss": lambda: {
