@@ -13,6 +13,7 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import option, split_spec
 
 _NO_DATA = re.compile(r"[._~]|(readme|licen[cs]e|thumbs\.db|desktop\.ini)\b", re.IGNORECASE)  # how such names begin
+HELD_OUT = re.compile(r"(?<![a-z])(test(ing)?|val|valid(ation)?|dev|eval|held.?out)(?![a-z])", re.IGNORECASE)
 _WITH_OPTIONS = re.compile(r"(.+?)\s*(\(\s*\w+\s*=.*\))\s*")
 
 
@@ -56,16 +57,56 @@ def files_in(given: object) -> list[str] | None:
         return None
     path = os.fspath(given)
     if os.path.isdir(path):
-        paths = [os.path.join(path, name) for name in glob.glob("*", root_dir=path) if not _NO_DATA.match(name)]
+        entries = [entry for entry in entries_in(path) if not is_no_data(os.path.basename(entry))]
         nothing = f"{path} is a folder without a data file."
     elif "*" in path:
-        paths = glob.glob(path)
+        entries = entries_in(path)
         nothing = f"no file matches {path!r}."
     else:
         return None
-    files = sorted(filter(os.path.isfile, paths), key=natural_order)
+    files = list(filter(os.path.isfile, entries)) or _in_subfolders(path, list(filter(os.path.isdir, entries)))
     if not files:
         raise UsageError(nothing)
+    return files
+
+
+def entries_in(given: object) -> list[str]:
+    """All files and subfolders of a folder, of a pattern, or of those in a list."""
+    if _is_list_of_paths(given):
+        return [entry for item in given for entry in entries_in(item)]
+    if not isinstance(given, (str, os.PathLike)) or os.path.isfile(given):
+        return []
+    path = os.fspath(given)
+    try:
+        entries = [os.path.join(path, name) for name in os.listdir(path)] if os.path.isdir(path) else glob.glob(path)
+    except OSError as error:
+        raise UsageError(f"the folder {path} cannot be read: {error.strerror}.") from None
+    return sorted(entries, key=natural_order)
+
+
+def is_no_data(name: str) -> bool:
+    """Whether a file of this name only accompanies the data in its folder."""
+    return _NO_DATA.match(name) is not None
+
+
+def _in_subfolders(path: str, folders: list[str]) -> list[str]:
+    """The one file in each client's folder.  A folder that is named as ``column=value`` is a part of one table."""
+    files = []
+    for folder in folders:
+        name = os.path.basename(folder.rstrip(os.sep))
+        inside = [entry for entry in entries_in(folder) if not is_no_data(os.path.basename(entry))]
+        own = list(filter(os.path.isfile, inside))
+        if "=" in name:
+            own = own or _in_subfolders(path, [entry for entry in inside if "=" in os.path.basename(entry)])
+        elif HELD_OUT.search(name):
+            raise UsageError(f"{path} has the subfolder {name}, which is no client; give the folder to train on.")
+        elif len(own) > 1 or (inside and not own):
+            chosen = min(own or inside, key=lambda entry: "train" not in os.path.basename(entry))
+            pattern = os.path.join(os.path.dirname(folder.rstrip(os.sep)), "*", os.path.basename(chosen))
+            raise UsageError(
+                f"the subfolder {folder} does not have exactly one file; choose one for each client, as in {pattern!r}."
+            )
+        files += own
     return files
 
 

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import re
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.account import Account, listed, of_clients
 from verify_rates.problems._data.formats import as_labels, as_numbers, is_table
 from verify_rates.problems._data.tables import Samples
 from verify_rates.solvers._data_paths import natural_order
@@ -24,7 +27,8 @@ def by_client(given: object) -> dict[str, object]:
         return {}
     named = given if isinstance(given, dict) else dict(enumerate(given))
     if all(is_table(item) or _is_pair(item) for item in named.values()):
-        return {f"client {name}": item for name, item in named.items()}
+        spelled = str if len(set(map(str, named))) == len(named) else repr  # 1 and "1" are two clients
+        return {f"client {spelled(name)}": item for name, item in named.items()}
     return {}
 
 
@@ -43,7 +47,7 @@ def of_pair(source: str, rows: object, targets: object) -> Samples:
     y, classes = as_labels(source, targets)
     if A.shape[0] != len(y):
         raise UsageError(f"{source} has {A.shape[0]} samples but {len(y)} labels.")
-    return Samples(A, y, classes, "as given")
+    return Samples(A, y, classes, "as given", account=Account(rows=len(y), features=A.shape[1]))
 
 
 def joined(parts: Mapping[str, Samples]) -> Samples:
@@ -54,11 +58,25 @@ def joined(parts: Mapping[str, Samples]) -> Samples:
     rows = [_aligned(source, part, first_source, first) for source, part in parts.items()]
     A = sparse.vstack(list(map(sparse.csr_array, rows)), "csr") if any(map(sparse.issparse, rows)) else np.vstack(rows)
     classes = sorted({name for part in parts.values() for name in part.classes})
-    y = [np.searchsorted(classes, part.classes)[part.y] if classes else part.y for part in parts.values()]
+    numbers = {name: number for number, name in enumerate(classes)}
+    y = [np.array([numbers[name] for name in part.classes])[part.y] if classes else part.y for part in parts.values()]
     clients = [
         np.full(len(part.y), name, object) if part.clients is None else part.clients for name, part in parts.items()
     ]
-    return first._replace(A=A, y=np.concatenate(y), classes=tuple(classes), clients=np.concatenate(clients))
+    accounts = [
+        part.account._replace(ids=frozenset([name])) if part.clients is None else part.account
+        for name, part in parts.items()
+    ]
+    holders = Counter(one for account in accounts for one in account.ids)
+    account = of_clients(accounts)
+    if everywhere := [one for one, count in holders.items() if count == len(parts) > 1]:  # each may count from 0
+        named = listed([repr(one) for one in sorted(map(str, everywhere), key=natural_order)])
+        account = account.warning(
+            f"all {len(parts)} files or tables have rows of {named}; equal ids count as one client"
+        )
+    return first._replace(
+        A=A, y=np.concatenate(y), classes=tuple(classes), clients=np.concatenate(clients), account=account
+    )
 
 
 def _aligned(source: str, part: Samples, first_source: str, first: Samples) -> np.ndarray:
@@ -92,6 +110,21 @@ def numbered_clients(samples: Samples) -> np.ndarray | None:
         names.sort(key=natural_order)
     numbers = {name: number for number, name in enumerate(names)}
     return np.array([numbers[name] for name in samples.clients.tolist()])
+
+
+def alike(ids: Iterable[object]) -> list[str]:
+    """A warning if some clients may be one that is spelled in two ways.
+
+    >>> alike(["North", "north", "3", "3.0", "3.1"])
+    ["'3' and '3.0' are two clients; if they are one, spell them alike (2 such cases)"]
+    """
+    spellings: dict[str, list[str]] = {}
+    for name in sorted(map(str, ids)):
+        spellings.setdefault(re.sub(r"^0*(\d+)([.,]0*)?$", r"\1", name.casefold().strip(". ")), []).append(name)
+    if not (doubtful := [names for names in spellings.values() if len(names) > 1]):
+        return []
+    others = f" ({len(doubtful)} such cases)" * (len(doubtful) > 1)
+    return [f"{doubtful[0][0]!r} and {doubtful[0][1]!r} are two clients; if they are one, spell them alike{others}"]
 
 
 def rows_of_workers(clients: np.ndarray, count: int, n: int) -> list[np.ndarray]:

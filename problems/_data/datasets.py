@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import hashlib
+import logging
 import math
 import os
-from dataclasses import dataclass, replace
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from importlib.util import find_spec
 from typing import Any, NamedTuple, cast
@@ -13,15 +15,20 @@ from typing import Any, NamedTuple, cast
 import numpy as np
 
 from verify_rates._support.later import later
-from verify_rates._support.textfiles import Text, plain_text
+from verify_rates._support.textfiles import Text, decode, plain_text
 from verify_rates.errors import UsageError, found, nearest
-from verify_rates.problems._data.clients import by_client, joined, numbered_clients, of_pair
+from verify_rates.problems._data.account import MOST_NAMED, Account
+from verify_rates.problems._data.clients import alike, by_client, joined, numbered_clients, of_pair
+from verify_rates.problems._data.features import of_raw_columns, standardised, with_ones
 from verify_rates.problems._data.files import PACKED as PACKED
 from verify_rates.problems._data.files import text_bytes, unpacked
-from verify_rates.problems._data.formats import binary_samples, is_json, is_table, leaf_users, of_table
+from verify_rates.problems._data.folders import account_of_files, partition_of
+from verify_rates.problems._data.formats import Chosen, binary_samples, is_json, is_table, leaf_users, of_table
 from verify_rates.problems._data.libsvm import libsvm_samples
-from verify_rates.problems._data.table_columns import Column
+from verify_rates.problems._data.remembered import Remembered
+from verify_rates.problems._data.table_columns import Column, Columns
 from verify_rates.problems._data.tables import Samples, samples_in, separator_of
+from verify_rates.problems.base import truth
 from verify_rates.solvers._data_paths import files_in, without_options
 
 with later():
@@ -61,6 +68,10 @@ class Dataset:
     classes : the names of the labels 0, 1, ..., where a table has words for them.
     clients : (N,) the client of every sample, numbered from 0; None if the data name no clients.
     label, client_column : the names of these columns, where there are any.
+    columns : the names of the features, if they have any.
+    account : the parts of the data that were left out, and the warnings of the reader.
+    scaling : what was done to the features, in words; "" if nothing.
+    has_intercept : whether a last column of ones was added.
     """
 
     name: str
@@ -73,11 +84,47 @@ class Dataset:
     clients: np.ndarray | None = None
     label: str = ""
     client_column: str = ""
+    columns: tuple[str, ...] = ()
+    account: Account = field(default_factory=Account)
+    scaling: str = ""
+    has_intercept: bool = False
+    _told: set[str] = field(default_factory=set, repr=False)
 
     @property
     def client_count(self) -> int:
         """0 if the data name no clients."""
         return 0 if self.clients is None else int(self.clients.max()) + 1
+
+    def prepared(self, standardise: bool, intercept: bool) -> Dataset:
+        """The same samples, perhaps with standardised features and a last column of ones.  Neither is done twice."""
+        truth("standardise", standardise)
+        truth("intercept", intercept)
+        A, scaling = standardised(self.A) if standardise and not self.scaling else (self.A, self.scaling)
+        if intercept and not self.has_intercept:
+            A = with_ones(A)
+        if A is self.A:
+            return self
+        laid_out = dataset(self.name, A, self.y)
+        has_intercept = bool(intercept or self.has_intercept)
+        return replace(self, A=laid_out.A, binary=laid_out.binary, scaling=scaling, has_intercept=has_intercept)
+
+    def warnings(self) -> tuple[str, ...]:
+        """Those of the reader, and one of raw columns."""
+        is_meant = self.scaling or self.binary or self.name in EMBEDDED
+        if is_meant or not (raw := of_raw_columns(self.A, self.columns)):
+            return self.account.warnings
+        options = "standardise=true, intercept=true"
+        advice = f"give the data as 'FILE({options})'" if self.sha256 else f"give the problem the options {options}"
+        return (*self.account.warnings, f"{raw}; {advice}")
+
+    def tell(self, warnings: Iterable[str]) -> None:
+        """Log those that these data have not caused before.  Many files may each have one."""
+        new = [sentence for sentence in warnings if sentence not in self._told]
+        self._told.update(new)
+        if len(new) > 2 * MOST_NAMED:
+            new[MOST_NAMED:] = [f"there are {len(new) - MOST_NAMED} more warnings, in the problem's data_warnings"]
+        for sentence in new:
+            logging.getLogger("verify_rates").warning("warning: %s: %s.", self.name, sentence)
 
     def one_against_rest(self, positive: str | float) -> Dataset:
         """The same samples with the label 1 for some classes and 0 for all others.
@@ -148,14 +195,21 @@ class _Options(NamedTuple):
     zero_based: bool | None = None
     label: Column = None
     client: Column = None
+    drop: Columns = None
     positive: str | float | None = None
+    standardise: bool | None = None
+    intercept: bool | None = None
+
+    @property
+    def chosen(self) -> Chosen:
+        return Chosen(self.label, self.client, self.drop)
 
     def refuse_those_of_libsvm(self, source: str) -> None:
         if self.features is not None or self.zero_based is not None:
             raise UsageError(f"features and zero_based describe a LIBSVM file; leave them out for {source}.")
 
     def refuse_those_of_tables(self, source: str) -> None:
-        for name in (name for name in ("label", "client") if getattr(self, name) is not None):
+        for name in (name for name in Chosen._fields if getattr(self, name) is not None):
             raise UsageError(f"{name} names a column of a CSV file or another table; leave out {name} for {source}.")
 
 
@@ -165,6 +219,7 @@ def get_data(
     zero_based: bool | None = None,
     label: Column = None,
     client: Column = None,
+    drop: Columns = None,
 ) -> Dataset:
     """The data set of that name, of that path, or of arrays.
 
@@ -173,34 +228,50 @@ def get_data(
     data : a name in EMBEDDED; a file (LIBSVM, a table as text or Parquet, LEAF's JSON, .npy or .npz; plain or
         compressed); a DataFrame, a :class:`Dataset`, a pair ``(A, y)``, or a dict with ``rows`` and ``y``.  A folder,
         a pattern or a list has one file, table or pair for each client.
-        The other arguments and ``positive`` may follow a name, as in "visits.csv(label=Outcome)".
+        The other arguments, ``positive``, ``standardise`` and ``intercept`` may follow a name, as in
+        "visits.csv(label=Outcome)".
     features, zero_based : of a LIBSVM file; see :func:`read_libsvm`.
     label : the column of a table that holds the labels: its name, its number from 1, "first" or "last".
     client : likewise the column that names each row's client; False: there is none.
+    drop : columns to leave out, as a list or as "id|note".
 
     >>> get_data("digits").A.shape
     (1797, 64)
     """
     data, written = without_options(data)
-    given = _Options(features, zero_based, label, client)._asdict()
+    given = _Options(features, zero_based, label, client, drop)._asdict()
     for key, value in written.items():
         if key not in given:
             raise nearest(key, given, "option of the data")
         if given[key] not in (None, value):
             raise UsageError(f"the data and the problem disagree on {key}; give it once.")
     options = _Options._make((given | written).values())
-    read = _read(data, options)
+    path = os.fspath(data) if isinstance(data, (str, os.PathLike)) else None
+    if path not in EMBEDDED and (files := files_in(data) or ([] if path is None else [path])):
+        name = path or (files[0] if len(files) == 1 else f"{len(files)} files")
+        of_files = account_of_files(data, files)
+        question = repr([name, options, of_files])
+        read = _last.get(question, files, lambda: _finished(_of_files(name, files, options, of_files), options))
+    else:
+        read = _finished(_read(data, path, options), options)
+    read.tell(read.account.warnings)
+    return read
+
+
+def _size(read: Dataset) -> int:
+    return int((read.A if isinstance(read.A, np.ndarray) else read.A.data).nbytes)
+
+
+_last: Remembered[Dataset] = Remembered(_size)
+
+
+def _finished(read: Dataset, options: _Options) -> Dataset:
+    read = read.prepared(options.standardise or False, options.intercept or False)
     return read if options.positive is None else read.one_against_rest(options.positive)
 
 
-def _has_clients(data: object) -> bool:
-    return data is not None and get_data(data).clients is not None
-
-
-def _read(data: object, options: _Options) -> Dataset:
-    path = os.fspath(data) if isinstance(data, (str, os.PathLike)) else None
-    if path not in EMBEDDED and (files := files_in(data) or ([] if path is None else [path])):
-        return _of_files(path or (files[0] if len(files) == 1 else f"{len(files)} files"), files, options)
+def _read(data: object, path: str | None, options: _Options) -> Dataset:
+    """Data that are in no file of the user's."""
     options.refuse_those_of_libsvm("other data")
     if is_table(data):
         return _as_dataset(_GIVEN, _in_memory(_GIVEN, data, options))
@@ -225,17 +296,19 @@ def _in_memory(source: str, given: object, options: _Options) -> Samples:
     if isinstance(given, (list, tuple)):
         options.refuse_those_of_tables("pairs of arrays")
         return of_pair(source, *given)
-    return of_table(source, cast(np.ndarray, given), options.label, options.client)
+    return of_table(source, cast(np.ndarray, given), options.chosen)
 
 
 def _as_dataset(name: str, samples: Samples, checksum: str = "") -> Dataset:
-    return replace(
-        dataset(name, samples.A, samples.y, samples.how, checksum),
-        classes=samples.classes,
-        clients=numbered_clients(samples),
-        label=samples.label,
-        client_column=samples.client_column,
-    )
+    """Every reader ends here, where its account is held against what it has made."""
+    read = dataset(name, samples.A, samples.y, samples.how, checksum)
+    clients, account = numbered_clients(samples), samples.account
+    only_names_rows = clients is None and samples.clients is not None
+    read = replace(read, classes=samples.classes, clients=clients, label=samples.label, columns=samples.columns)
+    account.require(name, *read.A.shape, clients=len(read.y) if only_names_rows else read.client_count)
+    doubts = alike(account.ids) if samples.client_column and not only_names_rows else []
+    account = account.warning(*doubts)._replace(ids=frozenset())
+    return replace(read, client_column=samples.client_column, account=account)
 
 
 def _digits() -> tuple[np.ndarray, np.ndarray]:
@@ -266,7 +339,7 @@ def _embedded(name: str) -> Dataset:
     return dataset(name, A, y, EMBEDDED[name])
 
 
-def _of_files(name: str, paths: list[str], options: _Options) -> Dataset:
+def _of_files(name: str, paths: list[str], options: _Options, of_files: Account) -> Dataset:
     """Every file is one client, unless it is the only one or names its clients itself."""
     read: dict[str, Samples | bytes] = {}
     checksums = []
@@ -278,33 +351,32 @@ def _of_files(name: str, paths: list[str], options: _Options) -> Dataset:
         if path in read:
             raise UsageError(f"{path} is given twice; give each client's file once.")
         content, checksum = unpacked(path)
-        read[path] = _of_content(path, content, options)
+        read[path] = _of_content(path, content, options, partition_of(path, name))
         checksums.append(checksum)
         if not isinstance(read[path], bytes):
             options.refuse_those_of_libsvm(path)
     texts = {path: text for path, text in read.items() if isinstance(text, bytes)}
     parts = cast(dict[str, Samples], read | libsvm_samples(texts, options.features, options.zero_based))
-    if len(paths) == 1:
-        return _as_dataset(name, parts[paths[0]], checksums[0])
-    samples = joined(parts)
-    if numbered_clients(samples) is None:  # the client column only numbers the rows
+    samples = parts[paths[0]] if len(paths) == 1 else joined(parts)
+    if len(paths) > 1 and numbered_clients(samples) is None:  # the client column only numbers the rows
+        of_files = of_files.beside(Account((f"the column {samples.client_column!r} (it names the rows)",)))
         samples = joined({path: part._replace(clients=None, client_column="") for path, part in parts.items()})
-    return _as_dataset(name, samples, hashlib.sha256(" ".join(checksums).encode()).hexdigest())
+    checksum = checksums[0] if len(paths) == 1 else hashlib.sha256(" ".join(checksums).encode()).hexdigest()
+    return _as_dataset(name, samples._replace(account=samples.account.beside(of_files)), checksum)
 
 
-def _of_content(path: str, content: bytes, options: _Options) -> Samples | bytes:
+def _of_content(path: str, content: bytes, options: _Options, partition: dict[str, str]) -> Samples | bytes:
     """The samples, or the text of a LIBSVM file, which must be read together with the others."""
-    if samples := binary_samples(path, content, options.label, options.client):
+    if samples := binary_samples(path, content, options.chosen, partition):
         return samples
     content = text_bytes(path, content)
     if is_json(content):
         options.refuse_those_of_tables(f"the JSON file {path}")
-        users = {f"user {user}": pair for user, pair in leaf_users(path, content.decode("utf-8", "replace")).items()}
-        if not users:
-            raise UsageError(f"{path} has no users.")
-        return joined({user: of_pair(f"{user} in {path}", *pair) for user, pair in users.items()})._replace(label="y")
+        users, keys = leaf_users(path, decode(content))
+        samples = joined({f"user {user}": of_pair(f"user {user} in {path}", *pair) for user, pair in users.items()})
+        return samples._replace(label="y", account=samples.account.beside(keys))
     if separator := separator_of(content[:65536].decode("utf-8", "replace")):
-        return samples_in(Text(path, "table of samples", plain_text(content)), separator, options.label, options.client)
+        return samples_in(Text(path, "table of samples", plain_text(content)), separator, *options.chosen, partition)
     options.refuse_those_of_tables(f"the LIBSVM file {path}")
     return content
 

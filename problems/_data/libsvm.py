@@ -5,20 +5,20 @@ from __future__ import annotations
 import io
 import math
 import re
-from functools import lru_cache
 from typing import Any
 
 import numpy as np
 
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError, whole
+from verify_rates.problems._data.account import account_of
 from verify_rates.problems._data.tables import Samples
 
 with later():
     from scipy import sparse
     from sklearn.datasets import load_svmlight_file
 
-MOST_REMEMBERED = 2**27  # bytes of a text whose samples stay in memory
+_SAMPLE = re.compile(rb"^[^\n#\d]*\d", re.MULTILINE)  # a line with a digit before any comment
 _FLUSH_RIGHT = re.compile(rb"(?<=\d):[ \t]+(?=[-+.\d][^\s:]*(?!\S))")  # the space before such a value in a LIBSVM file
 
 
@@ -27,7 +27,7 @@ def libsvm_samples(contents: dict[str, bytes], features: int | None, zero_based:
     features = None if features is None else whole(features, "features")
     if zero_based not in (None, True, False):
         raise UsageError(f"zero_based must be true, false or none, not {zero_based!r}.")
-    loaded = {path: _loaded(path, text, zero_based) for path, text in contents.items()}
+    loaded = {path: _parsed(path, text, zero_based) for path, text in contents.items()}
     if zero_based is None:
         zero_based = any(lowest == 0 for _, _, lowest in loaded.values())
     shift = 0 if zero_based else 1
@@ -40,19 +40,12 @@ def libsvm_samples(contents: dict[str, bytes], features: int | None, zero_based:
             advice = "say how many columns there are with features="
             raise UsageError(f"{path} has no features: every row is empty; {advice}.")
         rows = sparse.csr_array((A.data, A.indices - shift, A.indptr), shape=(A.shape[0], width))
-        samples[path] = Samples(rows, y, (), "LIBSVM file, features as they are")
+        account = account_of(["the field qid"] * (b"qid:" in contents[path]), used=())
+        account = account._replace(rows=len(_SAMPLE.findall(contents[path])))
+        samples[path] = Samples(rows, y, (), "LIBSVM file, features as they are", account=account)
     return samples
 
 
-def _loaded(path: str, content: bytes, zero_based: bool | None) -> tuple[sparse.csr_array, np.ndarray, int]:
-    """One comparison reads its file up to three times, so the last text is parsed only once."""
-    if len(content) > MOST_REMEMBERED:
-        return _parsed.__wrapped__(path, content, zero_based)
-    A, y, lowest = _parsed(path, content, zero_based)
-    return A.copy(), y.copy(), lowest
-
-
-@lru_cache(maxsize=1)
 def _parsed(path: str, content: bytes, zero_based: bool | None) -> tuple[sparse.csr_array, np.ndarray, int]:
     content = _FLUSH_RIGHT.sub(b":", content)
     return _quick(content, zero_based) or _careful(path, content, zero_based)

@@ -17,6 +17,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems._data.clients import NEEDS_CLIENTS, held_by, rows_of_workers
 from verify_rates.problems._data.datasets import EMBEDDED, Dataset, get_data
 from verify_rates.problems._data.shards import SHARDS, shard
+from verify_rates.problems._data.table_columns import Columns
 from verify_rates.problems.base import ADDITIVE, Family, choice, number
 from verify_rates.solvers._worker_weights import (
     Weights,
@@ -59,6 +60,9 @@ class Sharded(Family):
     label : the column of a CSV file with the labels, by name or number; None: the one called label, target, class or y.
     client : the column that names each row's client; None: one called client, user_id or the like; false: none.
     positive : labels that are set against all others, as 3 or 3|8; None: the labels as they are.
+    drop : columns of a table to leave out, by name or number, as id|note.
+    standardise : whether every feature gets the mean 0 and the variance 1, over the samples of all workers.
+    intercept : whether a last feature of ones is added.  The regulariser acts on it too.
     seed : of the subset and the shards.
     sha256 : checksum that a file must have ("": any); filled in, so that a stored description identifies the file.
     weights : of the workers in f and in ``mean``: equal, size (in proportion to their samples, as in FedAvg), or a
@@ -83,9 +87,12 @@ class Sharded(Family):
     seed: int = 0
     sha256: str = ""
     weights: Weights = None
+    drop: Columns = None
+    standardise: bool = False
+    intercept: bool = False
 
     def _read(self) -> None:
-        self._source = get_data(self.data, self.features, self.zero_based, self.label, self.client)
+        self._source = get_data(self.data, self.features, self.zero_based, self.label, self.client, self.drop)
         clients = self._source.client_count
         self.n = (clients or _WORKERS) if self.n is None else number("n", self.n, 1, whole=True)
         if self.shards is None:
@@ -104,7 +111,11 @@ class Sharded(Family):
         self.sha256 = found.sha256
         self.data = _recorded(self.data, found)
         if isinstance(self.data, Dataset):  # its columns are chosen already
-            self.label = self.client = None
+            self.label = self.client = self.drop = None
+        self.drop = list(self.drop) if isinstance(self.drop, tuple) else self.drop
+        found = found.prepared(self.standardise, self.intercept)
+        self.data_left_out, self.data_warnings = found.account.left_out, found.warnings()
+        found.tell(self.data_warnings)
         y = self._targets(found if self.positive is None else found.one_against_rest(self.positive))
         keep = self._subset(len(y))
         parts = self._dealt_rows(found, y, keep)
@@ -137,7 +148,9 @@ class Sharded(Family):
         parts = [f"{count} samples of {found.name}"]
         if found.name not in EMBEDDED:
             label = f" and the label {found.label!r}" if found.label else ""
-            parts.append(f"with {found.A.shape[1]} feature{'s' * (found.A.shape[1] > 1)}{label}")
+            features = found.A.shape[1] - found.has_intercept
+            parts.append(f"with {features} feature{'s' * (features > 1)}{label}")
+        parts += [f"the features {found.scaling}"] * bool(found.scaling) + ["with an intercept"] * found.has_intercept
         if found.client_column:
             parts.append(f"{'split by' if self.shards == 'client' else 'without'} the column {found.client_column!r}")
         clients, sizes = found.client_count, self._sizes.tolist()
@@ -149,7 +162,7 @@ class Sharded(Family):
         else:
             held = held_by(sizes, "worker", self._weighted, has_weights(self))
             parts.append(f"from {clients} clients that stay whole, {held}")
-        return ", ".join(parts) + weights_in_words(self.weights, self)
+        return ", ".join(parts) + weights_in_words(self.weights, self) + found.account.in_words
 
     @property
     def data_read(self) -> str:
@@ -189,7 +202,8 @@ def _recorded(option: Any, found: Dataset) -> Any:
         return os.fspath(option)
     if found.sha256 and isinstance(option, (list, tuple)):
         return [os.fspath(path) for path in option]
-    if found.clients is None and found.name and (found.sha256 or os.path.exists(found.name)):
+    is_as_in_its_file = not (found.scaling or found.has_intercept or found.account.left_out)
+    if is_as_in_its_file and found.clients is None and found.name and (found.sha256 or os.path.exists(found.name)):
         return found.name
     if found.A.shape[0] * found.A.shape[1] > EMBEDDABLE or found.clients is not None or found.label:
         return dataclasses.replace(found, name=found.name)

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-import logging
 import re
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
+import numpy as np
+
 from verify_rates.errors import UsageError, found
+from verify_rates.problems._data.account import DROPPED, Account, account_of
+from verify_rates.problems._data.features import looks_like_an_id
 
 Column = str | int | None  # its name, its number from 1, "first" or "last"; None looks for a usual name
+Columns = Column | Sequence[str | int]  # several may also be written as "a|b"
 
 LABEL_NAMES = ("label", "labels", "target", "class", "y")
 _ROW_NAMES = ("", "id", "unnamed: 0")  # a first column of this name numbers the rows, as pandas and R write it
@@ -24,27 +29,82 @@ class Roles(NamedTuple):
     label: int
     client: int | None
     features: list[int]
+    dropped: list[int]
+    row_names: list[int]
 
 
-def roles_of(source: str, names: Sequence[str], label: Column, client: Column) -> Roles:
-    """``client=False`` says that no column holds the clients.
+def roles_of(
+    source: str, names: Sequence[str], label: Column, client: Column, drop: Columns = None, index: Collection[int] = ()
+) -> Roles:
+    """``client=False`` says that no column holds the clients.  The places ``index`` are never features.
 
-    >>> roles_of("visits.csv", ["id", "Client ID", "age", "y"], None, None)
-    Roles(label=3, client=1, features=[2])
+    >>> roles_of("visits.csv", ["id", "Client ID", "age", "note", "y"], None, None, drop="note")
+    Roles(label=4, client=1, features=[2], dropped=[3], row_names=[0])
     """
-    target = _usual_label(source, names) if label is None else _place(source, names, "label", label)
+    columns = [name for j, name in enumerate(names) if j not in index]  # an index comes last, and has no number
+
+    def place(option: str, column: str | int) -> int:
+        return _place(source, names if str(column) in names else columns, option, column)
+
+    dropped = [place("drop", column) for column in each_of(drop, names)]
+    kept = {j: name for j, name in enumerate(names) if j not in dropped}
+    target = _usual_label(source, kept) if label is None else place("label", label)
     if client is None:
-        holder = _usual_client(source, {j: name for j, name in enumerate(names) if j != target})
+        holder = _usual_client(source, {j: name for j, name in kept.items() if j != target})
     else:
-        holder = None if client is False else _place(source, names, "client", client)
+        holder = None if client is False else place("client", client)
     if holder == target:
         raise UsageError(f"the column {names[target]!r} of {source} cannot be both the label and the client.")
-    first = int(names[0].lower() in _ROW_NAMES)
-    return Roles(target, holder, [j for j in range(first, len(names)) if j not in (target, holder)])
+    for j in (j for j in dropped if j in (target, holder)):
+        raise UsageError(f"the column {names[j]!r} of {source} is the label or the client, so it cannot be dropped.")
+    others = [j for j in kept if j not in (target, holder)]
+    row_names = [j for j in others if j in index or (j == 0 and names[0].lower() in _ROW_NAMES)]
+    return Roles(target, holder, [j for j in others if j not in row_names], dropped, row_names)
 
 
-def _usual_label(source: str, names: Sequence[str]) -> int:
-    usual = [j for j, name in enumerate(names) if name.lower() in LABEL_NAMES]
+def each_of(columns: Columns, names: Collection[str]) -> list[str | int]:
+    """The single columns.
+
+    >>> each_of("note|3", ["note"])
+    ['note', 3]
+    """
+    if columns is None or isinstance(columns, (list, tuple)):
+        return list(columns or ())
+    if not isinstance(columns, str) or columns in names:
+        return [columns if isinstance(columns, int) else str(columns)]
+    return [int(part) if part.isdecimal() else part for part in map(str.strip, columns.split("|"))]
+
+
+def account_of_columns(parts: Sequence[str], roles: Roles, distinct: Collection[int]) -> Account:
+    """``parts`` name the columns in a sentence.  Those at the places ``distinct`` have another value in every row."""
+    counts = Counter(parts)
+    parts = [part if counts[part] == 1 else f"{part} in place {j + 1}" for j, part in enumerate(parts)]
+    used = [parts[j] for j in (roles.label, roles.client, *roles.features) if j is not None]
+    reasons = {parts[j]: DROPPED for j in roles.dropped}
+    reasons |= {parts[j]: "it names the rows" for j in roles.row_names if j in distinct or roles.client is not None}
+    return account_of(parts, used, reasons, "if it names the clients, give the option client=NAME")
+
+
+def doubts_about(names: Sequence[str], A: np.ndarray, client: Column) -> list[str]:
+    """Warnings of the features that may name a client or a row."""
+    doubts = []
+    for name, values in zip(names, A.T, strict=True):
+        is_holder = re.fullmatch(_HOLDERS, name, re.IGNORECASE)
+        option = name.removeprefix("column ")
+        if client is False and (is_holder or CLIENT_NAME.fullmatch(name)):
+            continue
+        if is_holder and client is None:
+            advice = f"if it names the client, give the data as 'FILE(client={name})', and else with client=false"
+            doubts.append(f"{name!r} is read as a feature; {advice}")
+        elif looks_like_an_id(name, values):
+            repeats = client is None and 2 * len(np.unique(values)) <= len(values)
+            advice = f"the option drop={option} leaves it out" + f", and client={option} splits by it" * repeats
+            doubts.append(f"{name!r} looks like an id, but is read as a feature; {advice}")
+    return doubts
+
+
+def _usual_label(source: str, names: dict[int, str]) -> int:
+    usual = [j for j, name in names.items() if name.lower() in LABEL_NAMES]
     if len(usual) != 1:
         raise UsageError(
             f"{source} is a table without exactly one column called label, target, class or y; "
@@ -61,12 +121,7 @@ def _usual_client(source: str, names: dict[int, str]) -> int | None:
             f"both {first!r} and {second!r} of {source} may name the client; "
             f"choose one with the data, as in 'FILE(client={first})', or none with client=false."
         )
-    if usual:
-        return usual[0]
-    for name in (name for name in names.values() if re.fullmatch(_HOLDERS, name, re.IGNORECASE)):
-        advice = f"if it names the client, give the data as 'FILE(client={name})', and else with client=false"
-        logging.getLogger("verify_rates").warning("warning: %s: %r is read as a feature; %s.", source, name, advice)
-    return None
+    return usual[0] if usual else None
 
 
 def _place(source: str, names: Sequence[str], option: str, column: str | int) -> int:

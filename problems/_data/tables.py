@@ -2,23 +2,33 @@
 
 from __future__ import annotations
 
-import logging
 import math
+import os
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from verify_rates._support.textfiles import Row, Text
 from verify_rates.errors import UsageError
-from verify_rates.problems._data.table_columns import LABEL_NAMES, Column, roles_of
+from verify_rates.problems._data.account import Account, account_of_lines
+from verify_rates.problems._data.table_columns import (
+    LABEL_NAMES,
+    Column,
+    Columns,
+    account_of_columns,
+    doubts_about,
+    each_of,
+    roles_of,
+)
 
 _TITLE_ROWS = 50  # the header must be within this many rows
 _SEPARATORS = ("\t", ";", ",")
 _SPACES = r"\s+"
 _MISSING = ("?", "na", "n/a", "nan", "")
+_TRUTH = {"false": 0.0, "true": 1.0}
 _TOTAL = re.compile(r"(grand )?(totals?|sum|mean|average):?", re.IGNORECASE)  # a last row of this name is no client
 _MOST_INCOMPLETE = 0.5  # share of the rows that may be left out
 _GROUPED = {mark: re.compile(rf"[-+]?[1-9]\d{{0,2}}(\{mark}\d{{3}})+") for mark in ".,"}  # perhaps with thousands
@@ -35,6 +45,7 @@ class Samples(NamedTuple):
     columns: tuple[str, ...] = ()  # the names of the features, if they have any
     clients: np.ndarray | None = None  # (N,) the name of each sample's client
     client_column: str = ""
+    account: Account = Account()
 
 
 def separator_of(text: str) -> str | None:
@@ -53,47 +64,81 @@ def separator_of(text: str) -> str | None:
     return _SPACES if separator is None and mostly(r"\d\s+[-+.]?[\d?]") and not mostly(":") else separator
 
 
-def samples_in(file: Text, separator: str, label: Column, client: Column = None) -> Samples:
+def samples_in(
+    file: Text,
+    separator: str,
+    label: Column,
+    client: Column = None,
+    drop: Columns = None,
+    partition: Mapping[str, str] | None = None,
+) -> Samples:
     """Read a table.  ``label`` is a column's name, its number from 1, "first" or "last";
-    None looks for a usual name.  The same holds for ``client``.
+    None looks for a usual name.  The same holds for ``client``.  ``drop`` names columns to leave out, and
+    ``partition`` further ones with one value for all rows.
     """
     if separator == _SPACES:
         rows = _between_spaces(file, label)
+        found = {line: text.startswith("#") for line, text in file.lines() if text.strip("-= ")}
     else:
-        rows = [(line, cells) for line, cells in file.rows(separator) if not cells[0].startswith("# ")]
+        rows = list(file.rows(separator))
+        found = {line: cells[0].startswith("# ") for line, cells in rows}
+        rows = [(line, cells) for line, cells in rows if not found[line]]
+    reasons = {line: "comments" for line, is_comment in found.items() if is_comment}
     names_the_label = (
         k for k, (_, cells) in enumerate(rows[:_TITLE_ROWS]) if len(cells) > 1 and _has_label(cells, label)
     )
     rows = _without_empty_columns(rows[next(names_the_label, 0) :])
     if not rows:
         raise UsageError(f"{file.path} has no samples.")
-    first = rows[0][1]
-    words = sum(not _is_number(cell) and cell.lower() not in _MISSING for cell in first)
+    first_line, first = rows[0]
+    reasons |= {line: "above the table" for line in found if line < first_line}
+    words = sum(not _is_number(cell) and cell.lower() not in (*_MISSING, *_TRUTH) for cell in first)
     names_by_place = isinstance(client, int) or client in ("first", "last")  # then a sample may have two words
     most_words = 1 + bool(client and names_by_place and words < len(first))
+    most_words += sum(isinstance(column, int) for column in each_of(drop, ())) * (words < len(first))
     has_header = words > most_words or (words > 0 and _has_label(first, label))
     names = first if has_header else [f"column {j + 1}" for j in range(len(first))]
     rows = rows[has_header:]
     for line, cells in rows:
         if len(cells) != len(names):
             raise file.fault(line, f"the row has {len(cells)} cells, but the first one has {len(names)}.")
-    target, holder, features = roles_of(str(file.path), names, label, client)
-    while holder is not None and len(rows) > 1 and _TOTAL.fullmatch(rows[-1][1][holder]):
-        rows.pop()
-    rows, left_out = _complete(file, rows, {j: names[j] for j in (*features, target)})
+    if further := {name: value for name, value in (partition or {}).items() if name not in names}:
+        names = [*names, *further]
+        rows = [(line, [*cells, *further.values()]) for line, cells in rows]
+    roles = roles_of(str(file.path), names, label, client, drop)
+    target, holder, features = roles.label, roles.client, roles.features
+    naming = [j for j in (holder, *roles.row_names) if j is not None]
+    while len(rows) > 1 and any(_TOTAL.fullmatch(rows[-1][1][j]) for j in naming):
+        reasons[rows.pop()[0]] = "a total"
+    rows, incomplete = _complete(file, rows, {j: names[j] for j in (*features, target)}, target)
+    reasons |= dict.fromkeys(incomplete, "a value is missing")
     clients = None if holder is None else _clients(file, rows, holder)
-    rows = [(line, ["" if j == holder else cell for j, cell in enumerate(cells)]) for line, cells in rows]
+    distinct = [j for j in roles.row_names if len({cells[j] for _, cells in rows}) == len(rows)]
+    parts = [f"the column {name!r}" if name else f"column {j + 1}" for j, name in enumerate(names)]
+    used = [line for line, _ in rows] + [first_line] * has_header
+    account = account_of_columns(parts, roles, distinct)
+    account = account.beside(account_of_lines(os.path.basename(file.path), found, used, reasons))
+    no_numbers = {*naming, *roles.dropped}
+    ids = frozenset(() if holder is None else (cells[holder] for _, cells in rows))
+    rows = [(line, ["" if j in no_numbers else cell for j, cell in enumerate(cells)]) for line, cells in rows]
     mark = _decimal_mark(file, rows, separator)
     A = np.array([[_number(file, line, names[j], cells[j], mark) for j in features] for line, cells in rows])
-    how = f"a table whose label is {names[target]!r}, features as they are{left_out}"
+    A = A.reshape(len(rows), len(features))
+    how = f"a table whose label is {names[target]!r}, features as they are"
+    if incomplete:
+        count = f"{len(incomplete)} of {len(rows) + len(incomplete)}, first line {incomplete[0]}"
+        how += f"; rows with a missing value are left out ({count})"
+        account = account.warning(f"rows of {os.path.basename(file.path)} with a missing value are left out ({count})")
+    if rows:
+        account = account.warning(*doubts_about([names[j] for j in features], A, client))
     labels = [cells[target] for _, cells in rows]
     if any(_is_number(cell) or not cell for cell in labels):
-        y = np.array([_number(file, line, names[target], cells[target], mark) for line, cells in rows])
+        y = np.array([_number(file, line, names[target], cells[target], mark, False) for line, cells in rows])
         classes = np.empty(0)
     else:
         classes, y = np.unique(labels, return_inverse=True)
     return Samples(
-        A=A.reshape(len(rows), len(features)),
+        A=A,
         y=y,
         classes=tuple(map(str, classes)),
         how=how,
@@ -101,14 +146,15 @@ def samples_in(file: Text, separator: str, label: Column, client: Column = None)
         columns=tuple(names[j] for j in features),
         clients=clients,
         client_column="" if holder is None else names[holder],
+        account=account._replace(rows=len(rows), features=len(features), ids=ids),
     )
 
 
 def _clients(file: Text, rows: Sequence[Row], column: int) -> np.ndarray:
-    """The client of every row.  3 and 3.0 are the same one, and so are North and north."""
+    """The client of every row, as it is spelled."""
     for line in (line for line, cells in rows if cells[column].lower() in ("", "?", "n/a", "nan")):  # NA is a region
         raise file.fault(line, "the client is missing; name it in every row.")
-    return np.array([re.sub(r"^(\d+)[.,]00?$", r"\1", cells[column].casefold().rstrip(".")) for _, cells in rows])
+    return np.array([cells[column] for _, cells in rows], object)
 
 
 def _between_spaces(file: Text, label: str | int | None) -> list[Row]:
@@ -124,21 +170,21 @@ def _between_spaces(file: Text, label: str | int | None) -> list[Row]:
     return rows
 
 
-def _complete(file: Text, rows: Sequence[Row], names: dict[int, str]) -> tuple[list[Row], str]:
-    """The rows without a missing value in these columns, and a clause on the others."""
+def _complete(file: Text, rows: Sequence[Row], names: dict[int, str], label: int) -> tuple[list[Row], list[int]]:
+    """The rows without a missing value in these columns, and the lines of the others."""
     missing = {line: [j for j in names if cells[j].lower() in _MISSING] for line, cells in rows}
     incomplete = [line for line, columns in missing.items() if columns]
-    if not incomplete:
-        return list(rows), ""
     if len(incomplete) > _MOST_INCOMPLETE * len(rows):
         ((worst, count),) = Counter(j for columns in missing.values() for j in columns).most_common(1)
         raise UsageError(
             f"{file.path}: most rows have a missing value, and {names[worst]} is missing in {count} of {len(rows)}; "
-            "fill that column or remove it."
+            f"fill it{_or_dropped(names[worst]) * (worst != label)}."
         )
-    told = f"rows with a missing value are left out ({len(incomplete)} of {len(rows)}, first line {incomplete[0]})"
-    logging.getLogger("verify_rates").warning("warning: %s: %s.", file.path, told)
-    return [(line, cells) for line, cells in rows if not missing[line]], f"; {told}"
+    return [(line, cells) for line, cells in rows if not missing[line]], incomplete
+
+
+def _or_dropped(column: str) -> str:
+    return f", or leave the column out with 'FILE(drop={column.removeprefix('column ')})'"
 
 
 def _has_label(cells: Sequence[str], label: str | int | None) -> bool:
@@ -175,10 +221,12 @@ def _decimal_mark(file: Text, rows: Sequence[Row], separator: str) -> str:
     return "."
 
 
-def _number(file: Text, line: int, column: str, cell: str, mark: str) -> float:
-    value = math.nan
+def _number(file: Text, line: int, column: str, cell: str, mark: str, is_feature: bool = True) -> float:
+    value = _TRUTH.get(cell.lower(), math.nan)
     if _is_number(cell) and cell.count(".") + cell.count(",") == cell.count(mark) <= 1:
         value = float(cell.replace(",", "."))
     if not math.isfinite(value):
-        raise file.fault(line, f"{column} is {cell[:60]!r}; it must be a finite number with the decimal mark {mark!r}.")
+        wanted = f"it must be a finite number with the decimal mark {mark!r}"
+        way_out = _or_dropped(column) * (is_feature and not re.search(r"\d", cell))
+        raise file.fault(line, f"{column} is {cell[:60]!r}; {wanted}{way_out}.")
     return value

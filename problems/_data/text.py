@@ -7,13 +7,17 @@ import unicodedata
 from collections import Counter
 from collections.abc import Sequence
 from functools import cache
+from itertools import chain
 
 import numpy as np
 
 from verify_rates._support.later import later
 from verify_rates._support.limits import require_memory
+from verify_rates._support.textfiles import decode
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.account import Account
 from verify_rates.problems._data.files import text_bytes, unpacked
+from verify_rates.problems._data.formats import is_json, leaf_users
 
 with later():
     from pydoc_data import topics
@@ -21,7 +25,8 @@ with later():
 TOKENS = ("letters", "words")
 INSTALLED = "Python's language reference"
 BYTES_A_LETTER = 60  # while a text is split and numbered
-_WORD_OR_SIGN = re.compile(r"[\w']+|\S")
+_JOINERS = "\u2019\u200c\u200d"  # the curly apostrophe, and what stands inside Persian and Indic words
+_TABLE = re.compile(r"\.[ct]sv(\.\w+)?$", re.IGNORECASE)
 
 
 @cache
@@ -35,19 +40,54 @@ def installed_text() -> str:
     return " ".join(filter(None, dict.fromkeys(paragraphs)))
 
 
-def read_text(path: str) -> str:
-    """The text of a file, which may be compressed."""
-    content = text_bytes(path, unpacked(path)[0], "plain text")
-    require_memory(BYTES_A_LETTER * len(content), f"the text {path}", "take a part of it")
-    try:
-        return _plain(content.decode())
-    except UnicodeDecodeError:
-        return _plain(content.decode("cp1252", "replace"))
+def texts_in(paths: Sequence[str]) -> tuple[dict[str, str], Account]:
+    """The text of each file, or of each user in LEAF's JSON, by its source.  A file may be compressed."""
+    texts: dict[str, str] = {}
+    accounts = []
+    for path in paths:
+        if path in texts:
+            raise UsageError(f"{path} is given twice; give each client's file once.")
+        content = text_bytes(path, unpacked(path)[0], "plain text")
+        if is_json(content) and b'"user_data"' in content:
+            users, keys = leaf_users(path, decode(content))
+            for user, pair in users.items():
+                source = f"user {user}"
+                texts[source] = f"{texts.get(source, '')} {_plain(_of_windows(f'{source} in {path}', *pair))}".strip()
+            accounts.append(keys)
+            continue
+        require_memory(BYTES_A_LETTER * len(content), f"the text {path}", "take a part of it")
+        texts[path] = _plain(decode(content))
+        if kind := "JSON" if is_json(content) else "a table" if _TABLE.search(path) else "":
+            accounts.append(Account(warnings=(f"{kind} is read as prose, with all its signs; save the text alone",)))
+    return texts, Account().beside(*accounts)
+
+
+def _of_windows(source: str, windows: object, following: object) -> str:
+    """The text whose samples are windows of letters, each with the next letter as its label.
+
+    >>> _of_windows("a user", ["to b", "o be", "or n"], ["e", ",", "o"])
+    'to be, or no'
+    """
+    if not (isinstance(windows, list) and isinstance(following, list) and len(windows) == len(following)):
+        raise UsageError(f"{source} needs one label for each sample of the JSON file.")
+    if not all(isinstance(one, str) for one in chain(windows, following)):
+        raise UsageError(f"language reads LEAF's JSON only if each x is a text and y the next letter, unlike {source}.")
+    pieces, expected = [], None
+    for window, letter in zip(windows, following, strict=True):
+        pieces.append(letter if window == expected else f" {window}{letter}")
+        expected = (window + letter)[len(letter) :]
+    return "".join(pieces).lstrip()
 
 
 def _plain(text: str) -> str:
     """In lower case, and with one space for any white space."""
     return " ".join(unicodedata.normalize("NFC", text).lower().split())
+
+
+def _word_or_sign(texts: Sequence[str]) -> re.Pattern[str]:
+    """Vowel signs and other marks belong to their word, though Python counts them as no letters."""
+    marks = "".join(sign for sign in set(chain.from_iterable(texts)) if unicodedata.category(sign).startswith("M"))
+    return re.compile(rf"[\w'][\w'{marks}{_JOINERS}]*|\S")
 
 
 def numbered(texts: Sequence[str], tokens: str, vocabulary: int) -> list[np.ndarray]:
@@ -56,8 +96,8 @@ def numbered(texts: Sequence[str], tokens: str, vocabulary: int) -> list[np.ndar
     >>> numbered(["to be or not to be"], "words", 3)[0].tolist()
     [0, 1, 2, 2, 0, 1]
     """
-    split = [_WORD_OR_SIGN.findall(text) if tokens == "words" else text for text in texts]
-    counts: Counter[str] = sum(map(Counter, split), Counter())
+    split: Sequence[Sequence[str]] = list(map(_word_or_sign(texts).findall, texts)) if tokens == "words" else texts
+    counts = Counter(chain.from_iterable(split))
     numbers = dict.fromkeys(counts, vocabulary - 1)
     numbers |= {token: rank for rank, (token, _) in enumerate(counts.most_common(vocabulary - 1))}
     return [np.fromiter(map(numbers.__getitem__, text), np.int32) for text in split]

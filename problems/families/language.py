@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import logging
 import math
 import os
 from collections.abc import Callable, Iterator
@@ -16,8 +17,10 @@ import numpy as np
 from verify_rates._support.later import later
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.account import Account
 from verify_rates.problems._data.clients import held_by
-from verify_rates.problems._data.text import INSTALLED, TOKENS, installed_text, numbered, read_text
+from verify_rates.problems._data.folders import account_of_files
+from verify_rates.problems._data.text import INSTALLED, TOKENS, installed_text, numbered, texts_in
 from verify_rates.problems._known import NOTHING_KNOWN
 from verify_rates.problems.base import Family, Kernels, choice, host, number
 from verify_rates.solvers._data_paths import files_in
@@ -67,7 +70,8 @@ class Language(Family):
 
     Parameters
     ----------
-    data : a text file, or several with one for each client; None: the language reference that comes with Python.
+    data : a text file, several with one for each client, or LEAF's JSON of letters; None: the language reference that
+        comes with Python.
     n : workers; None: 4, or one for each file.
     tokens : letters or words.
     vocabulary : number of different tokens, of which the last stands for all rare ones; None: 32 letters or 128 words.
@@ -109,14 +113,20 @@ class Language(Family):
             if not isinstance(self.data, (str, os.PathLike)):
                 raise UsageError(f"data of language must be the path of a text, not a {type(self.data).__name__}.")
             files = [os.fspath(self.data)]
+        self._given, account = texts_in(files) if files else ({INSTALLED: installed_text()}, Account())
+        self._account = account.beside(account_of_files(self.data, files or []))
         self.data = files[0] if files and len(files) == 1 else files
-        self._sources = files or [INSTALLED]
+        self._sources = list(self._given)
+        self._source = f"{len(files)} files" if files and len(files) > 1 else str(self.data or INSTALLED)
+        self.data_left_out, self.data_warnings = self._account.left_out, self._account.warnings
+        for sentence in self.data_warnings:
+            logging.getLogger("verify_rates").warning("warning: %s: %s.", self._source, sentence)
         clients = len(self._sources) if len(self._sources) > 1 else 0
         self.shards = choice("shards", self.shards or ("client" if clients else "homogeneous"), tuple(SPLITS))
         self.n = (clients or WORKERS) if self.n is None else self.n
         if self.shards == "client" and self.n != len(self._sources):
             raise UsageError(
-                f"language has n = {self.n} workers for {self._source}; give one file for each worker, "
+                f"language has n = {self.n} workers for {self._source}; give one file or user for each worker, "
                 "or deal the text anew with the option shards=homogeneous."
             )
 
@@ -136,7 +146,7 @@ class Language(Family):
         self._deal(numbered(self._texts(), self.tokens, self.vocabulary))
 
     def _texts(self) -> list[str]:
-        texts = [installed_text()] if self.data is None else list(map(read_text, self._sources))
+        texts = list(vars(self).pop("_given").values())  # only the tokens stay
         checksum = hashlib.sha256("\n".join(texts).encode()).hexdigest()
         if self.sha256 not in ("", checksum):
             raise UsageError(f"{self._source} is not the text asked for: its SHA-256 is {checksum}, not {self.sha256}.")
@@ -177,16 +187,12 @@ class Language(Family):
         return np.concatenate(training), np.concatenate(held_out)
 
     @property
-    def _source(self) -> str:
-        return self._sources[0] if len(self._sources) == 1 else f"{len(self._sources)} files"
-
-    @property
     def data_read(self) -> str:
         """The text, and how the workers got it."""
         dealt = f"given to {self.n} workers {SPLITS[str(self.shards)]}"
         if self.shards == "client":
             dealt = held_by(np.diff(self.offsets).tolist(), has_weights=has_weights(self))
-        dealt += weights_in_words(self.weights, self)
+        dealt += weights_in_words(self.weights, self) + self._account.in_words
         samples = f"{len(self._held_out)} held-out samples and {self.offsets[-1]} training samples"
         return f"{len(self._text)} {self.tokens} of {self._source} (checksum {self.sha256[:8]}): {samples}, {dealt}"
 

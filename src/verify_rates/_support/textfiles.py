@@ -20,6 +20,9 @@ _NOISE = re.compile(
     r"\x1b\[[0-9;]*[A-Za-z]|[\0\ufeff\u200b]|^```.*$", re.MULTILINE
 )  # colours, invisible signs, code fences
 _MARKDOWN = re.compile(r"(\*\*|__|[*`])(?P<emphasised>.{1,200})\1|\[(?P<linked>[^\]]+)\]\([^)]*\)")
+_STRAY = re.compile("[\udc80-\udcff]")  # bytes that are no UTF-8
+_BEYOND_ASCII = re.compile("[^\0-\x7f\udc80-\udcff]")
+_WINDOWS = {code: bytes([code]).decode("cp1252", "ignore") or chr(code) for code in range(128, 256)}  # none is lost
 
 Row = tuple[int, list[str]]  # the number of the line, and its cells
 
@@ -39,14 +42,24 @@ def decoded(path: str | Path, what: str, most: int | None = MOST_BYTES) -> str:
         raise UsageError(f"{path} has more than {most // 10**6} MB; give a shorter {what}.")
     if raw.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
         raise UsageError(f"{path} is a spreadsheet or an archive; save the {what} as CSV.")
-    return _decode(raw)
+    return decode(raw)
 
 
-def _decode(raw: bytes) -> str:
+def decode(raw: bytes) -> str:
+    """UTF-16, UTF-8 or Windows-1252.  In a text that is mostly UTF-8, only the stray bytes are read as the last.
+
+    >>> decode("Zürich, Genève, Köln".encode() + ", Liège".encode("cp1252"))
+    'Zürich, Genève, Köln, Liège'
+    """
+    if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return raw.decode("utf-16", "replace")
     try:
-        return raw.decode("utf-16" if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig")
+        return raw.decode("utf-8-sig")
     except UnicodeDecodeError:
-        return raw.decode("cp1252", errors="replace")
+        text = raw.decode("utf-8-sig", "surrogateescape")
+    if _BEYOND_ASCII.subn("", text)[1] < _STRAY.subn("", text)[1]:
+        return raw.removeprefix(codecs.BOM_UTF8).decode("latin-1").translate(_WINDOWS)
+    return _STRAY.sub(lambda stray: _WINDOWS[ord(stray[0]) % 256], text)
 
 
 class Text(NamedTuple):
@@ -90,6 +103,6 @@ def read_text(path: str | Path, what: str) -> Text:
 
 def plain_text(content: str | bytes) -> str:
     """The same text with plain line ends, digits and spaces."""
-    text = content if isinstance(content, str) else _decode(content)
+    text = content if isinstance(content, str) else decode(content)
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     return _NOISE.sub("", unicodedata.normalize("NFKC", text))

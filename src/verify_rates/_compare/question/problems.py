@@ -11,11 +11,11 @@ from verify_rates._compare.question.task import Task, described, is_strongly_con
 from verify_rates._compare.question.values import as_number, listed
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
-from verify_rates.problems._data.datasets import _has_clients
+from verify_rates.problems._data.datasets import Dataset, get_data
 from verify_rates.problems._tasks import TARGETS, default_tasks
 from verify_rates.problems.families.language import Language
 from verify_rates.solvers._losses import has_held_out
-from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._worker_weights import Weights, require_equal_workers
@@ -23,6 +23,7 @@ from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory.claims import Claim
 
 WORKERS = 4
+OF_READING = ("features", "zero_based", "label", "client", "drop")  # options of a problem
 GRADIENT_TARGET = 0.05  # share of the first squared gradient, unless the problem has its own
 MOST_IN_NAME = 60  # characters of an option that tells two problems apart
 
@@ -88,7 +89,8 @@ def _problem(spec: str | Oracle, data: object, workers: int | None, weights: Wei
     if isinstance(spec, str) and not is_sum(spec) and workers is None:
         name, _, named = split_spec(spec, "problem")
         family = problems().get(name)
-        has_own_workers = family is Language or "client" in named or _comes_by_client(named.get("data", data))
+        read = None if family is Language else _as_it_will_be_read(data, named)  # held, so that it is read once
+        has_own_workers = family is Language or "client" in named or bool(read and read.client_count)
         if "n" not in named and isinstance(family, type) and not has_own_workers:
             options["n"] = WORKERS
     problem = get_problem(spec, **options)
@@ -97,8 +99,10 @@ def _problem(spec: str | Oracle, data: object, workers: int | None, weights: Wei
     return problem
 
 
-def _comes_by_client(data: object) -> bool:
+def _as_it_will_be_read(data: object, named: dict[str, str]) -> Dataset | None:
+    data = named.get("data", data)
+    options = {name: option(named[name]) for name in OF_READING if name in named}
     try:
-        return _has_clients(data)
-    except UsageError:  # the problem may have the options that reading needs; if not, it names the fault
-        return False
+        return None if data is None else get_data(data, **options)
+    except UsageError:  # making the problem names the fault
+        return None

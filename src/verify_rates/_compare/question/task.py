@@ -25,6 +25,7 @@ from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.words import World, grad, mean, spread, sqnorm
 
 NUDGE = 1e-9  # the size of an entry of a start next to the origin; too small to change a constant
+MOST_WARNINGS = 3  # of the data, in an answer
 # Tuning takes minutes beyond either size.
 WIDE = 1000  # dimensions
 MUCH_DATA = 10**6  # stored entries
@@ -85,6 +86,10 @@ class Task:
         sentences = [f"The target is the loss that {self.set_by}"] if self.set_by else []
         if read := getattr(problem, "data_read", ""):
             sentences.append("; ".join(filter(None, [f"The data are {read}", gradients])))
+        warnings = getattr(problem, "data_warnings", ())
+        if len(warnings) > MOST_WARNINGS:  # that of raw columns is the last
+            warnings = (*warnings[: MOST_WARNINGS - 1], warnings[-1], f"the data have {len(warnings)} warnings in all")
+        sentences += [f"Warning: {warning}" for warning in warnings]
         if isinstance(problem, Sharded) and problem.lam:
             sentences.append(f"The regulariser has the weight lam = {problem.lam:g}")
         if isinstance(problem, Sharded) and (margin := getattr(problem, "margin", 0)) < 0 and problem.start.any():

@@ -1,0 +1,100 @@
+"""A reader accounts for everything: each part of the data has a role, or is named as left out.
+
+The parts are listed from the container itself, and the reader only says which of them it has used.  So a part that it
+overlooks is named too, and gets a warning.  What it has used is counted again in the finished data set.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import chain
+from typing import NamedTuple
+
+from verify_rates.errors import UsageError
+
+MOST_NAMED = 3  # parts in one sentence
+DROPPED = "dropped"
+
+
+class Account(NamedTuple):
+    """What became of the parts of some data.  A count is None where the reader has nothing to count."""
+
+    left_out: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    rows: int | None = None  # that were used
+    features: int | None = None
+    ids: frozenset[object] = frozenset()  # of the clients, as the data spell them
+
+    def beside(self, *others: Account) -> Account:
+        """With the sentences of the others, each once."""
+        accounts = (self, *others)
+        return self._replace(
+            left_out=tuple(dict.fromkeys(chain.from_iterable(one.left_out for one in accounts))),
+            warnings=tuple(dict.fromkeys(chain.from_iterable(one.warnings for one in accounts))),
+        )
+
+    def warning(self, *sentences: str) -> Account:
+        return self.beside(Account(warnings=sentences))
+
+    def require(self, source: str, rows: int, features: int, clients: int) -> None:
+        """Refuse a data set that does not hold what the reader has used."""
+        counts = {
+            "rows": (self.rows, rows),
+            "features": (self.features, features),
+            "clients": (len(self.ids) or None, clients),
+        }
+        for what, (used, held) in counts.items():
+            if used not in (None, held):
+                raise UsageError(f"{source} has {used} {what}, but {held} were read; save it as a plain table.")
+
+    @property
+    def in_words(self) -> str:
+        """A clause to follow the sentence on what was read."""
+        return f"; left out: {listed(self.left_out)}" if self.left_out else ""
+
+
+def account_of(
+    found: Iterable[str], used: Iterable[str], reasons: Mapping[str, str] | None = None, advice: str = ""
+) -> Account:
+    """Parts are named as in a sentence.  One that is neither used nor left out for a reason gets a warning.
+
+    >>> account = account_of(["the array 'X'", "the array 'site'"], used=["the array 'X'"])
+    >>> account.warnings
+    ("the array 'site' is left out",)
+    """
+    reasons, used = reasons or {}, set(used)
+    unused = [part for part in found if part not in used]
+    left_out = tuple(f"{part} ({reasons[part]})" if part in reasons else part for part in unused)
+    if not (unexplained := [part for part in unused if part not in reasons]):
+        return Account(left_out)
+    sentence = f"{listed(unexplained)} {'is' if len(unexplained) == 1 else 'are'} left out"
+    return Account(left_out, (f"{sentence}; {advice}" if advice else sentence,))
+
+
+def account_of_lines(file: str, found: Iterable[int], used: Iterable[int], reasons: Mapping[int, str]) -> Account:
+    """The same for the lines of a file.  Those with one reason are named together."""
+    groups: dict[str, list[int]] = {}
+    for line in sorted(set(found) - set(used)):
+        groups.setdefault(reasons.get(line, ""), []).append(line)
+    parts = {f"line{'s' * (len(lines) > 1)} {listed(lines)} of {file}": why for why, lines in groups.items()}
+    return account_of(parts, (), {part: why for part, why in parts.items() if why})
+
+
+def of_clients(accounts: Collection[Account]) -> Account:
+    """The account of several parts whose rows are joined."""
+    first, *others = accounts
+    counts = [one.rows for one in accounts if one.rows is not None]
+    rows = sum(counts) if len(counts) == len(accounts) else None
+    return first.beside(*others)._replace(rows=rows, ids=frozenset(chain.from_iterable(one.ids for one in accounts)))
+
+
+def listed(parts: Sequence[object]) -> str:
+    """The first few, and the number of the others.
+
+    >>> listed("ab"), listed("abcde")
+    ('a and b', 'a, b, c and 2 more')
+    """
+    *named, last = map(
+        str, parts if len(parts) <= MOST_NAMED else [*parts[:MOST_NAMED], f"{len(parts) - MOST_NAMED} more"]
+    )
+    return f"{', '.join(named)} and {last}" if named else last
