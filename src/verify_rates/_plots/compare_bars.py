@@ -51,7 +51,8 @@ def bars_figure(races: Sequence[Race], network: str, width: float) -> Figure:
     bars_height = BAR_HEIGHT * len(labels) * max(map(_lines, labels))
     row_height = ROW_MARGIN + LINE_HEIGHT * max(map(_lines, headings)) + bars_height
     figure = new_figure(width, MARGIN + LINE_HEIGHT * _lines(caption) + len(races) * row_height)
-    for part, race, heading in zip(np.ravel(figure.subfigures(len(races))), races, headings, strict=True):
+    parts = np.ravel(figure.subfigures(len(races), 1, squeeze=False))
+    for part, race, heading in zip(parts, races, headings, strict=True):
         _row(part, race, labels)
         part.suptitle(heading, x=0.01, ha="left", size=9.5, weight="bold")
     figure.supxlabel(caption, size=7)

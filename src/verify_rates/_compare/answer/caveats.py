@@ -18,7 +18,7 @@ def caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
     """A sentence names its problem unless it holds for all."""
     problems: dict[str, list[str]] = {}
     for race, *groups in zip(races, *(by_problem(sweep.studies) for sweep in sweeps), strict=True):
-        found = [*_warnings(race), *given_up_early(sweeps, groups), *_missing(race), *_on_the_split(race)]
+        found = [*_warnings(race), *given_up_early(sweeps, groups), *_missing(race), *_on_the_split(race, races)]
         for sentence in dict.fromkeys(found):
             problems.setdefault(sentence, []).append(race.name)
     sentences = [
@@ -44,9 +44,10 @@ def _missing(race: Race) -> Iterator[str]:
         yield f"There is no prediction for {in_a_row(titles)}, which may be faster."
 
 
-def _on_the_split(race: Race) -> Iterator[str]:
-    """Unless the comparison has this problem with another split too."""
-    if race.workers or len(race.studies) == 1:
+def _on_the_split(race: Race, races: Sequence[Race]) -> Iterator[str]:
+    """Unless the comparison has this problem with both splits."""
+    splits = {other.split for other in races if other.problem == race.problem}
+    if splits.issuperset(Split) or len(race.studies) == 1:
         return
     if race.split is Split.BY_LABEL:
         yield (
