@@ -18,8 +18,10 @@ from typing import NamedTuple
 import sympy as sp
 
 from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._letters.own import NAME
 
 EPS = sp.Symbol("accuracy", positive=True)
+STEPS = sp.Symbol("N", positive=True)
 CONSTANTS = ("C", "C1", "C2", "C3", "C4")
 
 
@@ -44,7 +46,7 @@ def as_bound(count: str, target: str, counted: str, size: str, hides_logs: bool)
     """None if a term of the count has another form.  The error is at most ``target``, a formula in the accuracy.
 
     >>> as_bound("L*F0/accuracy**2 + sigma2/accuracy**4 + tau", "accuracy**2", "N", "2", False)[:2]
-    ('O(F0*L/N + (sigma2/N)**(1/2))', ['N >= O(tau)'])
+    ('O(F0*L/N + sqrt(sigma2/N))', ['N >= O(tau)'])
     """
     terms = _terms_of(_positive(count))
     factor, power = _positive(target).as_coeff_exponent(EPS)
@@ -109,12 +111,16 @@ def _error(term: _Term, counted: str, size: str, hides_logs: bool, of_target: sp
     factor = term.factor * sp.Symbol("logs") ** int(hides_logs)
     if term.power:
         logs = f"*log(N + {size})" + f"**({term.logs})" * (term.logs != 1) if term.logs else ""
-        return _to_the_power(f"{_in_a_product(factor)}{logs}/{counted}", of_target / term.power)
+        return _to_the_power(f"{_with_steps(factor / STEPS, counted)}{logs}", of_target / term.power)
     start, power = term.argument.as_coeff_exponent(EPS)
     if term.logs > 1 or (term.logs and (start.has(EPS) or not (power.is_Rational and power < 0))):
         return None
     scale = "" if start == 1 else f"{_to_the_power(_in_a_product(start), -of_target / power)}*"
-    return f"{scale}({size})**2*exp(-{counted}/(C*{_in_a_product(factor)}))"
+    return f"{scale}({size})**2*exp(-{_with_steps(STEPS / (sp.Symbol('C') * factor), counted)})"
+
+
+def _with_steps(expr: sp.Expr, counted: str) -> str:
+    return NAME.sub(lambda name: counted if name[0] == "N" else name[0], str(expr))
 
 
 def _in_a_product(expr: sp.Expr) -> str:
@@ -122,4 +128,4 @@ def _in_a_product(expr: sp.Expr) -> str:
 
 
 def _to_the_power(text: str, power: sp.Rational) -> str:
-    return text if power == 1 else f"({text})**({power})"
+    return {1: text, sp.S.Half: f"sqrt({text})"}.get(power, f"({text})**({power})")

@@ -195,6 +195,7 @@ class Ordinary:
         self.implied: list[str] = []
         self.orders: list[str] = []
         self.when = [_as_plain_order(text) for text in ours.when]
+        self._choose_what_is_small_enough(count[2] if count else "")
         self._require_choices()
         self._move_conditions()
         self._name_the_constants_of_definitions()
@@ -212,6 +213,12 @@ class Ordinary:
     @property
     def quantifiers(self) -> Quantifiers:
         return Quantifiers(self.limits, tuple(self.orders), tuple(self.implied), tuple(self.exists))
+
+    def _choose_what_is_small_enough(self, count: str) -> None:
+        """If the bound ignores such a parameter, it hides its value: a step size near 0 would make no progress."""
+        for name in (name for name in self.limits if name in self.of_method):
+            if name not in (*self.lets, *self.exists, *behind(self.lets, [self.bound, count])):
+                self.exists[name] = ()
 
     def _require_choices(self) -> None:
         used = behind(self.lets, [self.bound, *self.lets.values()])

@@ -22,6 +22,7 @@ from verify_rates.theory.claims import COVERS, Claim, claims
 with later():  # a stored result needs none of these
     from verify_rates.checks._attacks.chosen import at_chosen_points, chosen_points, on_faces, with_chosen_letters
     from verify_rates.checks._attacks.orders import check_order
+    from verify_rates.checks._attacks.quantified.check import answer_of, check_quantified, is_quantified
     from verify_rates.checks._base import control
     from verify_rates.checks._base.ignored import letters_in_texts
     from verify_rates.checks._base.points import check_names, check_points
@@ -89,18 +90,27 @@ def _question(result: Result, settings: Json) -> str:
     claim, witness = result.claim, result.witness
     if not witness or claim.check or claim.grid or claim.runs or claim.families or claim.expect == "fails":
         return ""
+    if is_quantified(claim):  # each further check would take as long as the first
+        return ""
     with blamed():
         return missing_assumption(claim, witness, lambda other: evidence(other, SUITES["quick"], settings["seed"]))
 
 
 def _told(result: Result) -> Result:
     claim, checks = result.claim, result.checks
+    if is_quantified(claim) or claim.steps:
+        return replace(result, message=answer_of(claim, checks, lambda own: _in_words(replace(result, checks=own))))
+    return replace(result, message=_in_words(result))
+
+
+def _in_words(result: Result) -> str:
+    claim, checks = result.claim, result.checks
     if claim.unknown_constants:
-        return replace(result, message=checks[-1].message)
+        return checks[-1].message
     sentences = [_message(result), result._proviso, shared(claim, checks), without_start(claim), unused(claim, checks)]
     if claim.chooses_points and result.verdict is not Verdict.REFUTED:
         sentences.append(chosen_points(checks))
-    return replace(result, message="; ".join(filter(None, sentences)))
+    return "; ".join(filter(None, sentences))
 
 
 def _for_all_parameters(result: Result, suite: str) -> Result:
@@ -134,6 +144,8 @@ def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None 
     check_points(claim)
     if claim.chooses_points or claim.unknown_constants:
         require_ties(claim)
+    if is_quantified(claim):
+        return check_quantified(claim, seed, lambda chosen: evidence(chosen, suite, seed, data))
     if claim.unknown_constants:
         return check_order(claim, seed, lambda with_constants: evidence(with_constants, suite, seed, data))
     if claim.chooses_points and claim.runs:

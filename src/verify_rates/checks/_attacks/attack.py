@@ -28,6 +28,7 @@ from verify_rates.checks._attacks.points.border import Inquiry
 from verify_rates.checks._attacks.points.record import Attack, Front
 from verify_rates.checks._attacks.points.tried import candidates, tried
 from verify_rates.checks._attacks.points.tried import ratio as ratio
+from verify_rates.checks._attacks.quantified.check import is_quantified
 from verify_rates.checks._attacks.reading import OrderReading
 from verify_rates.checks._base.records import Values
 from verify_rates.theory.claims import Claim
@@ -82,8 +83,8 @@ def attack(
 
 
 def can_be_attacked(claim: Claim) -> bool:
-    """Whether the claim has a domain to search."""
-    return bool(claim.unknown_constants or arenas(claim))
+    """Whether the claim has a domain to search.  One run says nothing about a value that exists, or about a limit."""
+    return not is_quantified(claim) and bool(claim.unknown_constants or arenas(claim))
 
 
 def _begun(places: list[Arena], faces: list[Face]) -> Attack:

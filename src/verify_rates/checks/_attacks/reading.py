@@ -18,7 +18,8 @@ from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula,
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.own import asks_for_whole_rounds
+from verify_rates.theory._letters.own import ROUNDS, asks_for_whole_rounds, quantifiers_in
+from verify_rates.theory._letters.printed import ACCURACY, LOGS
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory.claims import COMPRESSORS, Claim
 
@@ -57,13 +58,12 @@ class OrderReading:
         self.conditions: list[str] = []
         self.claim = typed
         self.hides_start = False
-        if not hides_a_constant(typed.bound):
-            return
-        abbreviations = {name: text for name, text in typed.lets.items() if name not in self.hyper}
-        self.named = letters_behind(replace(typed, lets=abbreviations), [typed.bound])
+        self.named = self._named()
         self.used = letters_of(typed) | {*self.hyper, "n", COMPRESSORS.get(typed.setting.compressor, "n")}
         self.own = comparisons(typed.when)
-        self.fixed = {*typed.lets, *typed.domain, *(text.partition(" == ")[0] for text in self.own)}
+        self.fixed = {*typed.lets, *typed.domain, *typed.exists, *(text.partition(" == ")[0] for text in self.own)}
+        if not hides_a_constant(typed.bound):
+            return
         self.values = _numbers_in(typed.lets)
         diameters = [str(term.options["L"]) for term in typed.setting.terms if get_class(term.kind).bounded]
         self.hides_start = self.named.isdisjoint([*START, *diameters])
@@ -73,6 +73,16 @@ class OrderReading:
             self._hold_parameters()
         self.conditions += self._positive_logarithms()
         self.claim = replace(typed, when=(*typed.when, *self.conditions))
+
+    def _named(self) -> set[str]:
+        """The letters of the bound, or of the count that defines N.  One that counts rounds does not name H."""
+        typed = self.typed
+        abbreviations = {name: text for name, text in typed.lets.items() if name not in (*self.hyper, LOGS)}
+        texts = [typed.bound.replace(f"({ROUNDS})", "N") if ROUNDS in typed.letters.values() else typed.bound]
+        if "N" in typed.lets and ACCURACY in names_in(typed.bound):
+            texts.append(typed.lets["N"].removeprefix("H*"))
+        names = letters_behind(replace(typed, lets=abbreviations), texts)
+        return {"N" if name == ACCURACY else name for name in names - {LOGS, *quantifiers_in(typed.letters).constants}}
 
     def _first_allowed(self, name: str, values: Sequence[float]) -> float | None:
         """Conditions that need further letters are left to the search."""
@@ -189,12 +199,17 @@ class OrderReading:
         conditions = [text for text in self.own if not asks_for_whole_rounds(text)]
         if "N" not in self.named or "N" in letters_behind(self.typed, [*conditions, *self._exponents()]):
             return ""
+        return self.transient and f"N >= {self.transient}"
+
+    @property
+    def transient(self) -> str:
+        """The most steps after which a published bound begins to hold; empty if that is a number."""
         free = self.used & HARDNESS.keys() - {*self.fixed, *self.hidden}
         sizes = [f"n**{WORKERS_POWER}"] if "n" in free and self.typed.setting.n == "any" else []
         sizes += [f"{HARDNESS[name][0]}**{PARAMETER_POWER}" for name in sorted(free - {"n"})]
         constants = self.named & {"L", "mu", "kappa", "G2", "M", *NOISE, *HETEROGENEITY}
         sizes += [f"Max({name}, 1/{name})**{CONSTANT_POWER}" for name in sorted(constants - self.fixed)]
-        return f"N >= {'*'.join(sizes)}" if sizes else ""
+        return "*".join(sizes)
 
     @property
     def in_words(self) -> str:

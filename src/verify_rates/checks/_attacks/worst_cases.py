@@ -12,9 +12,10 @@ import numpy as np
 from verify_rates.checks._attacks.faces.climb import STEP_SIZES
 from verify_rates.checks._attacks.faces.terms import VIOLATED, has_errors
 from verify_rates.checks._attacks.points.arenas import Exact, Ranges, possible_draws
-from verify_rates.checks._attacks.points.domain import Domain, Range
+from verify_rates.checks._attacks.points.domain import START, Domain, Range
 from verify_rates.checks._attacks.points.record import Front
 from verify_rates.checks._attacks.points.tried import candidates
+from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import PART, Check, State, Verdict, outcome
 from verify_rates.checks._by_worst_case.exact import check_worst_case
@@ -74,6 +75,9 @@ def refute(checks: list[Check]) -> bool:
 
 
 def worst_cases_at(claim: Claim, points: list[Point]) -> list[Check]:
+    """Empty if the claim changes the size of the start, which a worst case sets itself."""
+    if any(name in names_in(claim.lets[name]) for name in claim.lets.keys() & set(START)):
+        return []
     checks = [check_worst_case(claim, point, guard=True) for point in points]
     return [_as_part_if_undecided(check) for check in checks if check.state is State.OK]
 

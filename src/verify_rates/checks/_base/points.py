@@ -68,8 +68,6 @@ def check_points(claim: Claim) -> None:
 
 
 def _check_orders(claim: Claim) -> None:
-    if claim.exists or quantifiers_in(claim.letters).limits:
-        raise UsageError(f"claim {claim.id}: the check does not yet choose values that exist or are large enough.")
     if any(map(hides_a_constant, claim.when)) and not claim.unknown_constants:
         raise UsageError(f"claim {claim.id}: a condition may have O(...) only if the bound has it; write a number.")
 

@@ -179,7 +179,7 @@ def check_parabolas(
 ) -> Check:
     """Measure a claim on parabolas.  ``point`` has the letters that the problem does not fix.
 
-    Without ``trials``, a sample grows until it decides or becomes too large.
+    Without ``trials``, a sample grows until it decides or becomes too large.  With 0, the value must be exact.
 
     Raises
     ------
@@ -201,6 +201,8 @@ def check_parabolas(
     blank = Check(KIND, parameters, None, math.nan, math.nan, rtol=RTOL_SDP)
     if enclosure := _enclosure(claim, run):
         check = _exact(claim, run, values, blank, enclosure)
+    elif trials == 0:
+        raise TooLarge("the run has no exact expectation")
     elif trials is None:
         check = _sampled_until_decided(claim, run, values, blank, seed)
     else:

@@ -1,0 +1,242 @@
+"""Choices and counterexamples take turns, until a choice passes or a counterexample survives all of them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+
+from verify_rates._support.rounded import rounded
+from verify_rates.checks._attacks.growth.needs import SUSPECT, TOO_LARGE
+from verify_rates.checks._attacks.growth.trends import listed
+from verify_rates.checks._attacks.orders import at_its_strictest
+from verify_rates.checks._attacks.quantified.choices import Choice, choices, hardness, with_choice
+from verify_rates.checks._attacks.quantified.opponent import Opponent, Spent
+from verify_rates.checks._attacks.quantified.rays import against_every_value, in_the_limit
+from verify_rates.checks._attacks.quantified.sweep import Sweep
+from verify_rates.checks._attacks.reading import OrderReading
+from verify_rates.checks._base.arithmetic import NO_VALUE, formula, names_in
+from verify_rates.checks._base.ignored import letters_of
+from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.records import Numbers
+from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, judge, outcome, shown
+from verify_rates.theory._letters.own import quantifiers_in
+from verify_rates.theory._letters.printed import ACCURACY, LARGE, SMALL
+from verify_rates.theory.claims import Claim
+
+KIND = "choices"
+COUNT = "the count was read"
+MOST_SEARCHES = 5  # of the whole claim with one choice
+MOST_DOUBTS = 2  # searches that end without a verdict; they take longest
+MOST_LOOKS = 60  # at other choices, after a search has failed
+
+Evidence = Callable[[Claim], list[Check]]
+
+
+def is_quantified(claim: Claim) -> bool:
+    return bool(claim.exists or quantifiers_in(claim.letters).limits)
+
+
+def check_quantified(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
+    """The checks of one choice that passes, or a refutation.  The last one has the answer.
+
+    ``evidence`` checks an ordinary claim.
+    """
+    return _Game(claim, seed, evidence).checks()
+
+
+def answer_of(claim: Claim, checks: list[Check], in_words: Callable[[list[Check]], str]) -> str:
+    """The message of a result.  ``in_words`` gives that of an ordinary claim's checks."""
+    searches = [check for check in checks if check.kind != KIND]
+    own = [check for check in checks if check.kind == KIND]
+    is_own_answer = any(not check.lower <= 0 for check in own)
+    sentences = [*([] if is_own_answer else [in_words(searches)]), *(check.message for check in own)]
+    if claim.steps and ACCURACY not in names_in(claim.bound):
+        sentences.append(f"{COUNT} as the bound {claim.bound}")
+    return "; ".join(filter(None, sentences))
+
+
+class _Game:
+    def __init__(self, claim: Claim, seed: int, evidence: Evidence) -> None:
+        self.claim = claim
+        self.evidence = evidence
+        self.limits = quantifiers_in(claim.letters).limits
+        self.conditions: tuple[str, ...] = ()  # that stand for the limits
+        self.stricter = _conditions_of_limits(claim)
+        self.opponent = Opponent(OrderReading(at_its_strictest(claim)).for_large_n, seed)
+        self.failures: list[Numbers] = []  # the constants at which choices have failed
+        self.doubts: list[list[Check]] = []
+        self.refuted: list[Check] = []
+
+    def checks(self) -> list[Check]:
+        claim = self.claim
+        untried = list(choices(claim))
+        for _ in range(MOST_SEARCHES if untried else 0):
+            choice = untried[0]
+            chosen = with_choice(replace(claim, when=(*claim.when, *self.conditions)), choice)
+            checks = self.evidence(chosen)
+            if judge(chosen, checks) in PASSES:
+                return _with_remarks(checks, self._of_a_pass(choice))
+            refutation = next((check for check in checks if outcome(check) is Verdict.REFUTED), None)
+            constants = self._constants(chosen, refutation or (checks[-1] if checks else None))
+            if refutation:
+                self.refuted.append(refutation)
+                if answer := self._refutation(checks, refutation, constants):
+                    return answer
+            else:
+                self.doubts.append(checks)
+            untried = self._next(untried, constants)
+            if not untried or len(self.doubts) >= MOST_DOUBTS:
+                break
+        return self._undecided()
+
+    def _constants(self, chosen: Claim, check: Check | None) -> Numbers:
+        """Empty if the check has no run."""
+        with suppress(NotApplicable):
+            constants = self.opponent.constants_at(at_its_strictest(chosen), check) if check else {}
+            if "L" in constants and not constants.keys().isdisjoint({"N", ACCURACY}):
+                return constants
+        return {}
+
+    # --- the next search ---
+
+    def _next(self, untried: list[Choice], constants: Numbers) -> list[Choice]:
+        """Another choice that does better where this one failed; or else the same one, further into the limits."""
+        others = untried[1:]
+        if constants:
+            with suppress(Spent):
+                others = self._survivors(others, constants)
+        if (constants and others) or not (conditions := next(self.stricter, None)):
+            return others
+        self.conditions = conditions
+        return untried
+
+    def _survivors(self, untried: list[Choice], constants: Numbers) -> list[Choice]:
+        """From the first choice on that has no bad problem at the constants of the failures so far."""
+        self.failures.append(constants)
+        limit = SUSPECT if self.claim.unknown_constants else 1.0
+        ratios: dict[tuple[float, ...], float] = {}
+
+        def survives(choice: Choice, at: Numbers) -> bool:
+            values = self._values_of(choice, at)
+            if values is None:
+                return False
+            key = (*at.values(), *(float(f"{value:.2g}") for value in values.values()))
+            if key not in ratios and len(ratios) < MOST_LOOKS:
+                ratios[key] = self.opponent.worst(at | values, limit).ratio
+            return ratios.get(key, math.inf) < limit
+
+        for place, choice in enumerate(untried):
+            if all(survives(choice, at) for at in reversed(self.failures)):
+                return untried[place:]
+        self.failures.pop()
+        return []
+
+    def _values_of(self, choice: Choice, constants: Numbers) -> Numbers | None:
+        values = {"mu": 0.0, **constants, "t": 0}
+        try:
+            for name, text in with_choice(self.claim, choice).lets.items():
+                values[name] = values[name] if name in constants else formula(text)(values)
+        except (KeyError, *NO_VALUE):
+            return None
+        own = {name: values[name] for name in choice}
+        return own if self.opponent.allows(constants | own) else None
+
+    # --- the answers ---
+
+    def _refutation(self, checks: list[Check], refutation: Check, constants: Numbers) -> list[Check]:
+        """Empty unless the run refutes the claim itself, and not only this choice."""
+        if not self.claim.exists and self._grows_with_n_alone(checks[-1]):
+            return checks
+        with suppress(Spent):
+            if constants and self.claim.exists:
+                sweeps = against_every_value(self.opponent, constants)
+                checks = self._of_sweeps(sweeps) if sweeps else []
+                constants = sweeps[-1].constants if sweeps else {}
+            if constants and (not self.limits or in_the_limit(self.opponent, constants, self.limits)):
+                if not self.limits:
+                    return checks
+                remark = f"{self._limits_in_words} does not help: runs stay as bad over many more powers of ten"
+                return _with_remarks(checks, [f"the condition {remark}"])
+        return []
+
+    def _grows_with_n_alone(self, answer: Check) -> bool:
+        """Runs that go step by step cannot be made much longer, but their search has followed N already."""
+        direction = set((answer.tested or {}).get("direction", ()))
+        moved = direction & letters_of(self.claim) - self.claim.lets.keys()
+        return self.limits == {"N": LARGE} and bool(self.claim.unknown_constants) and moved == {"N"}
+
+    def _of_sweeps(self, sweeps: list[Sweep]) -> list[Check]:
+        first, final = sweeps[0], sweeps[-1]
+        run = final.best.check
+        assert run is not None and run.witness is not None
+        ranges = {name: sorted({values[name] for values in final.tried}) for name in self.claim.exists}
+        run = replace(run, witness=run.witness | {"tried": ranges})
+        ends = [f"{name} from {rounded(own[0], 3)} to {rounded(own[-1], 3)}" for name, own in ranges.items()]
+        tried = (
+            f"each of the {len(final.tried)} allowed values that were tried has a problem that beats the bound, "
+            f"with {listed(ends)}, and the counterexample is that of the best one"
+        )
+        answer = f"no choice of {listed(list(ranges))} works"
+        if not self.claim.unknown_constants:
+            return [run, _answer(f"{answer}; {tried}")]
+        moves = [
+            f"{name} goes from {rounded(value, 3)} to {rounded(final.constants[name], 3)}"
+            for name, value in first.constants.items()
+            if value != final.constants[name]
+        ]
+        growth = f"the constant that the best one needs grows from {first.ratio:.3g} to {final.ratio:.3g}"
+        return [run, _answer(f"{answer} with any C: {growth} as {listed(moves)}; {tried}, for C = {TOO_LARGE:g}")]
+
+    def _of_a_pass(self, choice: Choice) -> Iterator[str]:
+        if choice:
+            yield f"the search chose {listed([f'{name} = {text}' for name, text in choice.items()])}"
+        if self.conditions:
+            yield f"the search read {self._limits_in_words} as {listed(list(self.conditions))}"
+        if self.conditions and self.refuted and quantifiers_in(self.claim.letters).implied:
+            yield "but without such a condition a run beats the bound, so the theorem should state one"
+
+    @property
+    def _limits_in_words(self) -> str:
+        return listed([f"'{name} {way} enough'" for name, way in self.limits.items()])
+
+    def _undecided(self) -> list[Check]:
+        if self.doubts and not self.refuted:
+            return self.doubts[0]
+        unshown = [f"for every choice of {listed(list(self.claim.exists))}"] if self.claim.exists else []
+        unshown += [f"with {self._limits_in_words}"] if self.limits else []
+        reason = f"no search passed, but the bound was not shown to fail {' and '.join(unshown)}"
+        if self.refuted:
+            run = self.refuted[-1]
+            reason += f"; the last search found a run above it at {shown((run.witness or {}).get('point', {}))}"
+        return [_answer(reason, status=reason)]
+
+
+def _answer(message: str, status: str = State.OK) -> Check:
+    size = math.inf if status == State.OK else math.nan
+    return Check(KIND, {}, None, size, size, status=status, message=message)
+
+
+def _with_remarks(checks: list[Check], remarks: Iterator[str] | list[str]) -> list[Check]:
+    remark = "; ".join(filter(None, remarks))
+    if checks[-1].kind == KIND:
+        return [*checks[:-1], checks[-1].with_remark(remark)]
+    return [*checks, Check(KIND, {}, None, 0.0, math.inf, message=remark)] if remark else checks
+
+
+def _conditions_of_limits(claim: Claim) -> Iterator[tuple[str, ...]]:
+    """Ever stricter ones.  The last is as long as the transients that papers have published."""
+    limits = quantifiers_in(claim.letters).limits
+    harder = "*".join(hardness(claim)) or "1"
+    workers = "n*" * (claim.setting.n == "any")
+    for transient in (f"100*{workers}{harder}**2", f"100*{OrderReading(claim).transient or 1}") if limits else ():
+        conditions = {
+            ("N", LARGE): f"N >= {transient}",
+            (ACCURACY, SMALL): f"{ACCURACY} <= 1/({transient})",
+            ("gamma", SMALL): f"gamma <= 1/(L*{transient})",
+        }
+        yield tuple(
+            conditions.get((name, way), f"{name} >= 100" if way == LARGE else f"{name} <= 1/({transient})")
+            for name, way in limits.items()
+        )

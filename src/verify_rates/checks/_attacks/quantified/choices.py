@@ -1,0 +1,192 @@
+"""Formulas for the values that a claim leaves to us.
+
+A longer step increases every error but that of the start.  So the best step size is about the shortest one that
+brings the start below the bound B in N steps:
+
+    start/(N*B)               for convex and nonconvex functions
+    log(start/B)/(mu*N)       for strongly convex ones
+
+Nothing here has to be trusted: a choice only has to meet the claim's conditions, which the search tests.
+"""
+
+from __future__ import annotations
+
+import ast
+import copy
+import itertools
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import get_type_hints
+
+import sympy as sp
+
+from verify_rates.checks._attacks.growth.formulas import letters_behind, tight
+from verify_rates.checks._attacks.points.summands import spelt_out, with_strict_conditions
+from verify_rates.checks._attacks.reading import HARDNESS
+from verify_rates.checks._attacks.upper_limits import as_upper_limit
+from verify_rates.checks._base.arithmetic import comparisons, names_in, tree
+from verify_rates.checks._base.ignored import letters_of
+from verify_rates.solvers.method import get_method
+from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._letters.own import NAME, OwnLetters, quantifiers_in
+from verify_rates.theory._letters.printed import in_order
+from verify_rates.theory.claims import COMPRESSORS, Claim
+
+STEP_SIZE = "gamma"
+STARTS = ("R2", "F0", "G0")
+HIDDEN_SHARE = 0.25  # the constant of O(...) in a limit
+INSIDE = 0.999  # of a limit, so that a strict one is met
+MOST_CHOICES = 400
+OF_A_COUNT = ("1", "10", "100", "10000")
+
+Choice = dict[str, str]
+
+
+def is_whole(claim: Claim, name: str) -> bool:
+    return name in ("H", "B", "sampled") or get_type_hints(get_method(claim.method).hyper).get(name) in (int, bool)
+
+
+def hardness(claim: Claim) -> list[str]:
+    """For each parameter but n that makes the task harder, a formula that is at least 1."""
+    used = {*letters_of(claim), *get_method(claim.method).hyper._fields, COMPRESSORS.get(claim.setting.compressor)}
+    return [formula for name, (formula, _) in HARDNESS.items() if name in used and name != "n"]
+
+
+def choices(claim: Claim) -> Iterator[Choice]:
+    """The likeliest first."""
+    options = [list(enumerate(dict.fromkeys(_options(claim, name)))) for name in claim.exists]
+    combinations = itertools.islice(itertools.product(*options), MOST_CHOICES**2)
+    for combination in sorted(combinations, key=lambda ranked: sum(rank for rank, _ in ranked))[:MOST_CHOICES]:
+        wishes = {name: text for name, (_, text) in zip(claim.exists, combination, strict=True)}
+        if lets := in_order({**claim.lets, **wishes}):
+            order = sorted((name for name in lets if name in wishes), key=lambda name: _place(name, wishes))
+            choice = {name: _clamped(claim, name, wishes[name], order[done + 1 :]) for done, name in enumerate(order)}
+            if in_order({**claim.lets, **choice}):
+                yield choice
+
+
+def with_choice(claim: Claim, choice: Choice) -> Claim:
+    """An ordinary claim.  A step size that follows the start needs one above 0, so the start is only an upper limit."""
+    limited = {name for text in comparisons(claim.when) if len(names := names_in(text)) == 1 for name in names}
+    read = letters_behind(claim, choice.values()).intersection(STARTS) - limited - claim.lets.keys()
+    starts = {name: f"Max({name}, 1)" for name in sorted(read)}
+    letters = copy.copy(claim.letters)
+    if isinstance(letters, OwnLetters):
+        letters.quantifiers = letters.quantifiers._replace(limits={})
+    return replace(claim, exists={}, letters=letters, lets=in_order({**starts, **claim.lets, **choice}) or {})
+
+
+def _place(name: str, wishes: Choice) -> int:
+    """The step size comes after the values that do not follow it, and gives way to them in a common condition."""
+    return 1 if name == STEP_SIZE else 2 * (STEP_SIZE in names_in(wishes[name]))
+
+
+def _options(claim: Claim, name: str) -> Iterator[str]:
+    default = get_method(claim.method).hyper._field_defaults.get(name)
+    slower = "*".join(["L", *hardness(claim)])
+    if name == "c_steps":
+        yield from OF_A_COUNT[2 * ("log" in claim.lets["N"]) :]
+    elif name in quantifiers_in(claim.letters).orders:
+        yield from ("1", "0.1", f"0.1/({slower})", "10", f"0.001/({slower})", "100")
+    elif name == STEP_SIZE:
+        yield from _step_sizes(claim, slower)
+    elif is_whole(claim, name):
+        yield from ("n",) if name == "sampled" else ("1", str(int(default or 2)), "ceiling(sqrt(N))")
+    else:
+        yield from [str(default)] * (default is not None)
+        yield from ("1", "0.5", "0", "1/L", "0.1/L", "1/sqrt(N)", "1 - 1/sqrt(N)")
+        if STEP_SIZE in (*claim.exists, *claim.lets):
+            yield from ("L*gamma", "1 - L*gamma", "(L*gamma)**2", "1 - (L*gamma)**2")
+
+
+def _step_sizes(claim: Claim, slower: str) -> Iterator[str]:
+    named = letters_behind(claim, [claim.bound, *claim.when, claim.lets.get("N", "N")])
+    if STEP_SIZE in letters_behind(claim, [claim.bound, claim.lets.get("N", "N")]):
+        yield from ("1/L", f"1/(2*{slower})", f"1/(16*{slower})", f"1/({slower}*sqrt(N))")
+        return
+    without_factors = re.sub(r"\bC \* ", "", spelt_out(claim.bound))
+    bound = tight(ast.unparse(tree(re.sub(r"\bC[1-4]?\b", "1", without_factors))))
+    bound = bound if bound.isidentifier() else f"({bound})"
+    is_strongly_convex = not named.isdisjoint({"mu", "kappa"}) and "mu == 0" not in comparisons(claim.when)
+    size, error = _sizes_of_the_start(claim, named)
+    shortest = f"log(2 + {error}/{bound})/(mu*N)" if is_strongly_convex else f"{size}/(N*{bound})"
+    has_limit = any(as_upper_limit(text, STEP_SIZE) for text in _conditions(claim, STEP_SIZE))
+    caps = [f"1/(2*{slower})", "1/(2*L)", f"1/(32*{slower})"]
+    caps.insert(0 if has_limit or not is_strongly_convex else len(caps), "")
+    multiples = ["2*", "", "4*", "0.5*", "8*", "0.125*"]
+    if claim.unknown_constants and not is_strongly_convex:
+        multiples = ["", "0.125*", "2*"]
+    others = [name for name in get_method(claim.method).hyper._fields if name != STEP_SIZE]
+    others = [name for name in others if claim.lets.get(name) != STEP_SIZE]
+    scales = ["", *(form.format(name) for name in others for form in ("/{}", "*(1 - {})", "*{}"))]
+    for scale, cap, multiple in itertools.product(scales, caps, multiples):
+        step = f"{multiple}{shortest}{scale}"
+        yield f"Min({step}, {cap})" if cap else step
+
+
+def _sizes_of_the_start(claim: Claim, named: set[str]) -> tuple[str, str]:
+    """What the sum of the step sizes divides, and about the error at the start.  A hidden start is about 1."""
+    start = next((name for name in ("V0", "R2", "F0") if name in named), "1")
+    if claim.measure == "grad_norm":
+        gap = "F0" if "F0" in named else "L*R2" if "R2" in named else start
+        return gap, f"L*{gap}"
+    return start, f"L*{start}" if claim.measure != "distance" and start == "R2" else start
+
+
+def _conditions(claim: Claim, name: str) -> list[str]:
+    """Those that name the value, with numbers for O(...), and with the definitions that read it written out."""
+    texts = tuple(text for texts in claim.exists.values() for text in texts)
+    conditions = comparisons(with_strict_conditions(replace(claim, when=texts), HIDDEN_SHARE).when)
+    for defined, text in reversed(list(claim.lets.items())):
+        if name in letters_behind(claim, [text]) and defined != "N":
+            conditions = [_replaced(condition, {defined: f"({text})"}) for condition in conditions]
+    return [condition for condition in conditions if name in names_in(condition)]
+
+
+def _replaced(text: str, meanings: Mapping[str, str]) -> str:
+    return NAME.sub(lambda found: meanings.get(found[0], found[0]), text)
+
+
+def _clamped(claim: Claim, name: str, wish: str, later: list[str]) -> str:
+    """The wish, within those limits that read none of the later values."""
+    unread = {*later, *(("N", "t", "accuracy") if name in quantifiers_in(claim.letters).orders else ())}
+    conditions = [text for text in _conditions(claim, name) if unread.isdisjoint(letters_behind(claim, [text]))]
+    lows = [low for text in conditions if (low := _lower_limit(text, name))]
+    highs = [high for text in conditions for high in upper_limits(text, name)]
+    if is_whole(claim, name):
+        lows, highs = [f"ceiling({low})" for low in lows], [f"floor({high})" for high in highs]
+    else:
+        lows, highs = [f"({low})/{INSIDE}" for low in lows], [f"{INSIDE}*({high})" for high in highs]
+    text = f"Max({', '.join([wish, *lows])})" if lows else wish
+    text = f"Min({', '.join([text, *highs])})" if highs else text
+    return text if names_in(text) else f"{float(parse(text)):.6g}"
+
+
+def _lower_limit(condition: str, name: str) -> str:
+    """Empty unless the name stands alone on the larger side."""
+    match tree(condition):
+        case ast.Compare(low, [ast.Lt() | ast.LtE()], [own]) | ast.Compare(own, [ast.Gt() | ast.GtE()], [low]):
+            text = tight(ast.unparse(low))
+            return text if ast.unparse(own) == name and name not in names_in(text) and text != "0" else ""
+    return ""
+
+
+def upper_limits(condition: str, name: str) -> list[str]:
+    """Formulas below all of which the condition holds.
+
+    >>> upper_limits("gamma <= 1/L", "gamma"), upper_limits("gamma*L + gamma**2*H <= 1", "gamma")
+    (['1/L'], ['1/(2*L)', '(1/(2*H))**(1/2)'])
+    """
+    limit = as_upper_limit(condition, name)
+    if limit is None or name in names_in(limit.room):
+        return []
+    if limit.used == name:
+        return [limit.room]
+    used = parse(limit.used)
+    letter = next(one for one in used.free_symbols if one.name == name)
+    terms = [term.as_coeff_exponent(letter) for term in sp.Add.make_args(sp.expand(used))]
+    if any(factor.has(letter) or not power.is_positive for factor, power in terms):
+        return []
+    limits = ((parse(limit.room) / (len(terms) * factor), power) for factor, power in terms)
+    return [str(high) if power == 1 else f"({high})**({1 / power})" for high, power in limits]

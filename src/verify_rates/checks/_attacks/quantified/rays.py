@@ -1,0 +1,127 @@
+"""Whether a counterexample survives every choice of the values that exist, and every limit.
+
+An unknown constant must grow along a ray of constants, with the best choice at each of them.  A limit such as
+"N large enough" may begin anywhere, so the run must stay as bad when N alone grows by many powers of ten.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+
+from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
+from verify_rates.checks._attacks.quantified.choices import is_whole
+from verify_rates.checks._attacks.quantified.opponent import SQUARES, Opponent
+from verify_rates.checks._attacks.quantified.sweep import Sweep, swept
+from verify_rates.checks._base.records import Numbers
+from verify_rates.theory._letters.printed import ACCURACY, LARGE, SMALL
+
+MARGIN, MARGIN_OF_SEVERAL = 1.05, 1.5  # of measured/bound; a value between two of a sweep gains less
+GROWTH = 3  # of the constant from one point of a ray to the next, at least
+FACTORS = (10**4, 10**8, 10**16, 10**24)  # of N along a ray
+POWERS = (1.5, 2.25, 3.4)  # of all constants along a ray
+FAR = (10**10, 10**20)  # the factors of a letter in a limit
+KEPT = 0.2  # the share of its ratio that a run keeps between these; a squared logarithm takes less
+MOST_DOUBLINGS = 200  # of N, until it meets the conditions
+SHARES = ("rho", "beta", "theta")  # they are hard near 1
+
+
+def threshold(opponent: Opponent) -> float:
+    """The ratio that refutes."""
+    if opponent.claim.unknown_constants:
+        return MARGIN * TOO_LARGE
+    return MARGIN if len(opponent.claim.exists) < 2 else MARGIN_OF_SEVERAL
+
+
+def against_every_value(opponent: Opponent, constants: Numbers) -> list[Sweep]:
+    """The sweeps that show that no choice works, with the counterexample in the last one; empty if they do not."""
+    if not opponent.claim.unknown_constants:
+        sweep = swept(opponent, constants, threshold(opponent))
+        return [sweep] if sweep.ratio >= threshold(opponent) else []
+    first = swept(opponent, constants, GROWTH)
+    if first.ratio < GROWTH:
+        return []
+    for ray in (_longer(opponent, constants), _powers(opponent, constants)):
+        sweeps = [first]
+        for further in ray:
+            wanted = min(GROWTH * sweeps[-1].ratio, UNCOVERED)
+            sweeps.append(swept(opponent, further, wanted))
+            if sweeps[-1].ratio < wanted:
+                break
+            if len(sweeps) > 2 and sweeps[-1].ratio >= threshold(opponent):
+                return sweeps
+    return []
+
+
+def in_the_limit(opponent: Opponent, constants: Numbers, limits: Mapping[str, str]) -> bool:
+    """Whether the run stays as bad.  A limit may divide by any constant, so none of them is 0 here."""
+    for name in (name for name, value in constants.items() if name in (*SQUARES, *opponent.claim.assume) and not value):
+        if opponent.allows(positive := constants | {name: 1.0}):
+            constants = positive
+    least = threshold(opponent)
+    for factor in FAR:
+        moved = _towards(opponent, constants, limits, factor)
+        is_n_free = "N" in constants and "N" not in limits
+        runs = [_with_steps(opponent, moved, factor**power) for power in range(3 if is_n_free else 1)]
+        ratio = max((swept(opponent, run, least).ratio for run in runs if run), default=0.0)
+        if ratio < least:
+            return False
+        least = max(least, KEPT * ratio)
+    return True
+
+
+def _towards(opponent: Opponent, constants: Numbers, limits: Mapping[str, str], factor: int) -> Numbers:
+    """Where N and a parameter move together, N moves further."""
+    moved = dict(constants)
+    for name in limits.keys() & constants.keys():
+        own = factor ** (2 if name == "N" and len(limits) > 1 else 1)
+        if limits[name] == LARGE:
+            moved[name] *= own
+        elif is_whole(opponent.claim, name):
+            moved[name] = 1
+        else:
+            moved[name] /= math.sqrt(own) if name == ACCURACY else own
+    return moved
+
+
+def _with_steps(opponent: Opponent, constants: Numbers, factor: int = 1) -> Numbers | None:
+    """With so many times the steps, and with more if the conditions ask for that; None if they fail all the same."""
+    for doublings in range(MOST_DOUBLINGS if "N" in constants else 1):
+        longer = constants | ({"N": int(constants["N"]) * factor << doublings} if "N" in constants else {})
+        if opponent.allows(longer):
+            return longer
+    return None
+
+
+def _longer(opponent: Opponent, constants: Numbers) -> Iterator[Numbers]:
+    limit = {"N": LARGE} if "N" in constants else {ACCURACY: SMALL}
+    further = (_with_steps(opponent, _towards(opponent, constants, limit, factor)) for factor in FACTORS)
+    return filter(None, further)
+
+
+def _powers(opponent: Opponent, constants: Numbers) -> Iterator[Numbers]:
+    """Errors and bounds are about products of powers, so this keeps their trend.  What the claim limits stays."""
+    for power in POWERS:
+        wanted = {name: _power(name, value, power) for name, value in constants.items()}
+        moved = _with_steps(opponent, _in_rounds(wanted))
+        if moved is None:
+            moved = constants
+            for name in sorted(wanted, key=lambda name: name != "N"):
+                moved = _with_steps(opponent, _in_rounds(moved | {name: wanted[name]})) or moved
+        yield moved
+
+
+def _power(name: str, value: float, power: float) -> float:
+    if name in SHARES and 0 < value < 1:
+        return 1 - max(float(f"{(1 - value) ** power:.2g}"), 1e-14)
+    further = math.copysign(float(f"{min(abs(value) ** power, 1e100):.2g}"), value)
+    is_count = isinstance(value, int) or name in ("N", "n", "H", "sampled", "tau")
+    return round(further) if is_count else further
+
+
+def _in_rounds(constants: Numbers) -> Numbers:
+    if not constants.keys() >= {"N", "H"}:
+        return constants
+    rounds = round(float(f"{constants['N'] / constants['H']:.2g}"))
+    return constants | {"N": int(constants["H"]) * max(rounds, 1)}
