@@ -199,9 +199,26 @@ def repeats(method: Method, hyper: Hyper, read: Callable[[int], object], rounds:
     return is_periodic(clock, read, rounds, span)
 
 
+def _has_rounds_of_H(method: Method, hyper: Hyper) -> bool:
+    first = at(hyper, 0)
+    return "H" in first._fields and method.rounds(first._replace(H=first.H + 1)) == first.H + 1
+
+
+def _switch_that_repeats(method: Method, hyper: Hyper) -> str:
+    """The end of a sentence; empty if no switch helps."""
+    for name, values in method._switches.items():
+        for value in values:
+            if not clock_of(method.program, at(hyper, 0)._replace(**{name: value})).drifts:
+                return f"; with {name}={value} it repeats"
+    return ""
+
+
 def instead_of_repeating(method: Method, hyper: Hyper, rounds: int) -> str:
     """Advice for a step that does not repeat after so many steps."""
     clock = clock_of(method.program, at(hyper, 0))
+    if clock.drifts and _has_rounds_of_H(method, hyper):
+        reason = "a number in it changes in every round, as a schedule or a bias correction does"
+        return reason + _switch_that_repeats(method, hyper)
     if clock.drifts or not clock.turns or rounds % clock.period:
         return "if it repeats after H steps, write rounds=lambda h: h.H in @vr.method"
     advice = "it compares t with a number, so early rounds differ from later ones; worst-case and simulate take that"

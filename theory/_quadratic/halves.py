@@ -307,7 +307,12 @@ class HalvesMoments:
         if self.readings > MAX_READINGS:
             raise TooLarge(f"the run has more than {MAX_READINGS} different steps")
         world, layout = _Halves(self, script), self.layout
-        after = self.run.step(self.state, world, hyper, t)
+        try:
+            after = self.run.step(self.state, world, hyper, t)
+        except TypeError as error:
+            if not isinstance(t, int):  # it may come from reading many times at once
+                raise
+            raise Unsupported(f"the step of {self.run.method.name} does not work on linear forms: {error}") from None
         forms = [form for value in after for form in (value if isinstance(value, tuple) else (value,))]
         values = dict(zip(self.reading.coordinates, forms, strict=True))
         if self.summed:

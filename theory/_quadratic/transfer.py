@@ -22,7 +22,7 @@ import sympy as sp
 from verify_rates._support.plain import Plain
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers._kept import Kept
-from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._kinds import check_kinds, instead_of_repeating
 from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.theory._letters.symbols import parse
 from verify_rates.theory._letters.table import SYMBOLS
@@ -100,7 +100,7 @@ class Quadratic(Recursion):
         if not self._repeats:
             raise Unsupported(
                 f"the step of {self.method.name} depends on t beyond one round, so that no matrix repeats; "
-                "if it repeats after H steps, write rounds=lambda h: h.H in @vr.method."
+                f"{instead_of_repeating(self.method, self.hyper, self.period)}."
             )
 
     @cached_property

@@ -6,13 +6,14 @@ import inspect
 import math
 import re
 import unicodedata
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import cache
 
 import sympy as sp
 
 from verify_rates.checks.reports._paper_letters import own_letters, paper_names
 from verify_rates.errors import UsageError
+from verify_rates.solvers.method import methods
 from verify_rates.theory._letters.functions import NamedSequence
 from verify_rates.theory._letters.of_claims import STANDARD, parse
 from verify_rates.theory._letters.own import NAME, ROUNDS, Texts, renamings
@@ -168,6 +169,7 @@ _IN_SENTENCES = {  # how the assumptions write our letters
     **{"L": "L", "mu": "μ", "delta": "δ", "omega": "ω"},
     **{"sigma2": "σ²", "Delta2": "Δ²", "zeta2_sup": "ζ²", "zeta2_star": "ζ⋆²"},
 }
+KEEP_THEIR_MEANING = ("gamma", "H", "tau", "L", "mu", "n", "sampled")  # also as parameters of a method
 _MEASURES = {
     "function_gap": r"f(\bar x_t)-f^\star",
     "grad_norm": r"\|\nabla f(\bar x_t)\|^2",
@@ -276,13 +278,19 @@ def letters_as_typed(claim: Claim) -> list[tuple[str, str]]:
     rows = []
     for name in dict.fromkeys([*own, *sorted(own.typed.names & LETTERS.keys() - own.typed.lets.keys())]):
         ours = own.get(name, name).strip()
-        rows.append((_named(name), _explained(name, ours)))
+        rows.append((_named(name), _explained(name, ours, _own_parameters([claim]))))
     return rows
 
 
-def _explained(name: str, ours: str) -> str:
+def _own_parameters(claims: list[Claim]) -> set[str]:
+    """The parameters of users' methods that only share their names with standard letters."""
+    own = [method for claim in claims if (method := methods().get(claim.method)) and not method.program.ours]
+    return {name for method in own for name in method.hyper._fields}.difference(KEEP_THEIR_MEANING)
+
+
+def _explained(name: str, ours: str, parameters: Collection[str]) -> str:
     """What a paper's letter means, if ``ours`` is its formula in our letters."""
-    if ours in LETTERS:
+    if ours in LETTERS and ours not in parameters:
         return _meaning(ours) if ours == name else f"{_meaning(ours)} (our {ours})"
     if ours.isidentifier():
         return "a parameter of the method"
@@ -307,7 +315,8 @@ def letters_used(claims: list[Claim]) -> list[tuple[str, str]]:
         defined = {k for k in claim.lets if k not in ("gamma", "eta")}
         letters |= {s.name for expr in exprs for s in expr.free_symbols} - defined
         sequences |= {f.func.__name__: f for expr in exprs for f in expr.atoms(NamedSequence)}
-    known = [(_named(k), _meaning(k)) for k in LETTERS if k in letters and k != "t"]
+    parameters = _own_parameters(claims)
+    known = [(_named(k), _explained(k, k, parameters)) for k in LETTERS if k in letters and k != "t"]
     return known + [
         (sp.latex(f.func), (inspect.getdoc(f.func) or "").rstrip(".")) for _, f in sorted(sequences.items())
     ]

@@ -31,6 +31,7 @@ with later():  # a stored result needs none of these
     from verify_rates.checks._by_runs.runs import check_run, may_be_negative, with_data
     from verify_rates.checks._by_runs.search import check_family
     from verify_rates.checks._by_theorem.scope import Source, kept_of, scope_of
+    from verify_rates.checks._by_theorem.tuned import scope_when_tuned
     from verify_rates.checks._by_worst_case import exact
     from verify_rates.checks._by_worst_case.every_n import for_every_n
     from verify_rates.checks._by_worst_case.guard import beside_runs
@@ -122,7 +123,7 @@ def _for_all_parameters(result: Result, suite: str) -> Result:
     seconds = seconds_for(suite) * is_searched
     if seconds:
         announce(_controlled(result))
-    scope = scope_of(claim, Source(kept_of(claim), seconds))
+    scope = (scope_when_tuned if claim.exists else scope_of)(claim, Source(kept_of(claim), seconds))
     if scope is None:
         return result
     proved = f"proved in fractions {scope.text}"

@@ -6,11 +6,15 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
+from verify_rates.checks._attacks.growth.formulas import letters_behind
+from verify_rates.checks._attacks.reading import HETEROGENEITY
+from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, judge
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._letters.own import WHOLE_ROUNDS, Texts
+from verify_rates.theory._letters.printed import ACCURACY
 from verify_rates.theory._quadratic.parabolas import Parabolas
 from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory.claims import Claim, Point
@@ -37,7 +41,9 @@ def missing_assumption(claim: Claim, witness: Json, evidence: Callable[[Claim], 
 
 
 def _violated(claim: Claim, witness: Json) -> Iterator[Added]:
-    """The mildest first."""
+    """The mildest first.  A source whose bound has a term for something does not assume it away."""
+    in_the_bound = letters_behind(claim, [claim.bound, *(text for text in claim.when if ACCURACY in names_in(text))])
+    has_heterogeneity = not in_the_bound.isdisjoint({*HETEROGENEITY, *claim.assume})
     point, problem = witness["point"], _problem_of(witness)
 
     def with_condition(words: str, condition: str) -> Added:
@@ -49,12 +55,12 @@ def _violated(claim: Claim, witness: Json) -> Iterator[Added]:
     has_rounds = "H" in get_method(claim.method).hyper._fields and {"H", "N"} <= point.keys()
     if has_rounds and point["N"] % point["H"]:
         yield with_condition("whole rounds", WHOLE_ROUNDS)
-    if problem.minimisers_differ and claim.setting.functions == "smooth_strongly_convex":
+    if problem.minimisers_differ and not has_heterogeneity and claim.setting.functions == "smooth_strongly_convex":
         shared = replace(claim, setting=replace(claim.setting, shared_minimiser=True))
         yield Added("a minimiser that all workers share", "shared_minimiser=True", shared)
-    if problem.functions_differ:
+    if problem.functions_differ and not has_heterogeneity:
         yield with_condition("identical functions", "zeta2_sup == 0")
-    if point.get("sampled", problem.n) < problem.n:
+    if point.get("sampled", problem.n) < problem.n and "sampled" not in in_the_bound:
         yield with_condition("all workers in every round", "sampled == n")
 
 

@@ -61,8 +61,10 @@ class ReplayWorld(CheckedRecord):
     def choices(self) -> list[list[int] | None]:
         """Every set of workers that may take part; None: all do."""
         sampled = self.statement.get("sampled")
-        if sampled is None:
+        if sampled in (None, self.statement["n"]):
             return [None]
+        if sampled > self.n:
+            raise UsageError(f"this instance draws {sampled} workers, so a replay needs more than {self.n}.")
         return [list(workers) for workers in itertools.combinations(range(self.n), sampled)]
 
     def begin(self, chosen: list[int] | None) -> None:
@@ -242,6 +244,12 @@ class ReplayWorld(CheckedRecord):
         if not q:
             return q, v
         return (*q[1:], v), q[0]
+
+    def sample(self, v: np.ndarray, p: float) -> np.ndarray:
+        return v * float(p) if p in (0, 1) else super().sample(v, p)
+
+    def each(self, p: float, a: np.ndarray, b: np.ndarray) -> np.ndarray:
+        return (a if p else b) if p in (0, 1) else super().each(p, a, b)
 
     def chance(self, p: float) -> bool:
         if p in (0, 1):

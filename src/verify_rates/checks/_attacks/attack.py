@@ -10,7 +10,7 @@ import math
 import time
 from collections.abc import Iterator
 
-from verify_rates.checks._attacks.faces.face import Face
+from verify_rates.checks._attacks.faces.face import FAULTS, Face, fault_in_words
 from verify_rates.checks._attacks.faces.terms import (
     FIRST_TURN_WORK,
     NAME,
@@ -31,6 +31,7 @@ from verify_rates.checks._attacks.points.tried import ratio as ratio
 from verify_rates.checks._attacks.quantified.check import is_quantified
 from verify_rates.checks._attacks.reading import OrderReading
 from verify_rates.checks._base.records import Values
+from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
 
 SLOW_SECONDS = 2.0  # for one point: later ones take fewer steps
@@ -170,7 +171,14 @@ class _ByTerms:
         known = [front.peaks[face.name][1]] if face.name in front.peaks else []
         began = time.perf_counter()
         search = take_order_turn if face.claim.unknown_constants else take_turn
-        turn = search(face, self.seed, front.drawn, known, FIRST_TURN_WORK if self.in_first_round else TURN_WORK)
+        try:
+            turn = search(face, self.seed, front.drawn, known, FIRST_TURN_WORK if self.in_first_round else TURN_WORK)
+        except UsageError:
+            raise
+        except FAULTS as fault:
+            front.note_undecided({"problem": face.name}, fault_in_words(fault))
+            front.over = True
+            return 1
         front.spent += time.perf_counter() - began
         front.drawn += 1
         front.points += turn.points

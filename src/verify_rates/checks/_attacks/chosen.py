@@ -24,7 +24,7 @@ from verify_rates.checks._attacks.worst_cases import (
 from verify_rates.checks._attacks.worst_cases import WORST_CASES as WORST_CASES
 from verify_rates.checks._base.ignored import letters_in_texts
 from verify_rates.checks._base.records import Values
-from verify_rates.checks._base.verdicts import Check, State
+from verify_rates.checks._base.verdicts import TERM_BY_TERM, Check, State
 from verify_rates.checks._by_runs.runs import (
     NotApplicable,
     compressor_of,
@@ -38,7 +38,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import CONTRACTION, RECIPE_KEYS, Claim, Point
 
-KIND = "terms"
+KIND = TERM_BY_TERM
 RUN_STEPS = Range(1, 100_000, (200,), whole=True)
 COMPRESSOR_OF_RUNS = {"contractive": "topk(k=1)", "unbiased": "randk(k=1,scaled=true)"}
 ONLY_OF_PROBLEMS = {"L", "mu", "n", "G2", "M", "D", "sigma2", "zeta2", "zeta2_star", "zeta2_sup", "zeta2_affine"}
@@ -68,7 +68,7 @@ def on_faces(claim: Claim, seed: int) -> list[Check]:
     if finding.check:
         return [replace(finding.check.with_remark(finding.reason), tested=tested)]
     if finding.outcome == "untested":
-        return []
+        return [Check(KIND, {}, None, math.nan, math.nan, status=State.NOT_APPLICABLE, message=finding.sentence)]
     status = finding.reason if finding.outcome == "inconclusive" else State.OK
     largest = finding.coverage.largest
     return [

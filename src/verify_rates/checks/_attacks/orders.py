@@ -113,7 +113,7 @@ def _checks_of(claim: Claim, finding: Finding, evidence: Evidence) -> list[Check
         ]
     needs = [*finding.needs, *(_at_points(claim, evidence) if claim.grid or claim.runs or not finding.needs else ())]
     if not any(need.constant > 0 for need in needs):
-        message = "no point met the claim's conditions"
+        message = finding.sentence if finding.outcome == "untested" else "no run had an error above 0"
         return [Check(KIND, {}, None, math.nan, math.nan, status=State.NOT_APPLICABLE, message=message)]
     coverage = (
         finding.coverage.in_words("constant") if finding.needs else f"quadratics were not searched: {finding.reason}"

@@ -14,7 +14,15 @@ from typing import get_type_hints
 from verify_rates.checks._attacks.growth.formulas import letters_behind, multiplied_out, tight
 from verify_rates.checks._attacks.growth.trends import listed
 from verify_rates.checks._attacks.upper_limits import as_upper_limit, nearly_reached
-from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, hides_a_constant, names_in, tree
+from verify_rates.checks._base.arithmetic import (
+    NO_VALUE,
+    NoLetter,
+    comparisons,
+    formula,
+    hides_a_constant,
+    names_in,
+    tree,
+)
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.solvers.method import get_method
@@ -88,7 +96,7 @@ class OrderReading:
         """Conditions that need further letters are left to the search."""
 
         def allows(text: str, value: float) -> bool:
-            with suppress(KeyError, *NO_VALUE):
+            with suppress(NoLetter, *NO_VALUE):
                 return bool(formula(text)({"L": 1, **self.values, name: value}))
             return True
 
@@ -234,6 +242,6 @@ def _numbers_in(definitions: Mapping[str, str]) -> Numbers:
     """The values of the definitions that need no free letter."""
     values: Numbers = {}
     for name, text in definitions.items():
-        with suppress(KeyError, *NO_VALUE):
+        with suppress(NoLetter, *NO_VALUE):
             values[name] = formula(text)(values)
     return values

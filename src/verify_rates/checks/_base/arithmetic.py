@@ -9,15 +9,29 @@ import operator
 import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache, partial
-from typing import TypeGuard
+from typing import TypeGuard, TypeVar
 
 from verify_rates.errors import UsageError
 from verify_rates.theory._letters.numbers import number
 
 ROUNDING = 2e-15  # relative, forgiven where a condition allows equality
-NO_VALUE = (ArithmeticError, ValueError, TypeError, UsageError)  # what a formula raises outside of its domain
+NO_VALUE = (ArithmeticError, ValueError, UsageError)  # what a formula raises outside of its domain
 
+Value = TypeVar("Value")
 Formula = Callable[[Mapping[str, float]], float]
+
+
+class NoLetter(KeyError):
+    """A formula reads a letter that has no value at this point.  Any other KeyError in a search is a fault."""
+
+    def __str__(self) -> str:
+        return f"its problems give {self.args[0]} no value"
+
+
+def letter_at(at: Mapping[str, Value], name: str) -> Value:
+    if at.get(name) is None:
+        raise NoLetter(name)
+    return at[name]
 
 
 def is_number(value: object) -> TypeGuard[float]:
@@ -29,8 +43,8 @@ def _equal(a: float, b: float) -> bool:
 
 
 _FUNCTIONS: dict[str, Callable[..., float]] = {
-    "Max": max,
-    "Min": min,
+    "Max": lambda *values: max(values),
+    "Min": lambda *values: min(values),
     "Abs": abs,
     "sqrt": math.sqrt,
     "log": math.log,
@@ -127,7 +141,7 @@ def _compiled(node: ast.expr) -> Formula:
         case ast.Name("pi"):
             return lambda at: math.pi
         case ast.Name(name):
-            return lambda at: float(at[name])
+            return lambda at: _single(letter_at(at, name))
         case ast.UnaryOp(sign, a):
             unary = _OPERATORS[type(sign)]
             operand = _compiled(a)
@@ -141,6 +155,13 @@ def _compiled(node: ast.expr) -> Formula:
             arguments = [_compiled(operand) for operand in operands]
             return lambda at: function(*(argument(at) for argument in arguments))
     raise UsageError(f"{ast.unparse(node)} has no value.")
+
+
+def _single(value: float) -> float:
+    try:
+        return float(value)
+    except TypeError:
+        raise UsageError("a formula reads a schedule where it needs one number.") from None
 
 
 @cache

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 import numpy as np
 from numpy.typing import ArrayLike
 
-from verify_rates.checks._base.arithmetic import formula, names_in, tree
+from verify_rates.checks._base.arithmetic import formula, letter_at, names_in, tree
 
 Arrays = Mapping[str, ArrayLike]
 
@@ -52,7 +52,7 @@ def _compiled(node: ast.expr) -> Callable[[Arrays], ArrayLike]:
         case ast.Constant(int(constant) | float(constant)):
             return lambda at: constant
         case ast.Name(name) if name != "pi":
-            return lambda at: at[name]
+            return lambda at: letter_at(at, name)
         case ast.UnaryOp(sign, a) if type(sign) in _OPERATORS:
             return _applied(_OPERATORS[type(sign)], [a])
         case ast.BinOp(ast.BinOp(ast.Constant(1), ast.Sub(), share), ast.Pow(), exponent):
@@ -64,7 +64,7 @@ def _compiled(node: ast.expr) -> Callable[[Arrays], ArrayLike]:
     text = ast.unparse(node)
     names = sorted(names_in(text))
     one_by_one = np.vectorize(lambda *values: formula(text)(dict(zip(names, values, strict=True))), otypes=[float])
-    return lambda at: one_by_one(*(at[name] for name in names))
+    return lambda at: one_by_one(*(letter_at(at, name) for name in names))
 
 
 def _applied(function: Callable[..., ArrayLike], operands: list[ast.expr]) -> Callable[[Arrays], ArrayLike]:

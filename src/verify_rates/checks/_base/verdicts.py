@@ -24,6 +24,7 @@ with later():
 SCHEMA_VERSION = 1
 WORST_CASE = "worst case"
 PART = "part of the worst case"
+TERM_BY_TERM = "terms"
 
 # A worst case is solved to about 1e-8 relative; a bound is separated from it only beyond this share of the bound.
 RTOL_SDP = 1e-6
@@ -33,7 +34,10 @@ RTOL_RUN = 1e-9
 LEVEL = 1e-6
 
 _LIMITED_SIDES = {"<=": (True, False), ">=": (False, True), "==": (True, True)}  # above, below
-_SEARCHES = {"constant": "search for a constant", "terms": "search term by term"}  # kinds that have no single point
+_SEARCHES = {
+    "constant": "search for a constant",
+    TERM_BY_TERM: "search term by term",
+}  # kinds that have no single point
 _OPTIONAL = (
     "every_n",
     "conditional_on",
@@ -76,6 +80,7 @@ class State(enum.StrEnum):
     UNSUPPORTED = "not supported"
     BROKEN = BROKEN
     DISPUTED = "two readings disagree"
+    FAULT = "a part of the search broke"
     FAILED = "failed"
 
     def because(self, reason: object) -> str:
@@ -88,7 +93,7 @@ class State(enum.StrEnum):
 
 
 _STATES = {state.value: state for state in State}
-VETOES = (State.BROKEN, State.DISPUTED)  # one such check keeps a claim from passing
+VETOES = (State.BROKEN, State.DISPUTED, State.FAULT)  # one such check keeps a claim from passing
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ from verify_rates._support.plain import plain
 from verify_rates._support.views import Typeset
 from verify_rates.checks._attacks.points.record import Attack
 from verify_rates.checks._base.records import Json
-from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, outcome
+from verify_rates.checks._base.verdicts import PASSES, TERM_BY_TERM, Check, State, Verdict, outcome
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory.claims import Claim, claims
 
@@ -191,6 +191,8 @@ def _rank(refutation: Check) -> tuple[bool, bool, float, float]:
 
 
 def _ratio(check: Check) -> float | None:
+    if check.kind == TERM_BY_TERM:  # it has no single bound, and its lower end is the largest ratio
+        return check.lower
     if check.bound is None or not math.isfinite(check.lower):
         return None
     if check.bound == 0:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import enum
 import math
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple, get_type_hints
@@ -13,13 +14,13 @@ import numpy as np
 from verify_rates.checks._attacks.faces.axes import AXES, Axis, Scale, axis_of
 from verify_rates.checks._attacks.points.arenas import NO_LIMIT, SPREAD, has_heavy_tails, possible_draws
 from verify_rates.checks._attacks.points.summands import least_constant, spelt_out, terms_of
-from verify_rates.checks._base.arithmetic import NO_VALUE, ROUNDING, comparisons, formula, is_number, names_in
+from verify_rates.checks._base.arithmetic import NO_VALUE, ROUNDING, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import free_names, letters_of
 from verify_rates.checks._base.meanings import without_start
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.stated_ranges import unit_of_curvature
 from verify_rates.checks._base.ties import impossible
-from verify_rates.checks._base.verdicts import RTOL_RUN, Check
+from verify_rates.checks._base.verdicts import RTOL_RUN, Check, State
 from verify_rates.checks._by_runs.parabolas import (
     KIND,
     LONG_DELAY,
@@ -50,7 +51,9 @@ COIN_TRIALS, COIN_COST = 32, 1e7  # of an estimate in which every worker has to 
 ROOM, NOISY_ROOM = 1.2, 3.0  # a box is so many times as wide as the reach of a run
 NO_BOUND = 1e9  # measured/bound where the bound is not positive
 LARGEST_VALUE = 1e100
-FAILURES = (*NO_VALUE, KeyError, Unsupported)
+FAILURES = (*NO_VALUE, NoLetter, Unsupported)  # they say that a point has no run
+FAULTS = (TypeError, LookupError, AttributeError, ValueError)  # besides those; a search with one vouches for nothing
+OUT_OF_RANGE = re.compile(r"math domain|expected a|NaN|empty sequence")
 
 # Work is counted, not timed, so that a search is the same on every machine.  A unit is about a millisecond.
 LETTERS_WORK = 0.05
@@ -421,7 +424,8 @@ class Face:
             try:
                 fitted = self.fitted(point)
                 self.estimates[key] = self._estimate(*fitted) if fitted else Estimate()
-            except FAILURES:
+            except FAILURES as reason:
+                raise_if_fault(reason)
                 self.work += MOMENTS_WORK
                 self.estimates[key] = Estimate()
         return self.estimates[key]
@@ -476,6 +480,16 @@ class Face:
         problem, letters = self._problem_and_letters(point)
         constants = dict.fromkeys(self.claim.unknown_constants, constant)
         return check_parabolas(self.claim, problem, letters | constants, seed=seed)
+
+
+def raise_if_fault(reason: Exception) -> None:
+    """Python says with a ValueError that a number is out of range, and NumPy also that two shapes differ."""
+    if type(reason) is ValueError and not OUT_OF_RANGE.search(str(reason)):
+        raise reason
+
+
+def fault_in_words(fault: Exception) -> str:
+    return State.FAULT.because(f"{type(fault).__name__}: {fault}")
 
 
 def _holds(condition: str, values: Numbers) -> bool:

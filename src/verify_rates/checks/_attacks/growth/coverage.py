@@ -113,7 +113,8 @@ def coverage_of(probes: list[Probe]) -> Coverage:
         ranges={name: _ends(reading.point[name] for _, reading in runs if name in reading.point) for name in names},
         instances=list(dict.fromkeys(probe.description for probe, _ in runs)),
         runs=len(runs),
-        notices_damage=any((one.ratios * damage(np.array(one.steps, float)) > level).any() for _, one in runs),
+        notices_damage=any(probe.notices_damage for probe in probes)
+        or any((one.ratios * damage(np.array(one.steps, float)) > level).any() for _, one in runs),
     )
 
 

@@ -11,11 +11,10 @@ import numpy as np
 from verify_rates.checks._attacks.faces.axes import WIDE, Axis, axis_of
 from verify_rates.checks._attacks.faces.face import LARGEST_VALUE, SOURCES, Case, Face, Shape, _require_plain_points
 from verify_rates.checks._attacks.growth.bowls import Family, families_of, members
-from verify_rates.checks._attacks.growth.formulas import needed
 from verify_rates.checks._attacks.growth.probe import Probe, Reading
 from verify_rates.checks._attacks.growth.space import Ends, Place, Space
 from verify_rates.checks._attacks.points.summands import spelt_out
-from verify_rates.checks._base.arithmetic import formula, names_in
+from verify_rates.checks._base.arithmetic import NoLetter, formula, names_in
 from verify_rates.checks._base.arrays import is_quick_on_arrays, on_arrays
 from verify_rates.checks._base.bowls import Plane
 from verify_rates.checks._base.records import Numbers, Values
@@ -91,7 +90,7 @@ class PlaneFace(Face):
         """With the definitions that do not depend on the problem."""
         values = {"mu": 0.0} | letters
         for name, text in self.claim.lets.items():
-            with suppress(KeyError):
+            with suppress(NoLetter):
                 values[name] = formula(text)(values)
         L, mu = values["L"], values["mu"]
         related = {"L_max": L, "mu_min": mu, "kappa": L / mu if mu else math.inf}
@@ -166,7 +165,7 @@ class PlaneProbe(Probe):
         counts = errors.values > TELLING * rounding_of(self.claim, run, plane)
         for condition in self.space.least_steps if self.has_every_n else ():
             counts &= np.asarray(on_arrays(condition)(values), bool)
-        ratios = needed(self.claim, np.where(counts, errors.values, 0.0), values)
+        ratios = self._ratios(np.where(counts, errors.values, 0.0), values)
         shares = self._shares(values, len(ratios))
         return Reading(point, case.problem, errors.steps, ratios, shares, V0=errors.V0, last_error=errors.values[-1])
 

@@ -18,10 +18,14 @@ from verify_rates.checks._attacks.faces.face import (
     SOURCES,
     Case,
     Face,
+    raise_if_fault,
 )
 from verify_rates.checks._attacks.growth.formulas import letters_behind, multiplied_out, needed
+from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.growth.space import Place, Space
+from verify_rates.checks._attacks.points.summands import spelt_out
 from verify_rates.checks._base.arrays import Arrays, on_arrays
+from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.trust import Broken
@@ -100,6 +104,7 @@ class Probe:
         self.readings: dict[tuple[object, ...], Reading] = {}
         self.work = 0.0
         self.refusals: list[str] = []
+        self.notices_damage = False  # some run refutes the damaged copy of the claim
 
     @property
     def parameters(self) -> list[str]:
@@ -135,6 +140,7 @@ class Probe:
                 with np.errstate(all="ignore"):
                     self.readings[key] = self._reading(place, point, precise)
             except FAILURES as reason:
+                raise_if_fault(reason)
                 self.work += 1
                 self.readings[key] = Reading()
                 self.refusals.append(str(reason).rstrip("."))
@@ -220,10 +226,19 @@ class Probe:
         counts = (errors.values > least) & (errors.values < LARGEST_VALUE)
         for condition in self.space.least_steps:
             counts &= np.asarray(on_arrays(condition)(values), bool)
-        ratios = needed(self.claim, np.where(counts, errors.values, 0.0), values)
+        ratios = self._ratios(np.where(counts, errors.values, 0.0), values)
         shares = self._shares(values, len(ratios))
         is_blurred = _is_blurred(errors.values, ratios)
         return Reading(point, case.problem, errors.steps, ratios, shares, is_blurred, errors.V0, errors.values[-1])
+
+    def _ratios(self, errors: np.ndarray, values: Arrays) -> np.ndarray:
+        """A term without the unknown constant may cover every run, so the control cannot be read from the ratios."""
+        if self.claim.unknown_constants and not self.notices_damage:
+            bound = on_arrays(spelt_out(self.claim.bound))(
+                values | dict.fromkeys(self.claim.unknown_constants, TOO_LARGE)
+            )
+            self.notices_damage = bool(np.any((errors > 0) & (errors * damage(np.asarray(values["N"])) > bound)))
+        return needed(self.claim, errors, values)
 
     def _at_all_steps(self, case: Case, errors: Errors) -> Arrays:
         values: Values = case.values | dict.fromkeys(self.claim.unknown_constants, 1.0)

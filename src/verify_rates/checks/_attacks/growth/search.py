@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from verify_rates.checks._attacks.faces.climb import CLEAR, Climb
-from verify_rates.checks._attacks.faces.face import NO_BOUND, Face, Shape, faces_of
+from verify_rates.checks._attacks.faces.face import FAULTS, NO_BOUND, Face, Shape, faces_of, fault_in_words
 from verify_rates.checks._attacks.faces.terms import VIOLATED, searched, take_turn
 from verify_rates.checks._attacks.growth.bowls import Family
 from verify_rates.checks._attacks.growth.climb import FINE, QUICK, THOROUGH, USUAL, Effort, climbed, tops
@@ -27,7 +27,7 @@ from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
 from verify_rates.checks._attacks.points.summands import least_constant
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory.claims import Claim
 
@@ -82,7 +82,12 @@ class _Search:
         self.failures = 0
 
     def finding(self, faces: list[Face]) -> Finding:
-        return next(filter(None, self._stages(faces)), None) or self._not_contradicted()
+        try:
+            return next(filter(None, self._stages(faces)), None) or self._not_contradicted()
+        except UsageError:
+            raise
+        except FAULTS as fault:
+            return Finding("inconclusive", fault_in_words(fault), fault_in_words(fault), claim=self.claim)
 
     def _stages(self, faces: list[Face]) -> Iterator[Finding | None]:
         if faces and not faces[0].stepwise:

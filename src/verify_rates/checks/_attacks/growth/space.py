@@ -27,6 +27,7 @@ BOX, STEP_BOX, STEPS_BOX = 4.0, 6.0, 10.0  # decades of a climb: for a parameter
 FURTHEST, FURTHEST_COUNT, FURTHEST_ODDS = 40.0, 15.0, 12.0  # of a path; doubles hold no larger count, and no 1 - 1e-16
 LONGEST_DELAY = 12  # the second moments of a queue grow like its square
 SHARES = ("mu", "p", "delta")  # they are at most 1
+OF_ALL_SOURCES = ("G2", "zeta2", "zeta2_sup", "zeta2_affine", "sigma")  # constants that follow from the sources
 MANY_ROUNDS = 2**30
 REPAIRS = (0.3, 1, 2, 4, 8, 16, 32)  # decades by which a parameter moves to meet a condition
 
@@ -198,6 +199,8 @@ class Space:
         )
         if not involved.isdisjoint(START):
             involved.add("R2")
+        if not involved.isdisjoint({*OF_ALL_SOURCES, *self.face.claim.assume}):
+            involved.update(self.face.sources)
         names = sorted(involved.intersection(self.names), key=lambda name: (name in ("L", *SOURCES), name != "N", name))
         for name in names:
             for change in (sign * size for size in REPAIRS for sign in (1, -1)):

@@ -13,7 +13,7 @@ import numpy as np
 
 from verify_rates._support.plain import plain
 from verify_rates.checks._attacks.points.domain import CASE, COUNT, FREE, NATURAL, START, Domain, Range, declared, only
-from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
+from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import LIMITS, ignored
 from verify_rates.checks._base.points import UNLIKE, _require_known_letters
 from verify_rates.checks._base.records import Values
@@ -221,7 +221,7 @@ def _longest(claim: Claim, name: str, point: Point) -> float:
 
     try:
         single, double = step_size(1.0), step_size(2.0)
-    except (*NO_VALUE, KeyError):
+    except (*NO_VALUE, NoLetter):
         return 0.0
     return float(f"{NATURAL['gamma'].high / single:.2g}") if double == 2 * single > 0 else 0.0
 

@@ -9,7 +9,15 @@ from dataclasses import replace
 from functools import cache
 
 from verify_rates.checks._attacks.points.domain import START
-from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, hides_a_constant, names_in, tree
+from verify_rates.checks._base.arithmetic import (
+    NO_VALUE,
+    NoLetter,
+    comparisons,
+    formula,
+    hides_a_constant,
+    names_in,
+    tree,
+)
 from verify_rates.checks._by_worst_case.scope import SQUARES
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
@@ -112,7 +120,7 @@ def largest_term(claim: Claim, letters: Mapping[str, float]) -> str:
         for name, text in claim.lets.items():
             values[name] = formula(text)(values)
         size, term = max((formula(term)(values), term) for term in terms_of(claim))
-    except (*NO_VALUE, KeyError):
+    except (*NO_VALUE, NoLetter):
         return ""
     return term if size > 0 else ""
 

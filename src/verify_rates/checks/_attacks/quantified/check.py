@@ -16,7 +16,7 @@ from verify_rates.checks._attacks.quantified.opponent import Opponent, Spent
 from verify_rates.checks._attacks.quantified.rays import against_every_value, in_the_limit
 from verify_rates.checks._attacks.quantified.sweep import Sweep
 from verify_rates.checks._attacks.reading import OrderReading
-from verify_rates.checks._base.arithmetic import NO_VALUE, formula, names_in
+from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, names_in
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.records import Numbers
@@ -138,7 +138,7 @@ class _Game:
         try:
             for name, text in with_choice(self.claim, choice).lets.items():
                 values[name] = values[name] if name in constants else formula(text)(values)
-        except (KeyError, *NO_VALUE):
+        except (NoLetter, *NO_VALUE):
             return None
         own = {name: values[name] for name in choice}
         return own if self.opponent.allows(constants | own) else None

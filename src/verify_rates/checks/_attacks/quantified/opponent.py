@@ -13,7 +13,7 @@ from verify_rates.checks._attacks.faces.face import Face, Shape, faces_of
 from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT, least_constant
 from verify_rates.checks._attacks.reading import HETEROGENEITY, NOISE, START
-from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
+from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.records import Numbers
@@ -106,7 +106,7 @@ class Opponent:
         """With the definitions that need no further letter."""
         values = {**values, "t": 0}
         for name, text in self.claim.lets.items():
-            with suppress(KeyError, *NO_VALUE):
+            with suppress(NoLetter, *NO_VALUE):
                 values[name] = formula(text)(values)
         return values
 

@@ -28,7 +28,7 @@ DIGITS = 3
 
 @dataclass
 class Sweep:
-    """``best`` is the worst problem at the values ``at``.  At all others that were ``tried``, one is at least as bad."""
+    """``best`` is the worst problem at the values ``at``.  All others that were ``tried`` have one as bad."""
 
     constants: Numbers
     best: Attempt = field(default_factory=lambda: Attempt(math.inf))
@@ -111,7 +111,7 @@ def _values(opponent: Opponent, known: Numbers, name: str, a_decade: int) -> lis
     powers = [_rounded(10.0**power) for power in np.arange(low * a_decade, high * a_decade + 1) / a_decade]
     if is_whole(claim, name):
         values: set[float] = {*SMALL_COUNTS, *(round(power) for power in powers if 1 < power <= steps)}
-    elif name == "gamma" or name in quantifiers_in(claim.letters).constants and name.startswith("c_"):
+    elif name == "gamma" or (name in quantifiers_in(claim.letters).constants and name.startswith("c_")):
         values = set(powers)
     else:
         values = {0.0, *powers, *(1 - power for power in powers if 1e-15 < power < 0.5)}
