@@ -6,6 +6,7 @@ An unknown constant must grow along a ray of constants, with the best choice at 
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Iterator, Mapping
 
@@ -37,8 +38,9 @@ def threshold(opponent: Opponent) -> float:
 def against_every_value(opponent: Opponent, constants: Numbers) -> list[Sweep]:
     """The sweeps that show that no choice works, with the counterexample in the last one; empty if they do not."""
     if not opponent.claim.unknown_constants:
-        sweep = swept(opponent, constants, threshold(opponent))
-        return [sweep] if sweep.ratio >= threshold(opponent) else []
+        further = itertools.chain(*(itertools.islice(ray(opponent, constants), 2) for ray in (_powers, _longer)))
+        sweeps_in_turn = (swept(opponent, one, threshold(opponent)) for one in itertools.chain([constants], further))
+        return list(itertools.islice((sweep for sweep in sweeps_in_turn if sweep.ratio >= threshold(opponent)), 1))
     first = swept(opponent, constants, GROWTH)
     if first.ratio < GROWTH:
         return []
@@ -95,7 +97,7 @@ def _with_steps(opponent: Opponent, constants: Numbers, factor: int = 1) -> Numb
 
 
 def _longer(opponent: Opponent, constants: Numbers) -> Iterator[Numbers]:
-    limit = {"N": LARGE} if "N" in constants else {ACCURACY: SMALL}
+    limit = {ACCURACY: SMALL} if ACCURACY in constants else {"N": LARGE}
     further = (_with_steps(opponent, _towards(opponent, constants, limit, factor)) for factor in FACTORS)
     return filter(None, further)
 
@@ -104,6 +106,8 @@ def _powers(opponent: Opponent, constants: Numbers) -> Iterator[Numbers]:
     """Errors and bounds are about products of powers, so this keeps their trend.  What the claim limits stays."""
     for power in POWERS:
         wanted = {name: _power(name, value, power) for name, value in constants.items()}
+        if constants.keys() >= {"N", ACCURACY}:  # the count sets N, and further steps would only help the method
+            wanted["N"] = constants["N"]
         moved = _with_steps(opponent, _in_rounds(wanted))
         if moved is None:
             moved = constants
