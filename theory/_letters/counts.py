@@ -17,20 +17,25 @@ from typing import NamedTuple
 
 import sympy as sp
 
+from verify_rates.theory._letters.meanings import LETTERS
 from verify_rates.theory._letters.of_claims import parse
 from verify_rates.theory._letters.own import NAME
 
 EPS = sp.Symbol("accuracy", positive=True)
 STEPS = sp.Symbol("N", positive=True)
+WITHOUT_NOISE = {name for name in LETTERS if not name.startswith(("sigma", "zeta", "G2", "Delta2"))}
 CONSTANTS = ("C", "C1", "C2", "C3", "C4")
 
 
 class Inverse(NamedTuple):
-    """It ``is_leading_term`` if the count has one power of the accuracy alone, so that lower ones may be left out."""
+    """Papers leave out terms that vanish first as the accuracy falls.
+
+    A count ``is_complete`` if it has several powers of the accuracy, and keeps the term that needs no noise.
+    """
 
     bound: str
     when: list[str]
-    is_leading_term: bool
+    is_complete: bool
 
 
 class _Term(NamedTuple):
@@ -62,7 +67,14 @@ def as_bound(count: str, target: str, counted: str, size: str, hides_logs: bool)
         return None
     total = " + ".join(filter(None, errors))
     bound = f"O({total})" if factor == 1 else f"O({factor}*({total}))"
-    return Inverse(bound, when, len({term.power for term in terms}) == 1 and bool(terms[0].power))
+    has_lower_terms = len({term.power for term in terms}) > 1 or not terms[0].power
+    return Inverse(bound, when, has_lower_terms and any(map(_is_of_the_start, terms)))
+
+
+def _is_of_the_start(term: _Term) -> bool:
+    """A letter that is not standard may be a paper's own measure of the noise."""
+    names = {letter.name for letter in term.factor.free_symbols}
+    return bool(term.power or term.logs or "mu" in names or "kappa" in names) and names <= WITHOUT_NOISE
 
 
 def _positive(text: str) -> sp.Expr:

@@ -302,7 +302,7 @@ class Ordinary:
             self.lets[LOGS] = f"log(N + {size})**2"
         if self.limits.pop(ACCURACY, None):
             self.limits["N"] = LARGE
-        if inverse.is_leading_term:
+        if not inverse.is_complete:
             self._imply("N", LARGE)
         return True
 

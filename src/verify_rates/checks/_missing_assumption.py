@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.reading import HETEROGENEITY
-from verify_rates.checks._base.arithmetic import names_in
+from verify_rates.checks._base.arithmetic import hides_a_constant, names_in
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, judge
 from verify_rates.errors import Unsupported, UsageError
@@ -49,6 +49,11 @@ def _violated(claim: Claim, witness: Json) -> Iterator[Added]:
     def with_condition(words: str, condition: str) -> Added:
         return Added(words, condition, replace(claim, when=(*claim.when, condition)))
 
+    of_the_step = tuple(text for text in claim.when if "gamma" in names_in(text))
+    if claim.steps and "gamma" in point and "gamma" not in in_the_bound:  # no count holds for ever shorter steps
+        when = tuple(text for text in claim.when if text not in of_the_step or not hides_a_constant(text))
+        tuned = replace(claim, when=when, exists={"gamma": of_the_step})
+        yield Added("a suitable step size", f"exists={{'gamma': {' and '.join(of_the_step)!r}}}", tuned)
     if defaults := _left_defaults(claim, point):
         typed = {name: str(value) for name, value in defaults.items()}
         yield Added("the method's defaults", f"lets={typed}", replace(claim, lets={**typed, **claim.lets}))

@@ -87,6 +87,7 @@ class OrderReading:
         typed = self.typed
         abbreviations = {name: text for name, text in typed.lets.items() if name not in (*self.hyper, LOGS)}
         texts = [typed.bound.replace(f"({ROUNDS})", "N") if ROUNDS in typed.letters.values() else typed.bound]
+        texts += [text for text in typed.when if typed.steps and ACCURACY in names_in(text)]
         if "N" in typed.lets and ACCURACY in names_in(typed.bound):
             texts.append(typed.lets["N"].removeprefix("H*"))
         names = letters_behind(replace(typed, lets=abbreviations), texts)
@@ -215,7 +216,7 @@ class OrderReading:
         free = self.used & HARDNESS.keys() - {*self.fixed, *self.hidden}
         sizes = [f"n**{WORKERS_POWER}"] if "n" in free and self.typed.setting.n == "any" else []
         sizes += [f"{HARDNESS[name][0]}**{PARAMETER_POWER}" for name in sorted(free - {"n"})]
-        constants = self.named & {"L", "mu", "kappa", "G2", "M", *NOISE, *HETEROGENEITY}
+        constants = self.named & {"L", "mu", "kappa", "G2", "M", *NOISE, *HETEROGENEITY, *START, *self.typed.assume}
         sizes += [f"Max({name}, 1/{name})**{CONSTANT_POWER}" for name in sorted(constants - self.fixed)]
         return "*".join(sizes)
 

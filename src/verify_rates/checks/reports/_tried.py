@@ -31,6 +31,11 @@ ESSENTIAL = (  # how those clauses of a log begin that explain or qualify its ve
     "quadratics were not searched",
     READING,
     "the method and the problem share",
+    "the count was read",
+    "the search chose",
+    "the search read",
+    "each of the ",
+    "the condition '",
 )
 
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates._support.rounded import rounded
+from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.growth.needs import SUSPECT, TOO_LARGE
 from verify_rates.checks._attacks.growth.trends import listed
 from verify_rates.checks._attacks.orders import at_its_strictest
@@ -21,7 +22,7 @@ from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, judge, outcome, shown
-from verify_rates.theory._letters.own import quantifiers_in
+from verify_rates.theory._letters.own import asks_for_whole_rounds, quantifiers_in
 from verify_rates.theory._letters.printed import ACCURACY, LARGE, SMALL
 from verify_rates.theory.claims import Claim
 
@@ -62,8 +63,9 @@ class _Game:
         self.claim = claim
         self.evidence = evidence
         self.limits = quantifiers_in(claim.letters).limits
-        self.conditions: tuple[str, ...] = ()  # that stand for the limits
         self.stricter = _conditions_of_limits(claim)
+        is_stated = self.limits.keys() - set(quantifiers_in(claim.letters).implied)
+        self.conditions = next(self.stricter) if is_stated else ()  # that stand for the limits
         self.opponent = Opponent(OrderReading(at_its_strictest(claim)).for_large_n, seed)
         self.failures: list[Numbers] = []  # the constants at which choices have failed
         self.doubts: list[list[Check]] = []
@@ -103,8 +105,8 @@ class _Game:
 
     def _next(self, untried: list[Choice], constants: Numbers) -> list[Choice]:
         """Another choice that does better where this one failed; or else the same one, further into the limits."""
-        others = untried[1:]
-        if constants:
+        others = untried[1:] if self.conditions or not self.limits else []
+        if constants and others:
             with suppress(Spent):
                 others = self._survivors(others, constants)
         if (constants and others) or not (conditions := next(self.stricter, None)):
@@ -149,6 +151,8 @@ class _Game:
         """Empty unless the run refutes the claim itself, and not only this choice."""
         if not self.claim.exists and self._grows_with_n_alone(checks[-1]):
             return checks
+        if _changes_the_count(self.claim):
+            return []
         with suppress(Spent):
             if constants and self.claim.exists:
                 sweeps = against_every_value(self.opponent, constants)
@@ -211,6 +215,13 @@ class _Game:
             run = self.refuted[-1]
             reason += f"; the last search found a run above it at {shown((run.witness or {}).get('point', {}))}"
         return [_answer(reason, status=reason)]
+
+
+def _changes_the_count(claim: Claim) -> bool:
+    """Whether a chosen value decides N, as H does if rounds are counted.  Runs of one length then refute nothing."""
+    counts = [text for text in claim.when if asks_for_whole_rounds(text) or ACCURACY in names_in(text)]
+    counts = [text for text in counts if "N" in names_in(text)] + [claim.bound] * bool(claim.steps)
+    return "N" not in claim.lets and not letters_behind(claim, counts).isdisjoint(claim.exists)
 
 
 def _answer(message: str, status: str = State.OK) -> Check:

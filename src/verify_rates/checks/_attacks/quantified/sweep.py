@@ -61,8 +61,14 @@ def swept(opponent: Opponent, constants: Numbers, least: float = 0.0) -> Sweep:
         raise Spent
     for values in _coarse_first(grid):
         is_better(values)
+    orders = quantifiers_in(claim.letters).orders  # beyond its grid, such a constant would make up for a power of N
+    ends = {name: (min(own), max(own)) for name in orders if (own := [values[name] for values in grid])}
+
+    def is_inside(values: Numbers) -> bool:
+        return all(low <= values[name] <= high for name, (low, high) in ends.items())
+
     for factor in ZOOMS[: 2 if claim.unknown_constants else None]:
-        while sweep.at and any(map(is_better, _around(opponent, sweep.at, factor))):
+        while sweep.at and any(map(is_better, filter(is_inside, _around(opponent, sweep.at, factor)))):
             pass
     return sweep
 
@@ -111,7 +117,7 @@ def _values(opponent: Opponent, known: Numbers, name: str, a_decade: int) -> lis
     powers = [_rounded(10.0**power) for power in np.arange(low * a_decade, high * a_decade + 1) / a_decade]
     if is_whole(claim, name):
         values: set[float] = {*SMALL_COUNTS, *(round(power) for power in powers if 1 < power <= steps)}
-    elif name == "gamma" or (name in quantifiers_in(claim.letters).constants and name.startswith("c_")):
+    elif name in ("gamma", "c_steps", *quantifiers_in(claim.letters).orders):
         values = set(powers)
     else:
         values = {0.0, *powers, *(1 - power for power in powers if 1e-15 < power < 0.5)}
