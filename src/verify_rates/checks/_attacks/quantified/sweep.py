@@ -17,6 +17,7 @@ from verify_rates.checks._attacks.quantified.choices import is_whole
 from verify_rates.checks._attacks.quantified.opponent import Attempt, Opponent, Spent
 from verify_rates.checks._base.records import Numbers
 from verify_rates.theory._letters.own import quantifiers_in
+from verify_rates.theory._letters.printed import LARGEST_COUNT_CONSTANT
 
 BEYOND = 3  # decades beyond the scales of the constants
 A_DECADE, A_DECADE_OF_AN_ORDER = 3, 1  # values
@@ -111,7 +112,7 @@ def _values(opponent: Opponent, known: Numbers, name: str, a_decade: int) -> lis
     constants = {other: value for other, value in known.items() if other not in (*claim.exists, "N", "accuracy")}
     sizes = (min(value, 1 - value) if 0 < value < 1 else abs(value) for value in constants.values())
     decades = BEYOND + sum(abs(math.log10(size)) for size in sizes if size)
-    steps = opponent.defined(known).get("N", 1)
+    steps = opponent.defined(dict.fromkeys(claim.exists, 1) | {"c_steps": LARGEST_COUNT_CONSTANT} | known).get("N", 1)
     of_the_run = 0 if name in quantifiers_in(claim.letters).orders else math.log10(steps)
     low, high = -math.ceil(decades + of_the_run), math.ceil(decades + of_the_run * (name != "gamma"))
     powers = [_rounded(10.0**power) for power in np.arange(low * a_decade, high * a_decade + 1) / a_decade]
