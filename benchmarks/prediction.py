@@ -1,6 +1,7 @@
 """Predicted against tuned seconds of ``compare``: python benchmarks/prediction.py DATA[@WORKERS] ... [--write]
 
 DATA is the name of a data set, or a LIBSVM or CSV file.  Each gets the convex and the nonconvex default task.
+Both are measured with samples that are sorted by label, and with shuffled ones.
 With --network, the small neural network is measured too.  Finished runs are kept, so a stopped call goes on.
 """
 
@@ -17,6 +18,8 @@ from verify_rates.problems._tasks import WORKERS, default_tasks
 
 METHODS = ("delayed_sgd", "local_momentum", "gradient_tracking", "choco_sgd", "sparse_local_sgd")
 ON_NETWORK = ("gd", "ef_sgd", "local_sgd")
+ON_ALIKE = ("gd", "ef_sgd", "local_sgd", "local_momentum")
+OF_THE_DEMO = "logistic(data=digits, lam=0.0005, batch=8)"
 NETWORK = "network(n=4, batch=8)"
 LATENCIES = ("1 ms", "30 ms", "1 s")
 BANDWIDTHS = ("10 Gbit/s", "100 Mbit/s")
@@ -44,6 +47,13 @@ Where only one side arrives, the case counts as a miss. {left_out}
 The warning comes from runs: one at the model's choice differs by more than 1.5 times, or tuned runs are twice as fast.
 So it catches nearly every miss by its design, and it also marks some close predictions.
 """
+OF_ALIKE = """
+Those workers hold samples that are sorted by label. In the next table the samples are shuffled, so the workers are
+alike and local steps pay. The methods are {methods}.
+The row with `digits` is the task `{demo}`, on which the model's term for the bias of local steps was developed.
+
+{table}
+"""
 OF_NETWORK = """
 The next table is for the neural network `{network}` on the digits, with {methods} at the given batch.
 It has 610 weights, and its squared gradient must fall to 5 %. It was used once in developing the model.
@@ -69,12 +79,16 @@ def cases(problem: object, methods: tuple[str, ...], accumulate: int | None = No
     return pd.concat(frames)
 
 
-def on_data(spec: str) -> pd.DataFrame:
+def on_data(spec: str, are_alike: bool = False) -> pd.DataFrame:
     data, _, workers = spec.partition("@")
     n = int(workers or WORKERS)
     label = f"{Path(data).name.split('.')[0]}, {n} workers"
-    tasks = zip(("convex", "nonconvex"), default_tasks(data, n), strict=True)
-    return pd.concat(cases(task, METHODS).assign(kind=kind, data=label) for kind, task in tasks)
+    tasks = default_tasks(data, n)
+    if are_alike:
+        tasks = [vr.get_problem(task.name, data=data, n=n, lam=task.lam, batch=task.batch) for task in tasks]
+    methods = ON_ALIKE if are_alike else METHODS
+    pairs = zip(("convex", "nonconvex"), tasks, strict=True)
+    return pd.concat(cases(task, methods).assign(kind=kind, data=label) for kind, task in pairs)
 
 
 def row(label: str, frame: pd.DataFrame) -> list[str]:
@@ -94,19 +108,34 @@ def listed(methods: tuple[str, ...]) -> str:
     return ", ".join(f"`{name}`" for name in methods[:-1]) + f" and `{methods[-1]}`"
 
 
-def section(specs: list[str], with_network: bool) -> str:
-    everything = pd.concat(map(on_data, specs))
-    frame = everything[(everything.tuned < math.inf) | (everything.predicted < math.inf)]
+def with_a_time(frame: pd.DataFrame) -> pd.DataFrame:
+    return frame[(frame.tuned < math.inf) | (frame.predicted < math.inf)]
+
+
+def rows_of(frame: pd.DataFrame) -> list[list[str]]:
     rows = [row(f"**all {kind}**", part) for kind, part in frame.groupby("kind")]
     rows += [row(f"{kind}, {data}", part) for (kind, data), part in frame.groupby(["kind", "data"])]
-    rows += [row(f"`{method}`", part) for method, part in frame.groupby("method")]
+    return rows + [row(f"`{method}`", part) for method, part in frame.groupby("method")]
+
+
+def on_alike_workers(specs: list[str]) -> str:
+    frames = [on_data(spec, are_alike=True) for spec in specs]
+    frames.append(cases(OF_THE_DEMO, ON_ALIKE).assign(kind="convex", data="digits"))
+    rows = rows_of(with_a_time(pd.concat(frames)))
+    return OF_ALIKE.format(methods=listed(ON_ALIKE), demo=OF_THE_DEMO, table=table(rows))
+
+
+def section(specs: list[str], with_network: bool) -> str:
+    everything = pd.concat(map(on_data, specs))
+    frame = with_a_time(everything)
     count = len(everything) - len(frame)
     text = TEXT.format(
         arguments=" ".join([*(Path(spec).name for spec in specs), *["--network"] * with_network, "--write"]),
         methods=listed(METHODS),
         left_out=f"In {count} more cases neither arrives." if count else "No case is left out.",
-        table=table(rows),
+        table=table(rows_of(frame)),
     )
+    text += on_alike_workers(specs)
     if not with_network:
         return text
     frame = cases(NETWORK, ON_NETWORK, accumulate=1)

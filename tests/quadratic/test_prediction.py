@@ -15,6 +15,7 @@ from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._quadratic.halves import HalvesMoments, estimate
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory._quadratic.prediction import Forecast, QuadraticModel, quadratic_model
+from verify_rates.theory._quadratic.prediction.bias import scatter_of_points
 from verify_rates.theory._quadratic.prediction.curve import arrival
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
 
@@ -158,6 +159,43 @@ def test_unequal_hessians_move_the_floor(name, hyper):
         name, problem, hyper | {"gamma": 0.02}, steps=4000, topology="ring", measures=["distance"], engine="numpy"
     )
     assert floor == pytest.approx(run.values["distance"][0, -1], rel=0.05)
+
+
+@pytest.mark.parametrize(("name", "hyper"), [("local_sgd", {"H": 40}), ("fedavg", {"H": 40, "p": 0.999})])
+def test_the_points_of_equal_workers_scatter_as_the_formula_says(name, hyper):
+    """Each coordinate is an autoregression.  The deviations start from 0 after every average."""
+    gamma, n = 0.05, PARABOLAS.n
+    forecast = Forecast(name, model_of(PARABOLAS), hyper)
+    layout, steps = forecast._read(forecast.hyper._replace(gamma=gamma))
+    shrinks = (1 - gamma * PARABOLAS.high) ** 2
+    settled = gamma**2 * PARABOLAS.sigma2 / (1 - shrinks)
+    of_deviations = settled * np.mean(1 - shrinks ** np.arange(40))
+    found = scatter_of_points(layout, steps, forecast.round)
+    assert found == pytest.approx(settled / n + of_deviations * (1 - 1 / n), rel=0.05)
+
+
+def test_a_quadratic_has_no_bias():
+    assert quadratic_model(vr.get_problem("quadratic(d=4, n=2, sigma2=1, L=1000, mu=1)")).bends is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_bias", [True, False])
+def test_the_bias_of_local_steps_limits_their_step_size_on_alike_workers(has_bias):
+    problem = vr.get_problem("logistic(data=digits, lam=0.0005, batch=8, n=4)")
+    model = quadratic_model(problem)
+    eps = 0.01 * model.start @ model.start
+    model = model if has_bias else dataclasses.replace(model, bends=None)
+    gamma, steps = Forecast("local_sgd", model, {"H": 32}).best(eps)
+    hyper = {"gamma": gamma, "H": 32}
+    run = vr.simulate("local_sgd", problem, hyper, steps=2 * int(steps), every=64, seeds=4, measures=["distance"])
+    reached = arrival(run.steps, run.values["distance"].mean(axis=0), eps)
+    assert (reached == pytest.approx(steps, rel=0.2)) == has_bias
+
+
+@pytest.mark.parametrize("near", [1e-4, 0.05, 100.0])
+def test_a_guess_does_not_change_the_best_step_size(near):
+    forecast = Forecast("gd", model_of(PARABOLAS), {})
+    assert forecast.best(0.02, near) == forecast.best(0.02)
 
 
 def test_workers_that_drift_apart_never_arrive_although_their_mean_does():

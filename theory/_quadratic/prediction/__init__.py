@@ -3,7 +3,8 @@
 ``expansion`` builds the ``model`` from gradients in the minimiser's ``vicinity``.  For a large problem, ``matrix_free``
 does that with ``lanczos``.  ``modes`` picks the eigenvalues on which a step is read.
 ``reading`` reads the step there, and ``maps`` turns the readings into maps of second moments.  ``heterogeneity`` adds
-what unequal Hessians do, ``curve`` follows the error in time, and ``forecast`` is the door.
+what unequal Hessians do, and ``bias`` what the third derivative does.  ``curve`` follows the error in time, and
+``forecast`` is the door.
 """
 
 from verify_rates.theory._quadratic.prediction.expansion import quadratic_model

@@ -13,6 +13,7 @@ from verify_rates.theory._quadratic.prediction.model import FLAT, QuadraticModel
 from verify_rates.theory._quadratic.prediction.vicinity import DRAWS, MOST_ENTRIES, ROUNDING, SEED, Vicinity
 
 MOST_DIMENSIONS = 1000  # of a dense Hessian
+BEND = 0.03  # the length of a second difference, as a share of the distance from the start
 
 
 def quadratic_model(problem: Oracle) -> QuadraticModel:
@@ -56,9 +57,10 @@ def dense_model(near: Vicinity) -> QuadraticModel:
     growth[growth < (ROUNDING * curvatures[-1]) ** 2] = 0
     growth /= np.sqrt(growth.sum()) or 1.0
     sizes = near.sizes_of_entries(np.mean(noise**2, axis=0))
+    curvatures = np.maximum(curvatures, FLAT * curvatures[-1])
     return QuadraticModel(
         d=near.problem.d,
-        curvatures=np.maximum(curvatures, FLAT * curvatures[-1]),
+        curvatures=curvatures,
         steepest=float(np.linalg.eigvalsh(hessians).max()),
         couplings=hessians - hessians.mean(axis=0),
         minimiser=near.minimiser @ basis,
@@ -68,7 +70,21 @@ def dense_model(near: Vicinity) -> QuadraticModel:
         growth=growth,
         sensitivity=growth,
         scatter=sizes @ basis**2 / (sizes.sum() or 1.0),
+        bends=_bends(near, curvatures, basis) if near.problem.stochastic else None,
     )
+
+
+def _bends(near: Vicinity, curvatures: np.ndarray, basis: np.ndarray) -> np.ndarray | None:
+    """By second differences, which are shorter along steep modes.  None for a quadratic."""
+    start = (near.start - near.minimiser) @ basis
+    if not start.any():
+        return None
+    lengths = BEND * np.sqrt(np.minimum(curvatures @ start**2 / curvatures, start @ start))
+    grads, centre = near.problem.grads, near.minimiser
+    sums = [(grads(centre + move) + grads(centre - move)).mean(axis=0) for move in (basis * lengths).T]
+    differences = (np.array(sums) / 2 - near.gradients.mean(axis=0)) @ basis
+    is_straight = np.linalg.norm(differences) <= ROUNDING * np.linalg.norm(curvatures * lengths)
+    return None if is_straight or not np.isfinite(differences).all() else differences / lengths[:, None] ** 2
 
 
 def _hessians(near: Vicinity) -> np.ndarray:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from functools import reduce
+from functools import partial, reduce
 from typing import NamedTuple
 
 import numpy as np
@@ -20,6 +20,7 @@ from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._quadratic.forms import OFFSET, STAR
+from verify_rates.theory._quadratic.prediction.bias import scatter_of_points
 from verify_rates.theory._quadratic.prediction.curve import Responses, joined, needed_rounds, with_channels
 from verify_rates.theory._quadratic.prediction.heterogeneity import GROWS, growth, settled_offsets
 from verify_rates.theory._quadratic.prediction.maps import AllMoments, Branches, Layout, Map, Part
@@ -38,6 +39,8 @@ WORK = 10**6  # nodes times the cube of a map's size, between these two ends
 PLACES = (-24, 12)  # the step sizes are 2**place over the largest curvature
 FIRST_SUSPECT = -12  # a best place below it may be due to a drift that passes for rounding
 MOVES = (2, 1, 1 / 2, 1 / 4)  # of the place
+SHORT_MOVES = MOVES[2:]  # near a guess
+FALLS = (0, 1 / 2, 1)  # from a guess that does not arrive
 UNRESOLVED = 0.1  # share of the accuracy that may lie on directions which the model has not found
 
 POWERS = {"distance": 0, "grad_norm": 2}  # of the curvature, as a mode's weight in the error
@@ -100,8 +103,11 @@ class Forecast:
         """The steps, in whole rounds, until the expected error reaches eps and stays there; inf if it never does."""
         return self._in_whole_rounds(self._rounds(gamma, eps, math.inf))
 
-    def best(self, eps: float) -> Prediction:
-        """The step size with the fewest steps, to a factor of 1.19.  Unsupported if the workers always drift apart."""
+    def best(self, eps: float, near: float | None = None) -> Prediction:
+        """The step size with the fewest steps, to a factor of 1.19.  Unsupported if the workers always drift apart.
+
+        ``near`` is a guess, such as the best step size of a similar method.
+        """
         unit, tried = 1 / float(self.model.curvatures[-1]), dict[float, float]()
 
         def rounds(place: float) -> float:
@@ -109,7 +115,7 @@ class Forecast:
                 tried[place] = self._rounds(unit * 2**place, eps, min(tried.values(), default=math.inf))
             return tried.get(place, math.inf)
 
-        place = _best_place(rounds)
+        place = _best_place(rounds) if near is None else _best_place_near(rounds, math.log2(near / unit))
         if math.isinf(rounds(place)):
             return Prediction(math.nan, math.inf)
         if place < FIRST_SUSPECT and self._hides_a_drift(unit * 2**place):
@@ -147,7 +153,8 @@ class Forecast:
     def _responses(self, gamma: float) -> Responses:
         """The joined responses, from the end of the early rounds on.  There are none if the workers drift apart."""
         layout, steps = self._read(self.hyper._replace(gamma=gamma))
-        offsets = settled_offsets(self.setup.modes, *self._expected_round(layout, steps))
+        scatter = partial(scatter_of_points, layout, steps, self.round)
+        offsets = settled_offsets(self.setup.modes, *self._expected_round(layout, steps), scatter)
         if offsets is None:
             return iter(())
         covariances, weights = self._start(layout, offsets), self._weights(layout)
@@ -200,6 +207,15 @@ def _best_place(rounds: Callable[[float], float]) -> float:
     if math.isinf(rounds(place)):
         return place
     return climbed(lambda one, other: rounds(one) < rounds(other), place, MOVES, PLACES)
+
+
+def _best_place_near(rounds: Callable[[float], float], guess: float) -> float:
+    """Short moves are enough if the guess arrives, or a step size that is a little shorter."""
+    on_grid = round(guess / MOVES[-1]) * MOVES[-1]
+    for place in (on_grid - fall for fall in FALLS):
+        if rounds(place) < math.inf:
+            return climbed(lambda one, other: rounds(one) < rounds(other), place, SHORT_MOVES, PLACES)
+    return _best_place(rounds)
 
 
 # --- the arguments ---

@@ -6,6 +6,8 @@ moves the point at which the run settles.  So y_i is replaced by its long-run me
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import numpy as np
 
 from verify_rates._support.later import later
@@ -29,10 +31,13 @@ def growth(round_: np.ndarray) -> float:
     return float(np.abs(np.linalg.eigvals(fields)).max())
 
 
-def settled_offsets(modes: Modes, round_: np.ndarray, gradients: float) -> np.ndarray | None:
+def settled_offsets(
+    modes: Modes, round_: np.ndarray, gradients: float, scatter: Callable[[], np.ndarray]
+) -> np.ndarray | None:
     """The offsets with that term, (n, d).  None if the workers drift apart without end.
 
     ``round_`` is the expected matrix of a round with so many gradients, (nodes + 1, blocks, m, m).
+    Workers that stay apart also get the bias from the ``scatter`` of their points, and from their drift.
     """
     model = modes.model
     step, points = round_[..., :-1, :-1], round_[..., -1:, :-1]
@@ -46,10 +51,15 @@ def settled_offsets(modes: Modes, round_: np.ndarray, gradients: float) -> np.nd
     settled = FORGOTTEN * np.linalg.solve(identity - (1 - FORGOTTEN) * step, identity[:, :1])
     response = modes.of_patterns @ (points @ settled)[:-1, :, 0, 0].T @ modes.of_modes.T / gradients
 
-    def less_its_push(offsets: np.ndarray) -> np.ndarray:
-        places = modes.patterns @ (response * (modes.patterns.T @ offsets.reshape(response.shape)))
-        return offsets - (model.couplings @ places[..., None]).ravel()
+    def places(offsets: np.ndarray) -> np.ndarray:
+        return modes.patterns @ (response * (modes.patterns.T @ offsets.reshape(response.shape)))
 
+    def less_its_push(offsets: np.ndarray) -> np.ndarray:
+        return offsets - (model.couplings @ places(offsets)[..., None]).ravel()
+
+    biased = model.offsets
+    if model.bends is not None:
+        biased = biased + (scatter() + places(model.offsets).var(axis=0)) @ model.bends
     system = LinearOperator((response.size,) * 2, less_its_push, dtype=float)
-    offsets, failed = gmres(system, model.offsets.ravel(), rtol=RTOL, restart=MOST_ITERATIONS, maxiter=1)
+    offsets, failed = gmres(system, biased.ravel(), rtol=RTOL, restart=MOST_ITERATIONS, maxiter=1)
     return None if failed else offsets.reshape(response.shape)

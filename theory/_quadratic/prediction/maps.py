@@ -114,10 +114,15 @@ class Layout:
         return np.flatnonzero([name in self.deviations or not of_deviations for name in self.names[:-1]])
 
     @cached_property
+    def whole(self) -> Part:
+        """All second moments in one part."""
+        return AllMoments(self) if self.has_coins else Blocks(self, slice(None), self.places(False))
+
+    @cached_property
     def parts(self) -> list[Part]:
         """The parts of the second moments that evolve apart, and that bear on the error."""
         if self.has_coins:
-            return [AllMoments(self)]
+            return [self.whole]
         mean, deviations = Blocks(self, slice(1), self.places(False)), Blocks(self, slice(1, None), self.places(True))
         return [mean, deviations] if self.hears_deviations else [mean]
 
@@ -140,6 +145,11 @@ class Blocks:
     def rows(self, weights: np.ndarray) -> np.ndarray:
         """The rows that read weighted squares.  Each weights one coordinate: (nodes, blocks, rows, coordinates)."""
         return np.sqrt(weights[:, self.blocks][..., self.places])
+
+    def square(self, form: np.ndarray, moments: np.ndarray) -> np.ndarray:
+        """(nodes,) the expected square of a linear form, (nodes, blocks, coordinates)."""
+        form = form[:, self.blocks][..., self.places]
+        return np.einsum("nbi,nbij,nbj->n", form, moments, form)
 
     def map(self, branches: Branches) -> Map:
         ((reading, matrix),) = branches
@@ -169,6 +179,10 @@ class AllMoments:
 
     def rows(self, weights: np.ndarray) -> np.ndarray:
         return (weights.swapaxes(1, 2)[..., self.block, self.left] * (self.left == self.right))[:, None]
+
+    def square(self, form: np.ndarray, moments: np.ndarray) -> np.ndarray:
+        products = form[:, self.block, self.left] * form[:, self.block, self.right]
+        return (products * moments[:, 0, :, 0]) @ np.where(self.left == self.right, 1, 2)
 
     def map(self, branches: Branches) -> Map:
         after = sum(reading.odds * self._after(reading, matrix[:-1]) for reading, matrix in branches)

@@ -31,6 +31,7 @@ class QuadraticModel:
     growth, sensitivity : (m,) at ``x* + y`` this variance is larger by ``growth * (sensitivity @ y**2)``.
     scatter : (m,) the shares in which a compressor's error falls on the modes.
     unresolved : so much of ``||x0 - x*||^2`` may lie on directions that are much flatter than all modes.
+    bends : (m, m) row j is half the second derivative of the mean gradient along mode j; None if it is not measured.
     """
 
     d: int
@@ -45,6 +46,7 @@ class QuadraticModel:
     sensitivity: np.ndarray
     scatter: np.ndarray
     unresolved: float = 0.0
+    bends: np.ndarray | None = None
 
     @property
     def n(self) -> int:
