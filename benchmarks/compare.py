@@ -1,6 +1,8 @@
-"""The time of ``compare`` against release 1.0: python benchmarks/compare.py [--theorems | --papers] [--write]
+"""The time of ``compare`` against 1.0: python benchmarks/compare.py [--waits | --theorems | --papers] [--write]
 
 Run it in a clone with its history, on two idle cores.  It exits with 1 if a ratio misses its target.
+With --waits [ROW ...], it times the first answers against release 1.1.  The rows are demo, prediction, compare, check
+and plan; by default all.
 With --theorems, it measures instead how far the stored theorems lie above runs on the hard function.
 With --papers [NAME ...], it times ``compare`` for each paper's optimiser, as the paper runs it.
 """
@@ -8,12 +10,15 @@ With --papers [NAME ...], it times ``compare`` for each paper's optimiser, as th
 import compileall
 import math
 import os
+import re
+import shlex
 import shutil
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -36,6 +41,9 @@ from verify_rates.theory.claims import papers
 
 ROOT = Path(__file__).resolve().parents[1]
 RELEASE = "68c47563"  # 1.0
+LATER_RELEASE = "29282722"  # 1.1
+PLAN = "plan --latency 80ms --bandwidth 2Gbit/s --workers 4 --size 7B:bf16 --compute 2.5s --sigma2 1 --zeta2-star 0"
+NO_NOTE = "^(?!verify-rates:).*"  # the start of a line of the answer
 EXAMPLES = {
     "the demo": "compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.png",
     "own method and data": "compare gd my_method --from compare_method.py --data data.svm --plot figure.png",
@@ -67,10 +75,62 @@ class Case(NamedTuple):
         return f"{self.name} | {self.before:.1f} | {self.now:.1f} | {self.now / self.before:.2f} | {target}"
 
 
-def python_of(source: Path, arguments: list[str], folder: Path) -> str:
-    """The output of Python with this version of the package.  Its cache is in the folder."""
+class Watched(NamedTuple):
+    """Some commands in a row.  Each line of their output has the seconds after which it came."""
+
+    seconds: Seconds
+    lines: list[tuple[float, str]]
+
+    def until(self, pattern: str) -> float:
+        for seconds, line in self.lines:
+            if re.search(pattern, line, re.IGNORECASE):
+                return seconds
+        sys.exit(f"no line matches {pattern}:\n{''.join(line for _, line in self.lines)}")
+
+
+class Wait(NamedTuple):
+    """A row of the table of waits.  ``command`` is empty for the demo."""
+
+    title: str
+    command: str
+    before: Callable[[Watched], float]
+    now: Callable[[Watched], float]
+    target: float
+
+
+def wall(watched: Watched) -> float:
+    return watched.seconds.wall
+
+
+def cpu(watched: Watched) -> float:
+    return watched.seconds.cpu
+
+
+def until(pattern: str) -> Callable[[Watched], float]:
+    return lambda watched: watched.until(pattern)
+
+
+VERDICT = until(NO_NOTE + r"\b(holds|consistent|certified|refuted|inconclusive)\b")
+TABLE = until(NO_NOTE + r"\d ?%")
+WAITS = {
+    "demo": Wait("`make demo`, wall time", "", wall, wall, 0.5),
+    "prediction": Wait("its first predicted times, against the whole old demo", "", wall, until(r"predicted.*\d"), 0.1),
+    "compare": Wait("`compare gd ef_sgd`, CPU time", "compare gd ef_sgd", cpu, cpu, 0.7),
+    "check": Wait("`check --from` the file of `new`, until the verdict", "check --from mine.py", VERDICT, VERDICT, 0.4),
+    "plan": Wait("the first table of `plan`", PLAN, TABLE, TABLE, 0.1),
+}
+
+
+def environment_of(source: Path, folder: Path) -> dict[str, str]:
+    """For this version of the package.  Its cache is in the folder."""
     environment = os.environ | {"PYTHONPATH": str(source), "VERIFY_RATES_CACHE": str(folder / "cache")}
-    environment |= dict.fromkeys(["OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"], "1")
+    environment.pop("VERIFY_RATES_PROGRESS", None)
+    return environment | dict.fromkeys(["OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"], "1")
+
+
+def python_of(source: Path, arguments: list[str], folder: Path) -> str:
+    """The output of Python with this version of the package."""
+    environment = environment_of(source, folder)
     done = subprocess.run([sys.executable, *arguments], cwd=folder, env=environment, capture_output=True, text=True)
     if done.returncode not in (0, INCONCLUSIVE):
         sys.exit(f"{' '.join(arguments)} failed with {source}:\n{done.stdout}{done.stderr}")
@@ -88,9 +148,9 @@ def prepared(checkout: Path, folder: Path) -> Path:
     return source
 
 
-def extracted_release(folder: Path) -> Path:
+def extracted_release(folder: Path, commit: str = RELEASE) -> Path:
     archive = folder / "release.tar"
-    subprocess.run(["git", "archive", "--output", archive, RELEASE], cwd=ROOT, check=True)
+    subprocess.run(["git", "archive", "--output", archive, commit], cwd=ROOT, check=True)
     shutil.unpack_archive(archive, folder / "release", filter="data")
     return folder / "release"
 
@@ -105,13 +165,69 @@ def timed(source: Path, command: str, folder: Path, cold: bool) -> Seconds:
     """Of one call in a new process."""
     if cold and (folder / "cache").exists():
         shutil.rmtree(folder / "cache")
+    return watched(source, [command], folder).seconds
+
+
+def watched(source: Path, commands: list[str], folder: Path) -> Watched:
+    """Each runs in a new process."""
+    lines = []
+    options = {"cwd": folder, "env": environment_of(source, folder), "stdout": subprocess.PIPE, "text": True}
     before = os.times()
-    python_of(source, ["-m", "verify_rates.cli", *command.split()], folder)
+    for command in commands:
+        arguments = [sys.executable, "-m", "verify_rates.cli", *shlex.split(command)]
+        with subprocess.Popen(arguments, stderr=subprocess.STDOUT, **options) as process:
+            lines += [(os.times().elapsed - before.elapsed, line) for line in process.stdout]
+        if process.returncode not in (0, INCONCLUSIVE):
+            sys.exit(f"{command} failed with {source}:\n{''.join(line for _, line in lines)}")
     after = os.times()
-    cpu = after.children_user + after.children_system - before.children_user - before.children_system
-    wall = after.elapsed - before.elapsed
-    print(f"{source.parent.name}: {command}: {wall:.1f} s, {cpu:.1f} CPU s", file=sys.stderr)
-    return Seconds(cpu, wall)
+    used = after.children_user + after.children_system - before.children_user - before.children_system
+    seconds = Seconds(used, after.elapsed - before.elapsed)
+    print(f"{source.parent.name}: {'; '.join(commands)}: {seconds.wall:.1f} s, {used:.1f} CPU s", file=sys.stderr)
+    return Watched(seconds, lines)
+
+
+def demo_of(checkout: Path) -> list[str]:
+    """The commands of its ``make demo``, without the installation and without redirections."""
+    text = (checkout / "Makefile").read_text(encoding="utf-8").replace("\\\n", " ")
+    recipe = re.search(r"^demo:.*\n((?:\t.*\n)+)", text, re.MULTILINE)
+    return re.findall(r"/verify-rates ([^>\n]*)", recipe[1])
+
+
+def from_cold(source: Path, command: str) -> Watched:
+    """The command or the demo, in a new folder with an empty cache."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name).resolve()
+        (folder / "build").mkdir()
+        if "mine.py" in command:
+            python_of(source, ["-m", "verify_rates.cli", "new", "mine.py"], folder)
+        return watched(source, [command] if command else demo_of(source.parent), folder)
+
+
+def time_waits(names: list[str]) -> bool:
+    """Whether all of these rows meet their targets."""
+    if unknown := [name for name in names if name not in WAITS]:
+        sys.exit(f"there is no row {unknown[0]}; choose among {', '.join(WAITS)}")
+    waits = [WAITS[name] for name in names or WAITS]
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name).resolve()
+        old = prepared(extracted_release(folder, LATER_RELEASE), folder)
+        new = prepared(ROOT, folder)
+        commands = dict.fromkeys(wait.command for wait in waits)
+        before, now = ({command: from_cold(source, command) for command in commands} for source in (old, new))
+    cases = [Case(one.title, one.before(before[one.command]), one.now(now[one.command]), one.target) for one in waits]
+    lines = [
+        "## The wait for a first answer",
+        "",
+        f"`python benchmarks/compare.py --waits` times these against release 1.1 (`{LATER_RELEASE}`),"
+        f" on {cpu_count()} cores of {processor()}. Each time is that of one call from an empty cache.",
+        f"Each version runs its own demo. The plan is `verify-rates {PLAN}`.",
+        "",
+        "| case | seconds of 1.1 | seconds now | ratio | target |",
+        "| --- | --- | --- | --- | --- |",
+        *(f"| {case} |" for case in cases),
+    ]
+    report(lines)
+    return all(case.is_met for case in cases)
 
 
 def cases_of(command: str, old: Path, new: Path, folder: Path) -> list[Case]:
@@ -243,6 +359,8 @@ def report(lines: list[str]) -> None:
 
 if __name__ == "__main__" and "--theorems" in sys.argv:
     report(theorems_over_runs())
+elif __name__ == "__main__" and "--waits" in sys.argv:
+    sys.exit(not time_waits([name for name in sys.argv[1:] if not name.startswith("--")]))
 elif __name__ == "__main__" and "--papers" in sys.argv:
     sys.exit(not time_papers([name for name in sys.argv[1:] if not name.startswith("--")]))
 elif __name__ == "__main__":
