@@ -14,7 +14,7 @@ PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
 # Puts src/ on the path, where editors see it.  A checkout without symlinks needs the package mapping of pyproject.toml instead.
 EDITABLE := $(if $(wildcard src/verify_rates/solvers/__init__.py),--config-settings editable_mode=compat) --editable
 
-STEPS := theorems proofs comparisons complexities limits tables docs gallery figures notebooks reference stub
+STEPS := theorems verdicts proofs comparisons complexities limits tables docs gallery figures notebooks reference stub
 
 .PHONY: install demo lean verify test test-slow test-all test-seconds lint types imports renew renew-check $(STEPS) release-check site clean
 

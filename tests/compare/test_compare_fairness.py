@@ -289,7 +289,7 @@ def test_a_lucky_search_does_not_keep_a_method_from_a_better_batch():
         "unequal_local_sgd(H=8, slow=4, K=2, scaled=0)",
         "logistic(data=digits_squares, lam=2e-4, batch=8)",
     )
-    network = {"collective": "ring", "latency": "1ms", "worst_case": False, "jobs": 1}
+    network = {"collective": "ring", "latency": "1ms", "worst_case": False, "jobs": 1, "seeds": 8}
     (point,) = vr.compare(method, problem=problem, target=0.05, accumulate=[1, 2, 4], **network).studies[0].points
     assert point.tuned_batches > 1 and point.tuned < 15
 

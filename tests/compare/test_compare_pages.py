@@ -37,7 +37,11 @@ def test_a_result_is_the_same_after_json(lupa):
 @pytest.mark.parametrize("slug", ["lasgd", "mergecomp", "demo"])
 def test_a_released_result_opens_whole(slug):
     stored = written_by("1.1.0")[slug]
-    assert json.loads(Comparison.from_dict(stored).to_json()) == stored
+    written = json.loads(Comparison.from_dict(stored).to_json())
+    for sweep in filter(None, (written, written["over_bandwidth"])):
+        for point in (point for study in sweep["studies"] for point in study["points"]):
+            assert point.pop("tuned_seeds") == 0  # that release did not count them
+    assert written == stored
 
 
 def test_the_frame_has_a_row_for_each_point(lupa):

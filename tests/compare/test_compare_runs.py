@@ -90,7 +90,7 @@ def test_a_wrong_prediction_is_marked_and_does_not_move_the_measurement(monkeypa
     right = first_point(runs("gd", seed=1))
     best = Forecast.best
     monkeypatch.setattr(
-        Forecast, "best", lambda self, eps: Prediction(best(self, eps).gamma / 8, best(self, eps).steps)
+        Forecast, "best", lambda self, eps, _: Prediction(best(self, eps).gamma / 8, best(self, eps).steps)
     )
     result = runs("gd", seed=2)
     assert first_point(result).prediction_failed and not right.prediction_failed

@@ -1,6 +1,7 @@
 """How a comparison shares out its work, and what it tells the user meanwhile."""
 
 import gc
+import json
 import shutil
 from typing import NamedTuple
 
@@ -11,6 +12,7 @@ import verify_rates as vr
 from verify_rates._compare import work
 from verify_rates._compare.runs import runner
 from verify_rates._compare.theory import bounds, verdict
+from verify_rates._compare.words import short
 from verify_rates._support.garbage import collected_rarely
 from verify_rates._work.time_left import Estimate, Log, followed
 from verify_rates.errors import Unsupported
@@ -57,15 +59,48 @@ def method_without_a_file():
         ({"jobs": 8, "engine": "numpy", "worst_case": False}, [], 2),
     ],
 )
-def test_only_needed_work_is_done_ahead_and_the_longest_study_comes_first(monkeypatch, options, ahead, processes):
-    (*first, longer, shorter), used = planned(monkeypatch, ["gd", "local_sgd"], **options)
+def test_only_needed_work_is_done_ahead(monkeypatch, options, ahead, processes):
+    (*first, _, _), used = planned(monkeypatch, ["gd", "local_sgd"], **options)
     assert [getattr(piece, "func", piece).__name__ for piece in first] == ahead and used == processes
-    assert [piece.args[0].entry.label for piece in (longer, shorter)] == ["local_sgd", "gd"]
+
+
+def test_sgd_comes_first_and_then_the_longest_study(monkeypatch):
+    pieces, _ = planned(monkeypatch, ["heavy_ball", "local_sgd", "gd"], jobs=1)
+    assert [piece.args[0].entry.label for piece in pieces] == ["gd", "local_sgd", "heavy_ball"]
+
+
+@pytest.mark.slow
+def test_predictions_are_told_before_any_run_and_the_cheapest_comes_first(monkeypatch, caplog):
+    def run(*_):
+        raise Planned
+
+    monkeypatch.setenv("VERIFY_RATES_PROGRESS", "1")
+    monkeypatch.setattr(runner.Runner, "record", run)
+    with pytest.raises(Planned):
+        vr.compare(["local_sgd", "gd", "adam"], **SMALL, engine="numpy")
+    alone = vr.compare(["gd", "local_sgd"], **SMALL, engine="numpy", predict_only=True).studies
+    told = [f"{one.title} on quadratic is predicted to need {short(one.points[0].predicted)} s" for one in alone]
+    assert caplog.messages[:2] == [f"verify-rates: {line}." for line in told]
+
+
+@pytest.mark.slow
+def test_the_verdict_on_a_stored_theorem_needs_no_search(monkeypatch):
+    monkeypatch.setattr(verdict, "examine", None)
+    assert vr.compare("ef_sgd", **SMALL, delta=0.5, engine="numpy").verdict == "consistent"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["gd", "local_sgd"])
+def test_a_stored_verdict_is_that_of_a_new_search(monkeypatch, method):
+    (study,), _ = planned(monkeypatch, method, jobs=1)
+    bounded = bounds.bound_of(study.args[0], [])
+    outcome, sentence, _ = json.loads(verdict.STORED.read_text())[verdict.question_of(bounded)]
+    assert verdict.searched(bounded)[:2] == [outcome, sentence], "run make verdicts"
 
 
 @pytest.mark.slow
 def test_a_study_reads_the_verdict_that_was_found_ahead_and_logs_all_its_stages(monkeypatch):
-    (prove, study, _), _ = planned(monkeypatch, ["gd", "local_sgd(H=2)"], jobs=3, engine="numpy")
+    (prove, study, _), _ = planned(monkeypatch, ["local_sgd(H=2)", "local_sgd(H=4)"], jobs=3, engine="numpy")
     prove()
     monkeypatch.setattr(verdict, "examine", None)
     log = study.args[1]

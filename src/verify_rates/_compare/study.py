@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from functools import cache
 
@@ -16,8 +16,9 @@ from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.measured import Measured
 from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd
 from verify_rates._compare.runs.remarks import on_brief_runs, remarks_on, shortfall_of
+from verify_rates._compare.runs.special_case import special_case_of
 from verify_rates._compare.runs.subject import Subject
-from verify_rates._compare.runs.tuning import Ending
+from verify_rates._compare.runs.tuning import Ending, Tuned
 from verify_rates._compare.theory.band import Band
 from verify_rates._compare.theory.predicted import Predicted
 from verify_rates._compare.words import in_a_row, value_in_words
@@ -33,8 +34,10 @@ class Studying:
     def __init__(self, subject: Subject, on_stage: Callable[[str], None] = doing) -> None:
         self.subject = subject
         self._on_stage = on_stage
-        self.predicted = Predicted(subject)
-        self.measured = Measured(subject, self.predicted)
+        special_case = special_case_of(subject)
+        self._sgd = Studying(subject.sgd, on_stage=lambda _: None) if special_case else None
+        self.predicted = Predicted(subject, special_case, self._sgd.predicted if self._sgd else None)
+        self.measured = Measured(subject, self.predicted, special_case=special_case)
         self._lattices = {link: subject.lattice(link) for link in subject.plan.links}
         self._expected: dict[Link, list[Choice]] = {}
         self._predicted_steps: dict[Choice, float] = {}
@@ -43,10 +46,9 @@ class Studying:
     def results(self) -> list[Study]:
         """One for each axis."""
         plan = self.subject.plan
-        self.predict()
         if plan.predict_only:
-            shared = self._shared_without_runs()
-            return [self._predicted_on(shared, axis) for axis in plan.axes]
+            return self.prediction()
+        self.predict()
         self._run()
         chosen = {link: self.measured.best_on(lattice)[0] for link, lattice in self._lattices.items()}
         shared = self._shared(list(chosen.values()))
@@ -66,23 +68,56 @@ class Studying:
         shared = band.with_verdict(shared)
         return [band.on_axis(self._on_axis(shared, axis), axis) for axis in plan.axes]
 
+    def prediction(self) -> list[Study]:
+        """One for each axis, without runs."""
+        self.predict()
+        shared = self._shared_without_runs()
+        return [self._predicted_on(shared, axis) for axis in self.subject.plan.axes]
+
+    def measured_anew(self, study: Study, links: Sequence[Link], wanted: Collection[Link]) -> Study:
+        """The study, whose choices on the ``wanted`` of its networks are measured with the seeds of this plan."""
+        points, traces, remarks = list(study.points), list(study.traces), list(study.remarks)
+        for place, (link, point) in enumerate(zip(links, study.points, strict=True)):
+            if link not in wanted:
+                continue
+            lattice = self._lattices[link]
+            choice = Choice(
+                point.tuned_settings | ({BATCHES: point.tuned_batches} if BATCHES in lattice.values else {})
+            )
+            tuned = self.measured.anew(choice, point.tuned_gamma, point.tuned_steps)
+            if tuned.ending is not Ending.REACHED:
+                remarks.append(f"Warning: {study.title} misses the accuracy with more seeds, so its time is doubtful")
+                continue
+            points[place] = _in_place_of(point, self._with_runs(point, lattice, choice, tuned))
+            traces[place] = self._trace(lattice, choice, tuned)
+        return replace(study, points=points, traces=traces, remarks=list(dict.fromkeys(remarks)))
+
     def _doing(self, what: str) -> None:
         self._on_stage(f"{self.subject.entry.label} on {self.subject.task.problem.name}: {what}")
 
     def predict(self) -> None:
         self._doing("the prediction")
+        if self._sgd:
+            self._sgd.predict()
         for lattice in self._lattices.values():
             self.predicted.search(lattice)
         self._expected = {link: self.predicted.favourites(lattice) for link, lattice in self._lattices.items()}
         self._predicted_steps = dict(self.predicted.steps)  # tuning asks for more, which would let runs shape the line
 
     def _run(self) -> None:
-        for link, lattice in self._lattices.items():
+        for link in self._lattices:
             latency, bandwidth = value_in_words("latency", link.latency), value_in_words("bandwidth", link.bandwidth)
             self._doing(f"runs at {latency} and {bandwidth}")
-            self.measured.tune(lattice, self._expected[link])
-            if given := self._at_given_batch(lattice):
-                self.measured.tune(given, self.predicted.favourites(given))
+            self._tune(link)
+
+    def _tune(self, link: Link) -> None:
+        lattice = self._lattices[link]
+        if self._sgd:
+            self._sgd._tune(link)
+            self.measured.adopt(self._sgd.measured)
+        self.measured.tune(lattice, self._expected[link])
+        if given := self._at_given_batch(lattice):
+            self.measured.tune(given, self.predicted.favourites(given))
 
     def _at_given_batch(self, lattice: Lattice) -> Lattice | None:
         """SGD is also measured without accumulation, which shows what the batch alone gains."""
@@ -120,13 +155,12 @@ class Studying:
             defaults={name: value for name, value in usual.items() if name not in named},
             why_no_prediction=self.predicted.why_none,
             remarks=list(remarks_on(subject, chosen)),
-            is_measured=not subject.plan.predict_only,
             tuning=tuning,
         )
 
     def _shared_without_runs(self) -> Study:
         chosen = [expected[0] for expected in self._expected.values() if expected]
-        shared = self._shared(chosen)
+        shared = replace(self._shared(chosen), is_measured=False)
         if reason := self.predicted.why_not_alone(chosen):
             return replace(shared, why_no_prediction=reason)
         return replace(shared, remarks=[*shared.remarks, *self.predicted.doubts(chosen)])
@@ -154,7 +188,7 @@ class Studying:
         return replace(
             shared,
             points=[self._point(value, lattice) for value, lattice in zip(axis.values, lattices, strict=True)],
-            traces=[self._trace(lattice) for lattice in lattices],
+            traces=[self._trace(lattice, *self.measured.best_on(lattice)) for lattice in lattices],
             predicted_line=self._predicted_line(axis),
             shortfall=next(filter(None, shortfalls), ""),
         )
@@ -163,24 +197,25 @@ class Studying:
 
     def _point(self, value: float, lattice: Lattice) -> Point:
         choice, tuned = self.measured.best_on(lattice)
-        seconds = self._seconds(lattice)
-        low, high = (lattice.seconds(choice, steps) for steps in tuned.arrival.interval)
-        point = Point(value, seconds, low, high, without_batches(choice), math.nan, tuned_batches=batches_of(choice))
-        if math.isfinite(seconds):
-            point = replace(point, tuned_gamma=tuned.gamma, tuned_steps=float(tuned.arrival.steps))
-            point = replace(point, tuned_seeds=tuned.arrival.run.seeds)
-            point = self._with_remarks(point, lattice, choice)
+        blank = Point(value, math.nan, math.nan, math.nan, {}, math.nan)
+        point = self._with_runs(blank, lattice, choice, tuned)
         if given := self._at_given_batch(lattice):
-            point = replace(point, at_given_batch=self._seconds(given))
+            point = replace(point, at_given_batch=_seconds(given, *self.measured.best_on(given)))
         return self._with_test_of_prediction(self._with_prediction(point, lattice), lattice)
+
+    def _with_runs(self, point: Point, lattice: Lattice, choice: Choice, tuned: Tuned) -> Point:
+        arrival = tuned.arrival
+        low, high = (lattice.seconds(choice, steps) for steps in arrival.interval)
+        point = replace(point, tuned=_seconds(lattice, choice, tuned), tuned_low=low, tuned_high=high)
+        point = replace(point, tuned_settings=without_batches(choice), tuned_batches=batches_of(choice))
+        if not math.isfinite(point.tuned):
+            return point
+        point = replace(point, tuned_gamma=tuned.gamma, tuned_steps=float(arrival.steps), tuned_seeds=arrival.run.seeds)
+        return self._with_remarks(point, lattice, choice)
 
     def _with_remarks(self, point: Point, lattice: Lattice, choice: Choice) -> Point:
         ends = [f"{one.letter} = {choice[one.name]:.5g}" for one in lattice.settings if one.ends_at(choice[one.name])]
         return replace(point, unpaid=self._unpaid(lattice, choice), at_ends=in_a_row(ends))
-
-    def _seconds(self, lattice: Lattice) -> float:
-        choice, tuned = self.measured.best_on(lattice)
-        return math.nan if tuned.ending in (Ending.CUT, Ending.STALLS) else lattice.seconds(choice, tuned.arrival.steps)
 
     def _unpaid(self, lattice: Lattice, choice: Choice) -> str:
         """Which of the method's ideas its best choice turns off."""
@@ -218,10 +253,9 @@ class Studying:
             prediction_failed=self.measured.has_failed(choice) or point.predicted > CLOSE * point.tuned,
         )
 
-    def _trace(self, lattice: Lattice) -> Trace:
+    def _trace(self, lattice: Lattice, choice: Choice, tuned: Tuned) -> Trace:
         subject = self.subject
-        choice, tuned = self.measured.best_on(lattice)
-        steps, errors, _ = subject.runner.record(subject.task, tuned.arrival.run)
+        steps, errors, _ = self.measured.record(choice, tuned)
         bits = subject.costs.bits(choice, steps)
         return Trace(
             target=subject.runner.eps(subject.task),
@@ -233,6 +267,17 @@ class Studying:
             received=_rounded(bits.down),
             seconds=_rounded(np.array([lattice.seconds(choice, count) for count in steps])),
         )
+
+
+def _seconds(lattice: Lattice, choice: Choice, tuned: Tuned) -> float:
+    return math.nan if tuned.ending in (Ending.CUT, Ending.STALLS) else lattice.seconds(choice, tuned.arrival.steps)
+
+
+def _in_place_of(old: Point, new: Point) -> Point:
+    """The new point, with what follows from its time."""
+    if old.at_given_batch == old.tuned:
+        new = replace(new, at_given_batch=new.tuned)
+    return replace(new, prediction_failed=old.prediction_failed or new.predicted > CLOSE * new.tuned)
 
 
 def _rounded(numbers: np.ndarray) -> list[float]:

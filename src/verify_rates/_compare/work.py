@@ -12,18 +12,18 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple, cast
+from typing import NamedTuple, TypeVar, cast
 
 import numpy as np
 
 from verify_rates._compare.ahead import compiling, proving
 from verify_rates._compare.answer.comparison import as_data, study_from
 from verify_rates._compare.answer.result import Study
+from verify_rates._compare.preview import Preview, in_a_line
 from verify_rates._compare.question.entries import Entry
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.subject import Subject
-from verify_rates._compare.words import short
 from verify_rates._support.later import later
 from verify_rates._support.progress import is_wanted, shown
 from verify_rates._work.kept import Kept
@@ -41,6 +41,9 @@ CHOICES = 5  # about so many further ones are tried for one setting on one netwo
 LONG = 10  # seconds of work after which each result is shown as soon as it is ready
 ADVICE_OF_NUMPY = re.compile(r"; (use )?engine='numpy'.*")  # at the end of a refusal to compile
 
+Item = TypeVar("Item")
+Answer = TypeVar("Answer")
+
 
 class _Studied(NamedTuple):
     studies: list[Study]
@@ -49,13 +52,22 @@ class _Studied(NamedTuple):
 
 def subject_of(entry: Entry, task: Task, plan: Plan) -> Subject:
     """The method on the task, with a place for its finished work."""
-    named = _named_parts(entry, plan)
-    hidden = ["problem"] * (task.fingerprint is None) + [what for what in named if not isinstance(named[what], str)]
-    if hidden:
+    if hidden := _hidden_parts(entry, task, plan):
         tell(f"the runs of {entry.label} are not kept, since a change of its {hidden[0]} could not be seen")
-        return Subject.of(entry, task, plan)
-    stamp = stamp_of(entry.method, names_in(*named.values())) + stamp_of_step(entry.method, entry.variants[0])
-    return Subject.of(entry, task, plan, Kept(stamp))
+    subject = Subject.of(entry, task, plan, _kept(entry, task, plan))
+    return replace(subject, kept_of_sgd=_kept(subject.sgd.entry, task, plan))
+
+
+def _kept(entry: Entry, task: Task, plan: Plan) -> Kept:
+    if _hidden_parts(entry, task, plan):
+        return Kept()
+    names = names_in(*_named_parts(entry, plan).values())
+    return Kept(stamp_of(entry.method, names) + stamp_of_step(entry.method, entry.variants[0]))
+
+
+def _hidden_parts(entry: Entry, task: Task, plan: Plan) -> list[str]:
+    named = _named_parts(entry, plan)
+    return ["problem"] * (task.fingerprint is None) + [what for what in named if not isinstance(named[what], str)]
 
 
 def _named_parts(entry: Entry, plan: Plan) -> dict[str, object]:
@@ -63,15 +75,15 @@ def _named_parts(entry: Entry, plan: Plan) -> dict[str, object]:
 
 
 def studies_of(subjects: Sequence[Subject], jobs: int, scheduler: str | None) -> list[list[Study]]:
-    """For each subject, one study for each axis.  The longest work begins first."""
+    """For each subject, one study for each axis.  SGD comes first, as others share its runs, then the longest work."""
     done = {number: studies for number, subject in enumerate(subjects) if (studies := kept_studies(subject))}
-    left = sorted(set(range(len(subjects))) - done.keys(), key=lambda number: (-_weight(subjects[number]), number))
+    left = sorted(set(range(len(subjects))) - done.keys(), key=lambda number: (_urgency(subjects[number]), number))
     began = time.monotonic()
     has_told_of_numpy = False
     for place, (studies, why_uncompiled) in _studied([subjects[number] for number in left], jobs, scheduler):
         subject = subjects[left[place]]
         done[left[place]] = studies
-        if key := _key(subject):
+        if key := key_of(subject):
             subject.kept.keep(key, as_data(studies))
         if why_uncompiled and not has_told_of_numpy:
             tell(f"{subject.entry.label} runs on NumPy, which is slower than Numba. Not supported: {why_uncompiled}")
@@ -87,19 +99,50 @@ def _studied(subjects: Sequence[Subject], jobs: int, scheduler: str | None) -> I
     processes = min(jobs, len(ahead) + len(subjects))
     if processes > 1 and not scheduler:
         ahead = [*compiling(subjects[0]), *ahead]
+    subjects = with_cores(subjects, jobs, processes, scheduler)
     logs = [Log(_weight(subject), _stages(subject)) for subject in subjects]
-    pieces: list[Callable[[], _Studied | None]] = [*ahead]
-    for subject, log in zip(subjects, logs, strict=True):
+    studies = [partial(_study, subject, log) for subject, log in zip(subjects, logs, strict=True)]
+    with shown("compare"):
+        preview = Preview(sorted(subjects, key=_weight))
+        if not scheduler:
+            preview.tell_first()
+        compiled_first = ahead[:1] if processes > 1 else []
+        predictions = [partial(_predict, subject) for subject in preview.waiting]
+        pieces = [*compiled_first, *predictions, *ahead[len(compiled_first) :], *studies]
+        with followed(logs) if len(pieces) > 1 else nullcontext():
+            for number, studied in in_processes(_done, pieces, subjects, processes, scheduler):
+                if pieces[number] in predictions:
+                    preview.tell(predictions.index(pieces[number]), studied.studies)
+                elif pieces[number] in studies:
+                    place = studies.index(pieces[number])
+                    logs[place].is_finished = True
+                    yield place, studied
+
+
+def with_cores(subjects: Sequence[Subject], jobs: int, processes: int, scheduler: str | None) -> list[Subject]:
+    """Each gets its share of the cores, for the seeds of its runs."""
+
+    def cores(subject: Subject) -> int:
         would_nest_processes = processes > 1 and _is_model(subject)
-        cores = 1 if scheduler or would_nest_processes else max(1, jobs // len(subjects))
-        pieces.append(partial(_study, replace(subject, plan=replace(subject.plan, cores=cores)), log))
+        return 1 if scheduler or would_nest_processes else max(1, jobs // len(subjects))
+
+    return [replace(subject, plan=replace(subject.plan, cores=cores(subject))) for subject in subjects]
+
+
+def in_processes(
+    work: Callable[[Item], Answer],
+    items: Sequence[Item],
+    subjects: Sequence[Subject],
+    processes: int,
+    scheduler: str | None,
+) -> Iterator[tuple[int, Answer]]:
+    """The number of each item with its answer.  The processes see the files that the subjects name."""
     names = {name for one in subjects for name in names_in(*_named_parts(one.entry, one.plan).values())}
-    files = sorted(filter(os.path.isfile, names))
-    with shown("compare"), followed(logs) if len(pieces) > 1 else nullcontext():
-        for number, studied in shared_out(_done, pieces, processes, scheduler, files, names):
-            if (place := number - len(ahead)) >= 0:
-                logs[place].is_finished = True
-                yield place, studied
+    return shared_out(work, items, processes, scheduler, sorted(filter(os.path.isfile, names)), names)
+
+
+def _predict(subject: Subject) -> _Studied:
+    return _Studied(Studying(subject).prediction(), "")
 
 
 def _done(piece: Callable[[], _Studied | None]) -> _Studied:
@@ -155,14 +198,17 @@ def _weight(subject: Subject) -> float:
     return 2.0 ** (is_sparse + sum(setting.is_tuned for setting in subject.entry.settings))
 
 
+def _urgency(subject: Subject) -> float:
+    """The least comes first."""
+    return -math.inf if subject.is_sgd else -_weight(subject)
+
+
 def _report(studies: Sequence[Study]) -> None:
-    if is_wanted() and studies[0].is_measured:
-        times = [point.tuned for study in studies for point in study.points if math.isfinite(point.tuned)]
-        span = " to ".join(dict.fromkeys(short(pick(times)) for pick in (min, max))) if times else ""
-        tell(f"{studies[0].title} on {studies[0].problem} {f'needs {span} s' if span else 'has not arrived'}")
+    if is_wanted() and (line := in_a_line(studies)):
+        tell(line)
 
 
-def _key(subject: Subject) -> list[object] | None:
+def key_of(subject: Subject) -> list[object] | None:
     """None if the question has a part that its text does not show: a claim, or a measured link."""
     entry, task, plan = subject.entry, subject.task, subject.plan
     is_plain = all(type(value) in (str, int, float, type(None)) for value in plan.network.values())
@@ -174,5 +220,5 @@ def _key(subject: Subject) -> list[object] | None:
 
 
 def kept_studies(subject: Subject) -> list[Study]:
-    key = _key(subject)
+    key = key_of(subject)
     return [study_from(data) for data in cast(list[dict[str, object]], (key and subject.kept.find(key)) or [])]

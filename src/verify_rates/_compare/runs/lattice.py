@@ -14,6 +14,7 @@ from verify_rates._compare.runs.costs import Costs
 from verify_rates.errors import UsageError
 
 GAIN = 0.97  # another choice is better if it needs less than this share of the seconds
+WRONG = 1.25  # a least number of steps is wrong if it exceeds the true one by this factor
 
 Steps = Callable[[Choice, float], float]  # of a choice; it may say inf where they exceed the second argument
 Known = Mapping[Choice, float]  # the steps that are found so far
@@ -89,7 +90,7 @@ class Lattice:
                 return False
             tried.add(choice)
             most = self.costs.most_steps(self.link, choice, GAIN * least)
-            if choice not in known and self._fewest_steps(choice, known) >= most:
+            if choice not in known and self._fewest_steps(choice, known, best) >= most:
                 return False
             seconds = self.seconds(choice, steps_of(choice, most))
             if seconds >= GAIN * least:
@@ -124,14 +125,17 @@ class Lattice:
         """Of its seconds, up to a factor.  It only orders the neighbours."""
         return self.pace(choice) / math.sqrt(batches_of(choice))
 
-    def _fewest_steps(self, choice: Choice, known: Known) -> float:
-        """What the steps of other choices say about this one."""
+    def _fewest_steps(self, choice: Choice, known: Known, best: Choice) -> float:
+        """What the steps of other choices say about this one.  One that is wrong about the best choice has no say."""
         fewest = 1.0
         for other, steps in known.items():
-            if fewest < steps < math.inf:
-                ratio = math.prod(one.least_ratio(other[one.name], choice[one.name]) for one in self.settings)
-                fewest = max(fewest, ratio * steps)
+            implied = steps * self._least_ratio(other, choice) if fewest < steps < math.inf else 0
+            if implied > fewest and steps * self._least_ratio(other, best) <= WRONG * known.get(best, math.inf):
+                fewest = implied
         return fewest
+
+    def _least_ratio(self, known: Choice, other: Choice) -> float:
+        return math.prod(one.least_ratio(known[one.name], other[one.name]) for one in self.settings)
 
     def _place_of(self, choice: Choice) -> tuple[int, ...]:
         return tuple(setting.values.index(choice[setting.name]) for setting in self.settings)

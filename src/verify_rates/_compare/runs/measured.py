@@ -10,10 +10,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.question.settings import Choice, batches_of
+from verify_rates._compare.question.settings import Choice, Settings, batches_of
 from verify_rates._compare.runs import scheduled, tuning
 from verify_rates._compare.runs.lattice import Lattice
-from verify_rates._compare.runs.runner import MOST_STEPS, Arrival
+from verify_rates._compare.runs.runner import MOST_STEPS, Arrival, Record, Runner
+from verify_rates._compare.runs.special_case import SpecialCase
 from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.runs.tuning import LUCKY, PATIENCE, Ending, Start, Tuned, blind_start
 from verify_rates.theory._quadratic.prediction import Prediction
@@ -30,6 +31,7 @@ class Measured:
     """The runs of one study.  A search with few seeds picks the choices, and fresh seeds measure them.
 
     ``first`` is where the search for a step size begins without a prediction.  If it ``is_final``, none is searched.
+    The choices of the ``special_case`` are not searched either, since :meth:`adopt` brings them.
     """
 
     def __init__(
@@ -38,16 +40,43 @@ class Measured:
         predicted: Callable[[Choice], Prediction] = lambda _: NO_PREDICTION,
         first: Callable[[Choice], float] | None = None,
         is_final: bool = False,
+        special_case: SpecialCase | None = None,
     ) -> None:
         self._subject = subject
         self._predicted = predicted
         self._first = first
         self._is_final = is_final
+        self._special_case = special_case
         self._tuner = tuning if subject.plan.schedule == CONSTANT else scheduled
         self._eps = subject.runner.eps(subject.task)
         self._searched: dict[Choice, Tuned] = {}
         self._steps: dict[Choice, float] = {}  # of the search
         self._measured: dict[Choice, Tuned] = {}
+        self._adopted: dict[Choice, Tuned] = {}  # the searches of SGD
+
+    def adopt(self, sgd: Measured) -> None:
+        """Take over what the tuning of SGD has found so far.
+
+        Its steps join the search only when that comes to them.  They would rule out a compressed choice that needs
+        fewer steps than SGD, as top-k can.
+        """
+        assert self._special_case is not None
+        values = self._special_case.values
+        for choice, tuned in sgd._searched.items():
+            self._adopted[values | choice] = tuned
+        for choice, tuned in sgd._measured.items():
+            self._keep(values | choice, tuned)
+
+    def anew(self, choice: Choice, gamma: float, expected: float) -> Tuned:
+        """What fresh seeds measure for a choice that was tuned before."""
+        runner, settings = self._runs_of(choice)
+        tuned = self._tuner.at_or_below(runner, self._subject.task, settings, self._eps, gamma, expected)
+        self._keep(choice, tuned)
+        return tuned
+
+    def record(self, choice: Choice, tuned: Tuned) -> Record:
+        runner, _ = self._runs_of(choice)
+        return runner.record(self._subject.task, tuned.arrival.run)
 
     def at_prediction(self, choice: Choice) -> float:
         """The steps of fresh seeds at the model's step size; NaN if they have not arrived long after the model."""
@@ -81,7 +110,7 @@ class Measured:
         if is_predicted and not self._is_brief(expected[0], self._measured):
             best = lattice.descend(if_promising, self._steps, expected)
         else:
-            for choice in self._measured.keys() & expected[:1]:
+            for choice in (*self._adopted, *(self._measured.keys() & expected[:1])):
                 search(choice, math.inf)
             best = replace(lattice, reach=2).search(search, self._steps)
         self._measure(best)
@@ -122,18 +151,35 @@ class Measured:
         return self._tuner is tuning and choice in known and known[choice].arrival.steps <= FEW_ROUNDS * period
 
     def _measure(self, choice: Choice) -> None:
-        subject, tuned = self._subject, self._searched.get(choice)
-        if tuned and not self._is_final:
-            tuned = self._tuner.confirmed(subject.runner, subject.task, subject.complete(choice), self._eps, tuned)
-        if tuned:
-            self._keep(choice, tuned)
+        tuned = self._searched.get(choice) or self._adopted.get(choice)
+        if tuned is None:
+            return
+        if not self._is_final:
+            tuned = self._confirmed(choice, tuned)
+        self._keep(choice, tuned)
+
+    def _confirmed(self, choice: Choice, found: Tuned) -> Tuned:
+        """If the search has ended at the model's step size and agrees with the model, no finer search is needed."""
+        task = self._subject.task
+        runner, settings = self._runs_of(choice)
+        gamma, expected = self._predicted(choice)
+        steps = found.arrival.steps
+        agrees = found.gamma == gamma and 1 / AGREES <= steps / expected <= AGREES
+        is_brief = self._is_brief(choice, {choice: found})
+        if not agrees or is_brief or "topology" in runner.options or not runner.is_random(task, settings):
+            return self._tuner.confirmed(runner, task, settings, self._eps, found)
+        known = self._measured.get(choice)
+        if known and known.arrival.steps <= LUCKY * steps:
+            return known
+        return self._tuner.at_or_below(runner, task, settings, self._eps, gamma, steps)
 
     def best_on(self, lattice: Lattice) -> tuple[Choice, Tuned]:
         """The fastest of all measured choices on this network; or else the one that came nearest."""
         best = self._leader(lattice)
         if best is not None:
             return best, self._measured[best]
-        tried = {choice: tuned for choice, tuned in (self._searched | self._measured).items() if choice in lattice}
+        found = self._adopted | self._searched | self._measured
+        tried = {choice: tuned for choice, tuned in found.items() if choice in lattice}
         nearest = min(tried, key=lambda choice: tried[choice].arrival.level)
         if tried[nearest].ending is Ending.REACHED and nearest not in self._measured:
             self._measure(nearest)
@@ -141,8 +187,17 @@ class Measured:
         return nearest, tried[nearest]
 
     def _arrival(self, choice: Choice, gamma: float, horizon: float, fresh: bool) -> Arrival:
+        runner, settings = self._runs_of(choice)
+        return runner.arrival(self._subject.task, settings, gamma, self._eps, horizon, fresh)
+
+    def _as_sgd(self, choice: Choice) -> Choice | None:
+        return self._special_case.of_sgd(choice) if self._special_case else None
+
+    def _runs_of(self, choice: Choice) -> tuple[Runner, Settings]:
         subject = self._subject
-        return subject.runner.arrival(subject.task, subject.complete(choice), gamma, self._eps, horizon, fresh)
+        if (of_sgd := self._as_sgd(choice)) is not None:
+            return subject.sgd.runner, subject.sgd.complete(of_sgd)
+        return subject.runner, subject.complete(choice)
 
     def _keep(self, choice: Choice, tuned: Tuned) -> None:
         if choice not in self._measured or tuned.arrival.steps < self._measured[choice].arrival.steps:
@@ -163,9 +218,13 @@ class Measured:
             return True
         if lattice.seconds(choice, expected) > NEAR * lattice.seconds(best, self._predicted(best).steps):
             return False
+        if self._as_sgd(choice) is not None:
+            return True
         return self._arrival(choice, gamma, min(most, 2 * expected), fresh=False).steps < math.inf
 
     def _search(self, lattice: Lattice, choice: Choice, most: float) -> float:
+        if self._as_sgd(choice) is not None:
+            return self._noted(choice, self._adopted[choice]) if choice in self._adopted else math.inf
         subject, known = self._subject, self._searched.get(choice)
         settings = subject.complete(choice)
         if most < subject.runner.period(settings):
@@ -180,6 +239,10 @@ class Measured:
         else:
             start = self._start(lattice, choice)
             tuned = self._tuner.searched(subject.runner, subject.task, settings, self._eps, start, most)
+        return self._noted(choice, tuned)
+
+    def _noted(self, choice: Choice, tuned: Tuned) -> float:
+        """The steps of a finished search."""
         self._searched[choice] = tuned
         self._steps[choice] = tuned.arrival.steps
         if choice not in self._measured:

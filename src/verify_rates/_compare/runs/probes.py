@@ -9,13 +9,15 @@ from typing import cast
 import numpy as np
 
 from verify_rates._compare.question.messages import Messages
-from verify_rates._compare.question.settings import SHARE, Choice, hyper_of
+from verify_rates._compare.question.settings import SHARE, Choice, Settings, hyper_of
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import Runner
-from verify_rates._compare.runs.subject import Subject
+from verify_rates._compare.runs.runner import FEW_STEPS, Runner
+from verify_rates._compare.runs.subject import SGD, Subject
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
+from verify_rates.problems._accumulated import is_noisy
 from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.solvers._traced.clock import clock_of
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.oracle import Oracle
 
@@ -23,6 +25,8 @@ DIMENSION = 8
 GAMMA = 0.125
 STEPS = 12
 FAR_AWAY = 1e3  # in each entry of a start, so that clipping shows
+SCALES = (2.0**-20, 2.0**20)  # of L, so that a limit on the step size or on a gradient shows
+FLAT = 0.01  # mu over L
 LAGS = (4, 6)  # after the first so many, only momentum still moves a model
 ROUNDING = 1e-9
 
@@ -55,19 +59,30 @@ def has_momentum(subject: Subject, choice: Choice) -> bool:
 
 
 def is_plain_sgd(subject: Subject, choice: Choice) -> bool:
-    """Whether it takes the steps of SGD at this choice."""
+    """Whether it takes the steps of SGD at this choice, at all times and with the same noise."""
     compresses = subject.messages and not (subject.messages.is_sparse and choice[SHARE] == 1)
     settings = hyper_of(subject.complete(choice))
     if compresses or subject.runner.lag(settings) > 1 or subject.full_gradient_batches > 1:
         return False
+    method = subject.entry.method
+    clock = clock_of(method.program, method.hyper(**settings, gamma=GAMMA))
+    steps = STEPS + max(clock.turns, default=0) + 2 * clock.period
+    if clock.drifts or steps > FEW_STEPS or subject.entry.tosses_coins:
+        return False
+    return all(_moves_like_sgd(subject, settings, steps, L) for L in SCALES)
+
+
+def _moves_like_sgd(subject: Subject, settings: Settings, steps: int, L: float) -> bool:
     n = subject.task.problem.n
-    task = Task(get_problem("quadratic", n=n, d=DIMENSION, zeta2_star=float(n > 1)), convex=True, target=1.0)
-    of_sgd = Runner(get_method("gd"), "distance", "last").moves(task, {}, GAMMA, STEPS, away=FAR_AWAY)
+    errors = {"zeta2_star": L**2 * (n > 1), "sigma2": L**2 * is_noisy(subject.task.problem)}
+    task = Task(get_problem("quadratic", n=n, d=DIMENSION, L=L, mu=FLAT * L, **errors), convex=True, target=1.0)
+    of_sgd = Runner(get_method(SGD), "distance", "last", seed=subject.plan.seed)
+    expected = of_sgd.moves(task, {}, GAMMA / L, steps, away=FAR_AWAY)
     try:
-        own = _uncompressed(subject).moves(task, settings, GAMMA, STEPS, away=FAR_AWAY)
+        own = _uncompressed(subject).moves(task, settings, GAMMA / L, steps, away=FAR_AWAY)
     except (Unsupported, UsageError):
         return False
-    return np.allclose(own, of_sgd, rtol=ROUNDING, atol=0)
+    return np.allclose(own, expected, rtol=ROUNDING, atol=0)
 
 
 def _uncompressed(subject: Subject) -> Runner:

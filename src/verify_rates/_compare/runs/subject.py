@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import numpy as np
 
 from verify_rates._compare.question.axes import Axis, Link
-from verify_rates._compare.question.entries import Entry
+from verify_rates._compare.question.entries import Entry, entry_of
 from verify_rates._compare.question.messages import Messages, messages_of
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.settings import COUNTS, SHARE, Choice, Setting, Settings, accumulation, share
@@ -22,11 +22,12 @@ from verify_rates.problems._accumulated import is_noisy
 from verify_rates.solvers._models import method_on
 from verify_rates.solvers._own import is_own
 from verify_rates.solvers._tensors import shapes_of
-from verify_rates.solvers.method import Method
+from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._letters import units
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory._timeline.in_letters import entries_of
 
+SGD = "gd"
 NOISY_WORDS = frozenset({"grad", "grad_pair", "uneven_grad"})
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
 CONTENDS = 1.6  # a choice within this factor of the best on some network may be the best between two
@@ -35,13 +36,14 @@ SHORTER = 0.95  # a share is worth trying if its message is shorter than this sh
 
 @dataclass(frozen=True)
 class Subject:
-    """``messages`` is its compressor, if it compresses."""
+    """``messages`` is its compressor, if it compresses.  ``kept_of_sgd`` has the work that all methods share."""
 
     entry: Entry
     task: Task
     plan: Plan
     kept: Kept
     messages: Messages | None = None
+    kept_of_sgd: Kept = field(default_factory=Kept)
 
     @classmethod
     def of(cls, entry: Entry, task: Task, plan: Plan, kept: Kept | None = None) -> Subject:
@@ -49,7 +51,16 @@ class Subject:
 
     def __reduce__(self) -> tuple[type[Subject], tuple[object, ...]]:
         """Another process gets the question, and none of the work on it."""
-        return Subject, (self.entry, self.task, self.plan, self.kept, self.messages)
+        return Subject, (self.entry, self.task, self.plan, self.kept, self.messages, self.kept_of_sgd)
+
+    @property
+    def is_sgd(self) -> bool:
+        return self.entry.method is get_method(SGD)
+
+    @cached_property
+    def sgd(self) -> Subject:
+        """SGD on the same task."""
+        return Subject.of(entry_of(SGD), self.task, self.plan, self.kept_of_sgd)
 
     @cached_property
     def runner(self) -> Runner:

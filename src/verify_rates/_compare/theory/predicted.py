@@ -12,6 +12,7 @@ from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import in_whole_rounds
 from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.measured import FEW_ROUNDS, NO_PREDICTION
+from verify_rates._compare.runs.special_case import SpecialCase
 from verify_rates._compare.runs.subject import Subject
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._worker_weights import has_weights
@@ -40,11 +41,21 @@ def _model_of(task: Task) -> QuadraticModel:
     return _models[task.fingerprint]
 
 
-class Predicted:
-    """The best step size and its steps on the model, for the choices that some network has asked for."""
+def _apart(one: float, other: float) -> float:
+    """The doublings between two values of a setting.  The value 0 lies one doubling from any other."""
+    return abs(math.log2(one / other)) if one * other > 0 else float(one != other)
 
-    def __init__(self, subject: Subject) -> None:
+
+class Predicted:
+    """The best step size and its steps on the model, for the choices that some network has asked for.
+
+    Those of the ``special_case`` come from the prediction for ``sgd``.
+    """
+
+    def __init__(self, subject: Subject, special_case: SpecialCase | None = None, sgd: Predicted | None = None) -> None:
         self._subject = subject
+        self._special_case = special_case
+        self._sgd = sgd
         self.steps: dict[Choice, float] = {}
         self._gammas: dict[Choice, float] = {}
 
@@ -58,7 +69,7 @@ class Predicted:
             return "The prediction needs equal workers, and these have weights"
         if subject.plan.schedule != CONSTANT:
             return "A step size with a schedule has no prediction"
-        found = self._on_model(subject.mildest)
+        found = self._on_model(subject.mildest, near=None)
         if not isinstance(found, str):
             return ""
         return found if "no prediction" in found else f"{subject.entry.method.name} has no prediction: {found}"
@@ -66,9 +77,26 @@ class Predicted:
     def __call__(self, choice: Choice) -> Prediction:
         """The steps are inf if the model never arrives, or cannot follow this choice."""
         if choice not in self.steps:
-            found = self.why_none or self._on_model(choice)
-            self._gammas[choice], self.steps[choice] = NO_PREDICTION if isinstance(found, str) else found
+            self._gammas[choice], self.steps[choice] = self._found(choice)
         return Prediction(self._gammas[choice], self.steps[choice])
+
+    def _found(self, choice: Choice) -> Prediction:
+        if self.why_none:
+            return NO_PREDICTION
+        of_sgd = self._special_case.of_sgd(choice) if self._special_case else None
+        if self._sgd and of_sgd is not None:
+            return self._sgd(of_sgd)
+        found = self._on_model(choice, self._nearest_step_size(choice))
+        return NO_PREDICTION if isinstance(found, str) else Prediction(*found)
+
+    def _nearest_step_size(self, choice: Choice) -> float | None:
+        """That of the finished choice whose values differ by the least factors."""
+
+        def distance(other: Choice) -> float:
+            return sum(_apart(choice[name], other[name]) for name in choice)
+
+        arriving = [one for one, steps in self.steps.items() if steps < math.inf]
+        return self._gammas[min(arriving, key=distance)] if arriving else None
 
     def search(self, lattice: Lattice) -> None:
         if not self.why_none:
@@ -141,8 +169,8 @@ class Predicted:
             raise Unsupported("the quadratic model lies around a common minimiser, which an allocation does not seek")
         return _model_of(self._subject.task)
 
-    def _on_model(self, choice: Choice) -> list[float] | str:
-        """The step size and the steps, or the reason for none."""
+    def _on_model(self, choice: Choice, near: float | None) -> list[float] | str:
+        """The step size and the steps, or the reason for none.  The search begins ``near`` this step size."""
         subject, runner, task = self._subject, self._subject.runner, self._subject.task
         settings, eps = subject.complete(choice), runner.eps(task)
 
@@ -156,9 +184,9 @@ class Predicted:
                     measure=runner.measure_name,
                     **subject.plan.workers_of(subject.entry),  # type: ignore[arg-type]
                 )
-                gamma, steps = forecast.best(eps)
+                gamma, steps = forecast.best(eps, near)
             except Unsupported as why:
                 return str(why).rstrip(".")
             return [gamma, in_whole_rounds(steps, runner.period(settings))]
 
-        return subject.kept.get(runner.key("predicted", task, settings, eps), best)
+        return subject.kept.get(runner.key("predicted", task, settings, eps, near), best)

@@ -6,7 +6,11 @@ Any other bound is held against sampled runs on the hard function.
 
 from __future__ import annotations
 
+import json
 import math
+from copy import deepcopy
+from functools import cache, partial
+from pathlib import Path
 from typing import NamedTuple, cast
 
 from verify_rates._compare.answer.result import Outcome
@@ -17,9 +21,14 @@ from verify_rates._compare.question.settings import (
 from verify_rates._compare.theory.bounded import Bounded
 from verify_rates._compare.theory.hard import HARD_TARGETS, hard_task
 from verify_rates._compare.theory.worst_case import WorstCase
-from verify_rates.checks._attacks.growth import examine
+from verify_rates._support.later import later
 from verify_rates.checks.reports._notes import counted
+from verify_rates.theory._lyapunov.stored import stored_theorems
 
+with later():
+    from verify_rates.checks._attacks.growth import examine
+
+STORED = Path(__file__).with_name("verdicts.json")  # by the question; website/verdicts.py writes it
 ERRORS = (1, 100)  # the noise and the heterogeneity of the hard function, in units of the accuracy
 HARSH = 3  # the place among the choices of each setting at which it is tested too
 
@@ -43,18 +52,44 @@ def verdict_on(bounded: Bounded, worst_case: WorstCase) -> Verdict:
 
 
 def by_search(bounded: Bounded) -> Verdict:
-    """It needs no run, and is kept."""
+    """It needs no run, and is the same on every problem.  It is kept, unless it comes with the package."""
+    subject, question = bounded.subject, question_of(bounded)
+    stored = _stored().get(question) if has_stored_theorem(bounded) else None
+    found = stored or subject.kept.get_in_turn(["verdict", question], partial(searched, bounded))
+    outcome, sentence, evidence = deepcopy(found)
+    return Verdict(Outcome(str(outcome)), str(sentence), cast(dict[str, object], evidence))
+
+
+def searched(bounded: Bounded) -> list[object]:
+    """The verdict of a new search, as data."""
     entry, law = bounded.subject.entry, bounded.law
     assert law is not None
+    finding = examine(entry.method, law, bounded.hyper, **bounded.subject.plan.workers_of(entry))  # type: ignore[arg-type]
+    return [str(finding.outcome), finding.sentence, finding.to_data()]
 
-    def examined() -> list[object]:
-        finding = examine(entry.method, law, bounded.hyper, **bounded.subject.plan.workers_of(entry))  # type: ignore[arg-type]
-        return [str(finding.outcome), finding.sentence, finding.to_data()]
 
-    stated = [law.bound, law.limit, law.conditions, dict(law.hyper), law.has_constants, law.unbiased]
-    key = bounded.judge.runner.key("verdict", bounded.subject.task, dict(bounded.hyper), stated)
-    outcome, sentence, evidence = bounded.subject.kept.get_in_turn(key, examined)
-    return Verdict(Outcome(str(outcome)), str(sentence), cast(dict[str, object], evidence))
+def question_of(bounded: Bounded) -> str:
+    """All that the search depends on, beside the method's step."""
+    subject, law = bounded.subject, bounded.law
+    assert law is not None
+    values = [sorted(one.items()) for one in (bounded.hyper, law.hyper, law.numbers)]
+    stated = [getattr(law.measure, "__name__", law.measure), law.take, law.bound, law.limit, law.first]
+    stated += sorted(map(str, law.conditions))
+    kinds = [law.has_constants, law.unbiased, subject.plan.sampled is not None]
+    of_claim = [law.claim.id, law.claim.setting, law.claim.domain] if law.claim else []
+    return str([subject.entry.method.name, *stated, *values, *kinds, *of_claim])
+
+
+def has_stored_theorem(bounded: Bounded) -> bool:
+    """Whether the bound is one of the catalogue's theorems, and the method is the catalogue's own."""
+    method, theorem = bounded.subject.entry.method, bounded.law and bounded.law.theorem
+    kind = "strong" if bounded.subject.task.convex else "nonconvex"
+    return method.program.ours and any(theorem is one for one in stored_theorems(method, kind))
+
+
+@cache
+def _stored() -> dict[str, list[object]]:
+    return json.loads(STORED.read_text(encoding="utf-8"))
 
 
 def _by_samples(bounded: Bounded, worst_case: WorstCase, why_not_searched: str) -> Verdict:

@@ -1,0 +1,33 @@
+"""SGD as a special case of another method, such as local SGD with H = 1.
+
+SGD is predicted and tuned once, and every such method gets the result.  So it repeats no run, and its own search
+cannot miss SGD's best choice.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from verify_rates._compare.question.settings import BATCHES, Choice, without_batches
+from verify_rates._compare.runs.probes import is_plain_sgd
+from verify_rates._compare.runs.subject import Subject
+
+
+class SpecialCase(NamedTuple):
+    """``values`` are those of the method's own settings at which it takes the steps of SGD."""
+
+    values: Choice
+
+    def of_sgd(self, choice: Choice) -> Choice | None:
+        """The same choice as one of SGD; None if it is none."""
+        if Choice(without_batches(choice)) != self.values:
+            return None
+        return Choice({BATCHES: choice[BATCHES]} if BATCHES in choice else {})
+
+
+def special_case_of(subject: Subject) -> SpecialCase | None:
+    """None for SGD itself, and for a method that is not SGD at its mildest choice on any network."""
+    if subject.is_sgd:
+        return None
+    mildest = dict.fromkeys(Choice(without_batches(subject.lattice(link).mildest)) for link in subject.plan.links)
+    return next((SpecialCase(values) for values in mildest if is_plain_sgd(subject, values)), None)

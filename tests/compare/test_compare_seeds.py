@@ -1,0 +1,107 @@
+"""Seeds are added where they may decide the first place."""
+
+import math
+
+import pytest
+
+import verify_rates as vr
+from verify_rates._compare import more_seeds
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.result import Basis, Point, Study
+from verify_rates._compare.answer.winners import summary
+from verify_rates._compare.question.axes import axes_of
+from verify_rates._compare.question.plan import Plan
+from verify_rates._compare.runs.measured import Measured
+from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.runs.subject import Subject
+from verify_rates._compare.runs.tuning import Ending, Tuned
+
+QUESTION = {"problem": "quadratic(d=2, mu=0.5, sigma2=1)", "latency": "1s", "worst_case": False, "engine": "numpy"}
+
+
+def study(title, seconds, low, high):
+    point = Point(1.0, seconds, low, high, {}, 0.1, tuned_steps=seconds)
+    return Study(title, "a task", True, "", Basis.RUNS, "", [point], title=title)
+
+
+def measured_anew(monkeypatch, times, afterwards):
+    """The methods that get more seeds, in their order."""
+    asked = []
+
+    def measured(pieces, *_):
+        titles = [piece.studies[0].title for piece in pieces]
+        asked.extend(titles)
+        return [[study(title, *afterwards.get(title, times[title]))] for title in titles]
+
+    monkeypatch.setattr(more_seeds, "_measured", measured)
+    subjects = [Subject(None, "a task", Plan(axes_of("1s", None, None)), None)] * len(times)
+    more_seeds.with_more_seeds(subjects, [[study(title, *each)] for title, each in times.items()], 1, None)
+    return "".join(asked)
+
+
+@pytest.mark.parametrize(
+    ("times", "afterwards", "asked"),
+    [
+        ({"A": (10, 9, 11), "B": (30, 20, 60)}, {}, ""),
+        ({"A": (10, 9, 11), "B": (11, 9, 13)}, {}, ""),
+        ({"A": (10, 9, 11), "B": (30, 10, 60)}, {"B": (28, 22, 35)}, "B"),
+        ({"A": (10, 9, 11), "B": (30, 10, 60)}, {"B": (14, 10, 18)}, "BA"),
+        ({"A": (10, 10, 10), "B": (30, 9, 60)}, {}, "B"),
+        ({"A": (24, 9, 58)}, {}, "A"),
+        ({"A": (24, 9, 58), "B": (24, 9, 58)}, {}, "AB"),
+        ({"A": (math.inf, math.nan, math.nan)}, {}, ""),
+    ],
+)
+def test_seeds_are_added_while_they_can_decide_and_only_once(monkeypatch, times, afterwards, asked):
+    assert measured_anew(monkeypatch, times, afterwards) == asked
+
+
+def test_a_long_lead_with_a_wide_interval_is_undecided():
+    studies = [study("Adam", 23.9, 6, 58), study("DiLoCo", 6.56, 5, 8)]
+    text = " ".join(summary([Comparison("latency", [1.0], "", studies)]).split())
+    assert "undecided between Adam and DiLoCo" in text
+    assert "tie" not in text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("schedule", ["constant", "linear"])
+def test_more_seeds_replace_the_time_and_its_trace_unless_the_user_has_fixed_them(schedule, monkeypatch):
+    monkeypatch.setattr(more_seeds, "WIDE", 1)
+    question = QUESTION | {"accumulate": 1, "schedule": schedule, "target": 0.05}
+    (fixed,) = vr.compare("gd", **question, seeds=8).studies
+    result = vr.compare("gd", **question)
+    (before,), (after,) = fixed.points, result.studies[0].points
+    assert (before.tuned_seeds, after.tuned_seeds) == (8, 32)
+    assert after.tuned_high / after.tuned_low < before.tuned_high / before.tuned_low
+    assert result.studies[0].traces != fixed.traces
+    monkeypatch.setattr(Runner, "record", None)
+    assert vr.compare("gd", **question).to_json() == result.to_json()
+
+
+@pytest.mark.slow
+def test_a_time_that_more_seeds_do_not_reach_gets_a_warning(monkeypatch):
+    def anew(measured, choice, gamma, expected):
+        return Tuned(gamma, None, expected, Ending.CUT)
+
+    monkeypatch.setattr(more_seeds, "WIDE", 1)
+    monkeypatch.setattr(Measured, "anew", anew)
+    (result,) = vr.compare("gd", **QUESTION, accumulate=1, target=0.05).studies
+    assert result.points[0].tuned_seeds == 8
+    assert "misses the accuracy with more seeds" in str(result.remarks)
+
+
+@pytest.mark.exhaustive
+def test_a_noisy_loss_gets_a_narrow_interval():
+    """A plain PyTorch loop with 12 seeds misses the loss in 18 steps, and reaches it in 20, which take 20.8 s."""
+    torch = pytest.importorskip("torch")
+    from sklearn.datasets import load_digits
+
+    torch.manual_seed(0)
+    pixels, labels = map(torch.tensor, load_digits(return_X_y=True))
+    parts = torch.randperm(len(labels)).split([200, 300, 400, 500, 397])
+    *clients, test = [(pixels[part].float() / 16, labels[part]) for part in parts]
+    model = torch.nn.Sequential(torch.nn.Linear(64, 32), torch.nn.ReLU(), torch.nn.Linear(32, 10))
+    problem = vr.torch_problem(model, torch.nn.CrossEntropyLoss(), clients, batch=8, held_out=test)
+    (point,) = vr.compare("adam", problem=problem, loss=0.3662, budget=32, accumulate=4, latency="1s").studies[0].points
+    assert point.tuned_high < 2 * point.tuned_low
+    assert 15 < point.tuned < 28

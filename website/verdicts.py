@@ -1,0 +1,37 @@
+"""Store the verdicts of ``compare`` on the catalogue's theorems: python website/verdicts.py [--missing]
+
+Each method has its usual values.  With --missing, only the theorems that have changed are searched again.
+"""
+
+import json
+import sys
+from collections.abc import Iterator
+
+from verify_rates._compare.question.axes import axes_of
+from verify_rates._compare.question.entries import entry_of
+from verify_rates._compare.question.plan import Plan
+from verify_rates._compare.question.problems import tasks_of
+from verify_rates._compare.runs.subject import Subject
+from verify_rates._compare.theory.bounded import Bounded
+from verify_rates._compare.theory.bounds import bound_of
+from verify_rates._compare.theory.verdict import STORED, has_stored_theorem, question_of, searched
+from verify_rates.theory._lyapunov.stored import stored_names
+
+
+def stored_bounds() -> Iterator[Bounded]:
+    plan = Plan(axes_of("1s", None, None), {"size": "50MB"}, {"topology": "ring"}, formula_seconds=0)
+    tasks = tasks_of(None, None, None, None, [])
+    for method in sorted({name.partition(".")[0] for name in stored_names()}):
+        bounds = (bound_of(Subject.of(entry_of(method), task, plan), []) for task in tasks)
+        yield from filter(has_stored_theorem, bounds)
+
+
+if __name__ == "__main__":
+    known = json.loads(STORED.read_text(encoding="utf-8")) if "--missing" in sys.argv else {}
+    lines = []
+    for bounded in stored_bounds():
+        question = question_of(bounded)
+        verdict = known.get(question) or searched(bounded)
+        print(bounded.subject.entry.label, verdict[0], flush=True)
+        lines.append(f"{json.dumps(question)}: {json.dumps(verdict, default=float)}")
+    STORED.write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="utf-8")
