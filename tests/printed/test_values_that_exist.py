@@ -52,6 +52,11 @@ PAIRS = {
         {"steps": "Õ(L/mu + sigma2/(n*mu**2*eps))"},
         {"steps": "Õ(L/mu + sigma2/(n*mu**2*sqrt(eps)))"},
     ),
+    "a condition number": (
+        STRONGLY_CONVEX | {"setting": vr.Setting(per_worker=True)},
+        {"steps": "O(L/mu*log(1/eps))"},
+        {"steps": "Õ(sqrt(L/mu))"},
+    ),
     "hidden logarithms": ({"lets": {"gamma": "1/(L*sqrt(N))"}}, {"bound": "Õ(1/sqrt(N))"}, {"bound": "Õ(1/N)"}),
     "a large N": (ROOT_OF_N, {"bound": "3*(L*F0 + sigma2)/sqrt(n*N)"}, {"bound": "3*(L*F0 + sigma2)/(n*sqrt(N))"}),
     "a small step": (

@@ -3,7 +3,7 @@
     steps="T = O(L*F0/eps)"          the bound O(L*F0/T); see ``counts.py``
     exists={"gamma": "gamma <= 1/L"}   the condition, and a note that gamma is ours to choose
     "gamma": "Θ(1/sqrt(N))"          gamma = c_gamma/sqrt(N), for some c_gamma
-    Õ(x)                             O(x*logs), where logs is the squared logarithm of N and the letters of x
+    Õ(x)                             O(x*logs), where logs is a power of the logarithm of N and the letters of x
     "N large enough"                 no condition, but a note that a counterexample must survive a larger N
 
 The bound, the definitions and the conditions are ordinary ones, and every counterexample meets them.  The notes are
@@ -153,6 +153,11 @@ def size_of(names: Iterable[str]) -> str:
     return " + ".join(parts)
 
 
+def logs_of(size: str) -> str:
+    """What Õ hides.  It is 1 for moderate sizes, so that it does not hide a wrong power there from a search."""
+    return f"Max(1, log({size})/10)**4"
+
+
 def behind(lets: Mapping[str, str], texts: Iterable[str]) -> set[str]:
     """The letters of the texts, and those of their definitions."""
     names = {name for text in texts for name in NAME.findall(text)}
@@ -175,8 +180,8 @@ class Ordinary:
     """Turns formulas in our letters into ordinary ``texts`` and their ``quantifiers``.
 
     >>> read = Ordinary(Texts("Õ(1/N)", {"gamma": "Θ(1/N)"}, ()), {}, {}, ["gamma"])
-    >>> read.texts
-    Texts(bound='O(logs*(1/N))', lets={'gamma': 'c_gamma*(1/N)', 'logs': 'log(N + 2)**2'}, when=('c_gamma > 0',))
+    >>> read.texts.bound, read.texts.lets
+    ('O(logs*(1/N))', {'gamma': 'c_gamma*(1/N)', 'logs': 'Max(1, log(N + 2)/10)**4'})
     """
 
     def __init__(
@@ -299,7 +304,7 @@ class Ordinary:
         self.bound = inverse.bound
         self.when += inverse.when
         if LOGS in NAME.findall(inverse.bound):
-            self.lets[LOGS] = f"log(N + {size})**2"
+            self.lets[LOGS] = logs_of(f"N + {size}")
         if self.limits.pop(ACCURACY, None):
             self.limits["N"] = LARGE
         if not inverse.is_complete:
@@ -335,7 +340,7 @@ class Ordinary:
             hidden.append(argument)
             self.bound = f"{self.bound[: found.start()]}O({LOGS}*({argument})){rest}"
         if hidden:
-            self.lets[LOGS] = f"log(N + {size_of(behind(self.lets, hidden))})**2"
+            self.lets[LOGS] = logs_of(f"N + {size_of(behind(self.lets, hidden))}")
         self.bound = _as_plain_order(self.bound)
 
     def _require_limits(self) -> None:

@@ -11,6 +11,7 @@ from verify_rates.checks._attacks.faces.climb import STEP_SIZES
 from verify_rates.checks._base.arithmetic import is_number, names_in, tree
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import shown
+from verify_rates.theory._letters.printed import LOGS
 from verify_rates.theory.claims import Claim
 
 TOO_LARGE = 1e4  # a bound is refuted if the constant keeps growing along a path, and a witness needs more than this
@@ -29,6 +30,8 @@ class Need:
 
 def suspect_constant(claim: Claim) -> float:
     """A step size such as ``1/(200*L)`` explains a constant that is so many times as large, unless the bound has it."""
+    if LOGS in claim.lets:  # the logarithms of moderate sizes count as a part of the constant
+        return TOO_LARGE
     if "gamma" in names_in(claim.bound):
         return SUSPECT
     step = claim.lets.get("gamma", "gamma")

@@ -23,7 +23,7 @@ GROWTH = 3  # of the constant from one point of a ray to the next, at least
 FACTORS = (10**4, 10**8, 10**16, 10**24)  # of N along a ray
 POWERS = (1.5, 2.25, 3.4)  # of all constants along a ray
 FAR = (10**10, 10**20)  # the factors of a letter in a limit
-KEPT = 0.2  # the share of its ratio that a run keeps between these; a squared logarithm takes less
+KEPT = 0.1  # the share of its ratio that a run keeps between these; hidden logarithms take less
 MOST_DOUBLINGS = 200  # of N, until it meets the conditions
 SHARES = ("rho", "beta", "theta")  # they are hard near 1
 
