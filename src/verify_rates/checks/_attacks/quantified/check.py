@@ -239,9 +239,9 @@ def _with_remarks(checks: list[Check], remarks: Iterator[str] | list[str]) -> li
 def _conditions_of_limits(claim: Claim) -> Iterator[tuple[str, ...]]:
     """Ever stricter ones.  The last is as long as the transients that papers have published."""
     limits = quantifiers_in(claim.letters).limits
-    harder = "*".join(hardness(claim)) or "1"
-    workers = "n*" * (claim.setting.n == "any")
-    for transient in (f"100*{workers}{harder}**2", f"100*{OrderReading(claim).transient or 1}") if limits else ():
+    early = ["n"] * (claim.setting.n == "any") + [f"{formula}**2" for formula in hardness(claim)]
+    for factors in (early, [OrderReading(claim).transient]) if limits else ():
+        transient = "*".join(["100", *filter(None, factors)])
         conditions = {
             ("N", LARGE): f"N >= {transient}",
             (ACCURACY, SMALL): f"{ACCURACY} <= 1/({transient})",

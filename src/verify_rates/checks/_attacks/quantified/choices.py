@@ -59,10 +59,10 @@ def choices(claim: Claim) -> Iterator[Choice]:
     combinations = itertools.islice(itertools.product(*options), MOST_CHOICES**2)
     for combination in sorted(combinations, key=lambda ranked: sum(rank for rank, _ in ranked))[:MOST_CHOICES]:
         wishes = {name: text for name, (_, text) in zip(claim.exists, combination, strict=True)}
-        if lets := in_order({**claim.lets, **wishes}):
+        if (lets := in_order({**claim.lets, **wishes})) is not None:
             order = sorted((name for name in lets if name in wishes), key=lambda name: _place(name, wishes))
             choice = {name: _clamped(claim, name, wishes[name], order[done + 1 :]) for done, name in enumerate(order)}
-            if in_order({**claim.lets, **choice}):
+            if in_order({**claim.lets, **choice}) is not None:
                 yield choice
 
 
