@@ -98,7 +98,7 @@ def _in_subfolders(path: str, folders: list[str]) -> list[str]:
         own = list(filter(os.path.isfile, inside))
         if "=" in name:
             own = own or _in_subfolders(path, [entry for entry in inside if "=" in os.path.basename(entry)])
-        elif HELD_OUT.search(name):
+        elif HELD_OUT.fullmatch(name):
             raise UsageError(f"{path} has the subfolder {name}, which is no client; give the folder to train on.")
         elif len(own) > 1 or (inside and not own):
             chosen = min(own or inside, key=lambda entry: "train" not in os.path.basename(entry))

@@ -17,7 +17,7 @@ import numpy as np
 from verify_rates._support.later import later
 from verify_rates._support.textfiles import Text, decode, plain_text
 from verify_rates.errors import UsageError, found, nearest
-from verify_rates.problems._data.account import MOST_NAMED, Account
+from verify_rates.problems._data.account import MOST_NAMED, Account, account_of
 from verify_rates.problems._data.clients import alike, by_client, joined, numbered_clients, of_pair
 from verify_rates.problems._data.features import of_raw_columns, standardised, with_ones
 from verify_rates.problems._data.files import PACKED as PACKED
@@ -26,7 +26,7 @@ from verify_rates.problems._data.folders import account_of_files, partition_of
 from verify_rates.problems._data.formats import Chosen, binary_samples, is_json, is_table, leaf_users, of_table
 from verify_rates.problems._data.libsvm import libsvm_samples
 from verify_rates.problems._data.remembered import Remembered
-from verify_rates.problems._data.table_columns import Column, Columns
+from verify_rates.problems._data.table_columns import Column, Columns, each_of
 from verify_rates.problems._data.tables import Samples, samples_in, separator_of
 from verify_rates.problems.base import truth
 from verify_rates.solvers._data_paths import files_in, without_options
@@ -305,7 +305,8 @@ def _as_dataset(name: str, samples: Samples, checksum: str = "") -> Dataset:
     clients, account = numbered_clients(samples), samples.account
     only_names_rows = clients is None and samples.clients is not None
     read = replace(read, classes=samples.classes, clients=clients, label=samples.label, columns=samples.columns)
-    account.require(name, *read.A.shape, clients=len(read.y) if only_names_rows else read.client_count)
+    rows, features = read.A.shape
+    account.require(name, rows, features, clients=len(read.y) if only_names_rows else read.client_count)
     doubts = alike(account.ids) if samples.client_column and not only_names_rows else []
     account = account.warning(*doubts)._replace(ids=frozenset())
     return replace(read, client_column=samples.client_column, account=account)
@@ -357,12 +358,21 @@ def _of_files(name: str, paths: list[str], options: _Options, of_files: Account)
             options.refuse_those_of_libsvm(path)
     texts = {path: text for path, text in read.items() if isinstance(text, bytes)}
     parts = cast(dict[str, Samples], read | libsvm_samples(texts, options.features, options.zero_based))
+    of_files = of_files.beside(
+        *(_of_partition(partition_of(path, name), part, options) for path, part in parts.items())
+    )
     samples = parts[paths[0]] if len(paths) == 1 else joined(parts)
     if len(paths) > 1 and numbered_clients(samples) is None:  # the client column only numbers the rows
         of_files = of_files.beside(Account((f"the column {samples.client_column!r} (it names the rows)",)))
         samples = joined({path: part._replace(clients=None, client_column="") for path, part in parts.items()})
     checksum = checksums[0] if len(paths) == 1 else hashlib.sha256(" ".join(checksums).encode()).hexdigest()
     return _as_dataset(name, samples._replace(account=samples.account.beside(of_files)), checksum)
+
+
+def _of_partition(partition: dict[str, str], part: Samples, options: _Options) -> Account:
+    """Only tables take the names of their folders as columns."""
+    used = [*part.columns, part.label, part.client_column, *each_of(options.drop, partition)] if partition else []
+    return account_of((f"the folder name {key}=" for key in partition), (f"the folder name {key}=" for key in used))
 
 
 def _of_content(path: str, content: bytes, options: _Options, partition: dict[str, str]) -> Samples | bytes:

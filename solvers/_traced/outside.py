@@ -27,7 +27,7 @@ import time
 import types
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn, cast
 
 PACKAGE = "verify_rates."
 CLOCKS = {"time", "perf_counter", "monotonic", "process_time", "now", "utcnow", "today"}
@@ -190,7 +190,7 @@ def _is_filled(cell: types.CellType) -> bool:
 def _label(key: object) -> str:
     kind = type(key)
     if issubclass(kind, tuple):
-        return f"({', '.join(map(_label, key))})"
+        return f"({', '.join(map(_label, cast(Iterable[object], key)))})"
     is_value = kind in _PLAIN or issubclass(kind, (enum.Enum, numbers.Number, pathlib.PurePath))
     return repr(key) if is_value and not kind.__module__.startswith(PACKAGE) else kind.__name__
 

@@ -120,6 +120,7 @@ CHANGES = {
         "import functools\nSCALE = 1\n@functools.cache\ndef read(): return SCALE\ndef work(item): return read()",
         "mine.SCALE = 2",
     ),
+    "work that is itself cached": (f"import functools\n{SCALED}work = functools.cache(work)", "mine.SCALE = 2"),
     "a method of a member of an enum": (
         "import enum\nclass E(enum.Enum):\n A = 1\n def f(self): return 1\nMODE = E.A\ndef work(_): return MODE.f()",
         "mine.E.f = lambda self: 2",

@@ -81,6 +81,7 @@ WITH_A_WARNING = {
     "the subfolder site-0": lambda: sites("test.csv"),
     "the file _more.csv": lambda: saved(FRAME, "all/rows.csv") and saved(FRAME, "all/_more.csv") and "all",
     "the key 'hierarchies'": lambda: leaf({"u": {"x": X.tolist(), "y": Y.tolist()}}, hierarchies=["a"]),
+    "the folder name year=": lambda: saved(Path(npz(X=X, y=Y)).read_bytes(), "all/year=2024/rows.npz") and "all",
     "the field qid": lambda: saved("".join(f"{y} qid:1 1:{a} 2:{b}\n" for (a, b), y in zip(X, Y, strict=True))),
 }
 
@@ -113,6 +114,7 @@ BY_CLIENT = {
     "an index": lambda: FRAME.set_axis(pd.Index(THREE, name="client_id")),
     "an index by its name": lambda: get_data(FRAME.set_axis(pd.Index(THREE, name="school")), client="school"),
     "a folder for each": sites,
+    "partitions": lambda: [saved(FRAME[k::6], f"all/client={k % 3}/{k}.csv") for k in range(6)] and "all",
     "a pattern of folders": lambda: sites("test.csv") + "/site-*",
     "names as bytes": lambda: npz(X=X, y=Y, client=np.resize([n.encode() for n in ("Zürich", "Bern", "Genève")], ROWS)),
     "ids that differ in case": lambda: saved(FRAME.assign(user_id=np.resize(["aB3x", "Ab3x", "q9Zk"], ROWS))),

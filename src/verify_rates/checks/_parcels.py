@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import io
 import os
 import pickle
@@ -9,7 +10,7 @@ import re
 import sys
 import types
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar, cast
 
 import cloudpickle
 
@@ -28,6 +29,7 @@ with later():
 
 PROBE_RTOL = 1e-4  # of a gradient's norm; another processor or a GPU may round a model in single precision otherwise
 NEARBY = 0.01  # the size of an entry of a small random move from the start, where a gradient is often special
+_CACHED = type(functools.cache(len))  # such a function travels by its name too
 _OF_A_WORKER = re.compile(r"\w+_THREADS|ENABLE_IPC")  # the variables that joblib sets
 
 Task = TypeVar("Task")
@@ -105,8 +107,8 @@ class _Packer(cloudpickle.Pickler):
             if userfile.loaded(home(thing.step)):
                 self.found.methods.add(thing.name)
                 return get_method, (thing.name,)
-        if isinstance(thing, (types.FunctionType, types.ModuleType, type)):
-            self.found.code[id(thing)] = thing
+        if isinstance(thing, (types.FunctionType, types.ModuleType, type, _CACHED)):
+            self.found.code[id(thing)] = cast(Code, thing)
         elif hasattr(type(thing), "grads") and isinstance(thing, Problem) and is_own(thing):
             self.problems.append(thing)
         return super().reducer_override(thing)

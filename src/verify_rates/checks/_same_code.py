@@ -96,7 +96,8 @@ def identity_of(code: Iterable[Code | types.ModuleType], files: Sequence[str], n
     contents = _AtPlaces(list(_values(named, files).values()))
     homes = set(map(module_of, contents.users_code()))  # importing them fills the registries
     contents.add(Slot("", code))
-    pickled = [_place_of(one) for one in code if not inspect.ismodule(one) and contents.is_users(one)]
+    defined = (one for one in code if not inspect.ismodule(one))
+    pickled = [_place_of(one) for one in defined if contents.is_users(_without_cache(one))]
     read = {*named, *filter(None, pickled), *starmap(Place, contents.of_modules)}
     places = tuple(sorted(place for place in read if not place.is_global or _is_importable(place.holder)))
     modules = sorted(filter(_is_importable, homes | {place.holder for place in places if place.is_global}))
@@ -149,6 +150,10 @@ def _stamp(file: str) -> Stamp:
 def _is_importable(module: str) -> bool:
     """The code of a notebook or a script travels whole."""
     return module != "__main__" and getattr(sys.modules.get(module), "__file__", None) is not None
+
+
+def _without_cache(code: Code) -> object:
+    return code if isinstance(code, (types.FunctionType, type)) else inspect.unwrap(code)
 
 
 def _place_of(code: Code) -> Place | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -86,7 +87,7 @@ class Task:
         sentences = [f"The target is the loss that {self.set_by}"] if self.set_by else []
         if read := getattr(problem, "data_read", ""):
             sentences.append("; ".join(filter(None, [f"The data are {read}", gradients])))
-        warnings = getattr(problem, "data_warnings", ())
+        warnings: Sequence[str] = getattr(problem, "data_warnings", ())
         if len(warnings) > MOST_WARNINGS:  # that of raw columns is the last
             warnings = (*warnings[: MOST_WARNINGS - 1], warnings[-1], f"the data have {len(warnings)} warnings in all")
         sentences += [f"Warning: {warning}" for warning in warnings]
