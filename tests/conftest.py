@@ -14,6 +14,7 @@ import resuming
 for _name in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"):
     os.environ.setdefault(_name, "1")
 os.environ["VERIFY_RATES_PROOF_SECONDS"] = "0"  # most claims of the tests are about something else
+os.environ["VERIFY_RATES_KEEP_THEOREMS"] = "0"  # a test of the search must search
 os.environ["VERIFY_RATES_PROGRESS"] = "0"  # what a command prints must not depend on the speed of the machine
 
 pytest_plugins = ["pytester"]

@@ -332,7 +332,7 @@ def test_check_tells_the_scope_and_stores_it(monkeypatch, tmp_path):
     (result,) = report
     assert (result.verdict.value, result.scope) == ("certified", "for all parameters")
     assert "proved in fractions for all parameters" in result.message
-    assert "Certified for all parameters: mine.1." in str(report)
+    assert "Certified for all parameters: mine.1." in report.details()
     assert report.to_json()["claims"][0]["scope"] == result.scope
     assert not mutated(result, 0.5).scope
     store = Store(tmp_path)
@@ -355,7 +355,8 @@ def test_the_time_must_be_a_number(monkeypatch):
 
 @pytest.mark.slow
 def test_the_command_writes_certificates_that_it_accepts(tmp_path):
-    answer = CliRunner().invoke(main, ["check", "gorbunov_2020.dcgd", "--witness-dir", str(tmp_path), "--jobs", "1"])
+    command = ["check", "gorbunov_2020.dcgd", "--details", "--witness-dir", str(tmp_path), "--jobs", "1"]
+    answer = CliRunner().invoke(main, command)
     assert "Certified for all parameters: gorbunov_2020.dcgd." in answer.output
     (path,) = tmp_path.glob("*.certificate.json")
     assert json.loads(path.read_text())["about"]["method"] == "cgd"

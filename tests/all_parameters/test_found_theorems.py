@@ -94,7 +94,9 @@ def test_a_proof_that_the_checker_refuses_is_a_conjecture_without_numbers(monkey
 
     monkeypatch.setattr(search, "certificate_of", refuse)
     paths = [tmp_path / "theorem.json", tmp_path / "page.tex"]
-    done = CliRunner().invoke(main, [*SGD.split(), "--certificate", str(paths[0]), "--latex", str(paths[1])])
+    done = CliRunner().invoke(
+        main, [*SGD.split(), "--details", "--certificate", str(paths[0]), "--latex", str(paths[1])]
+    )
     assert done.exit_code == 4
     assert done.stdout.startswith("conjectured for all 0 < gamma <= c/L:")
     assert "C F0/(gamma k) + C gamma L sigma2/n" in done.stdout

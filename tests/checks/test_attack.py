@@ -243,7 +243,7 @@ def test_a_claim_without_runs_that_is_false_after_many_steps():
 
 def test_a_check_without_a_free_argument_says_so():
     report = check([own(covers="numbers")], attack="5 points")
-    assert "has no free argument" in report["own.1"].message and "listed points only" not in str(report)
+    assert "has no free argument" in report["own.1"].message and "listed points only" not in report.details()
     with pytest.raises(UsageError, match="covers"):
         replace(GD, covers="symbols")
 

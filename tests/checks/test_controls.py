@@ -39,7 +39,7 @@ def claim(bound, method="gd", measure="grad_norm", **fields):
 def checked(one):
     report = vr.check([one], jobs=1)
     assert not report.errors
-    return report.results[0], " ".join(str(report).split())
+    return report.results[0], " ".join(report.details().split())
 
 
 def assert_script_agrees(result):

@@ -137,7 +137,7 @@ def test_the_page_gives_the_family_and_the_missing_term(tmp_path):
     for words in ("No constant works: with <math>", "lacks a term of about <math>", "Take two", "counterexample.py"):
         assert words in page
     for dialect in ("kinked", " x1", "derived", "NOT AS"):
-        assert dialect not in str(report)
+        assert dialect not in report.details()
 
 
 class State(NamedTuple):

@@ -55,7 +55,7 @@ def test_a_constant_whose_growth_ends_refutes_no_order(name):
 @pytest.mark.parametrize(("factor", "verdict"), [(0.81, Verdict.CONSISTENT), (0.8, Verdict.REFUTED)])
 def test_a_number_for_kappa_is_assumed_although_no_formula_reads_it(factor, verdict):
     report = vr.check([claim(f"{factor}**N*R2", lets={"kappa": "10", "gamma": "1/L"}, setting=each())], jobs=1)
-    assert report.results[0].verdict is verdict and "nothing uses" not in str(report)
+    assert report.results[0].verdict is verdict and "nothing uses" not in report.details()
 
 
 @pytest.mark.slow

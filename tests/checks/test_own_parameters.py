@@ -73,7 +73,7 @@ def test_a_bound_in_the_methods_own_names_is_judged(size, tmp_path):
     report = vr.check([claim(method, f"F0/(2*{size}*N)", f"{size} <= 1/L", grid=grid)], jobs=1)
     (result,) = report.results
     assert result.counterexample.count(f" {names[-1]} = 0.25") == 1
-    assert "_of_method" not in str(report)
+    assert "_of_method" not in report.details()
     vr.write_html(report, tmp_path / "report.html")
     witness = stored_with_claim(result.claim, result.witness)
     del REGISTRY[method.name]  # the authors need not have the file

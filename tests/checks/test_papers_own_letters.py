@@ -155,7 +155,7 @@ def test_no_formula_is_translated_twice():
 def test_a_witness_that_leaves_an_unnamed_default_raises_a_question():
     fields = {"letters": {}, "lets": {"p": "1", "H": "1"}, "when": ("gamma <= 1/L",), "setting": NOISY}
     report = vr.check([theorem("2*F0/(gamma*N) + L*gamma*sigma2", "fedavg", **fields)])
-    assert "With the method's defaults (lets={'alpha': '1.0'}) no counterexample was found" in str(report)
+    assert "With the method's defaults (lets={'alpha': '1.0'}) no counterexample was found" in report.details()
 
 
 def test_the_catalogue_ties_its_letters():
@@ -249,7 +249,7 @@ def test_a_sample_of_all_workers_has_the_worst_case_of_no_sample():
 def test_a_bound_that_needs_equal_workers_is_answered_in_three_parts(tmp_path):
     report = vr.check([theorem(setting=NOISY)])
     (result,) = report
-    answer = str(report).splitlines()[1]
+    answer = report.details().splitlines()[1]
     assert answer.startswith("mine.1: refuted; the left side is ")
     assert ". Take two workers" in answer and "draws 1 of them" in answer and "r = 1" in answer
     assert answer.endswith("(zeta2_sup == 0) no counterexample was found: does the source assume that?")

@@ -50,9 +50,9 @@ def test_a_true_theorem_passes(name):
 def test_a_damaged_theorem_is_refuted(name):
     report = checked(CASES[name].damaged)
     assert report.results[0].verdict is Verdict.REFUTED
-    assert REASONS[name] in str(report)
+    assert REASONS[name] in report.details()
     assert report.results[0].replay().reproduced
-    assert "1e+09 times the bound" not in str(report)
+    assert "1e+09 times the bound" not in report.details()
     shown = set(re.findall(r"(\w+) = ", report.results[0].counterexample.partition("the bound is")[2]))
     assert shown >= NEEDED_VALUES.get(name, set())
     assert ("mu" in shown) == (name == "diana")
@@ -63,9 +63,9 @@ def test_the_damaged_step_limit_of_gradient_tracking_is_missed_with_a_warning():
     # A miss: the next test shows that the claim is false. The search tries no worker with a concave function.
     report = checked(CASES["tracking"].damaged)
     assert report.results[0].verdict is Verdict.CONSISTENT
-    assert "No run was sensitive to the step limit gamma <= 1/(50*L), so a mistake" in str(report)
+    assert "No run was sensitive to the step limit gamma <= 1/(50*L), so a mistake" in report.details()
     assert "gamma <= 1/(50*L)" in report.results[0].message.partition("step limits not tested")[2]
-    assert "and negative curvature with noise or unequal workers." in str(report)
+    assert "and negative curvature with noise or unequal workers." in report.details()
 
 
 def test_gradient_tracking_never_settles_under_the_damaged_step_limit():

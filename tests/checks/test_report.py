@@ -202,7 +202,7 @@ def test_a_claim_takes_one_line_of_a_narrow_terminal():
 
 def test_the_table_shows_what_matters():
     report = Report([*full_report().results, refuted("fails")], {}, warnings=["careful"])
-    text = str(report)
+    text = report.details()
     for wanted in (
         "demo.1",
         "0.5",
@@ -216,11 +216,11 @@ def test_the_table_shows_what_matters():
     assert report.summary() == (
         "6 claims: 1 holds, 1 consistent, 2 refuted, 1 inconclusive, 1 not checkable; 1 needs attention."
     )
-    assert "cached" in str(Report([result(cached=True)], {}))
+    assert "cached" in Report([result(cached=True)], {}).details()
 
 
 def test_recalled_claims_are_not_shown_as_the_papers():
-    text = str(Report([result(claim(provenance="recalled", source="arXiv:1, Theorem 2"))], {}))
+    text = Report([result(claim(provenance="recalled", source="arXiv:1, Theorem 2"))], {}).details()
     assert "recalled: arXiv:1, Theorem 2" in text
 
 

@@ -63,7 +63,7 @@ def page_of(result, folder):
 
 
 def test_the_paragraph_says_what_was_and_was_not_tried(tmp_path):
-    paragraph = str(Report([CONSISTENT])).splitlines()[1]
+    paragraph = Report([CONSISTENT]).details().splitlines()[1]
     assert paragraph == (
         "theirs.1: consistent; C must be at least 0.5. "
         "The closest run has 3 workers with f(x) = 0.5 x^2, and x0 = 1; "
@@ -82,23 +82,23 @@ def test_the_paragraph_says_what_was_and_was_not_tried(tmp_path):
 
 def test_a_result_without_the_record_of_its_search_has_a_paragraph():
     earlier = replace(CONSISTENT, checks=[replace(SEARCH, tested=None)])
-    assert "C must be at least 0.5. Tried: search for a constant. Not tried: " in str(Report([earlier]))
+    assert "C must be at least 0.5. Tried: search for a constant. Not tried: " in Report([earlier]).details()
 
 
 def test_the_paragraph_says_how_a_hidden_constant_of_a_condition_was_read():
     result = replace(CONSISTENT, message=f"{LOG}; the conditions were read as gamma <= 0.01 * (1 / L)")
-    assert "0.5. The conditions were read as eta_c <= 0.01 * (1 / L). The closest" in str(Report([result]))
+    assert "0.5. The conditions were read as eta_c <= 0.01 * (1 / L). The closest" in Report([result]).details()
 
 
 def test_a_proof_is_not_followed_by_the_conditions_of_the_search():
     log = f"{LOG}; the conditions were read as gamma <= 0.01 * (1 / L) in the search"
     scope = "for all parameters, where gamma <= 0.25 * (1 / L) will do"
-    paragraph = str(Report([Result(FEDAVG, Verdict.CERTIFIED, [SEARCH], log, scope=scope)]))
+    paragraph = Report([Result(FEDAVG, Verdict.CERTIFIED, [SEARCH], log, scope=scope)]).details()
     assert "eta_c <= 0.25" in paragraph and "0.01" not in paragraph
 
 
 def paragraph_with(**tested):
-    return str(Report([replace(CONSISTENT, checks=[replace(SEARCH, tested=TESTED | tested)])]))
+    return Report([replace(CONSISTENT, checks=[replace(SEARCH, tested=TESTED | tested)])]).details()
 
 
 def test_the_paragraph_says_which_step_limits_were_tested():
@@ -121,12 +121,12 @@ def test_slow_mixing_is_not_rounded_to_none():
 def test_the_paragraph_says_why_a_growing_constant_refutes_nothing():
     log = "no C seems to work: the left side outgrows the bound as H grows; found on x; but no run was confirmed"
     result = Result(FEDAVG, Verdict.INCONCLUSIVE, [replace(SEARCH, status=log)], log)
-    assert "outgrows the bound as tau grows. But no run was confirmed. The closest" in str(Report([result]))
+    assert "outgrows the bound as tau grows. But no run was confirmed. The closest" in Report([result]).details()
 
 
 def test_the_log_is_folded_away(tmp_path, monkeypatch):
     monkeypatch.setattr(pipeline, "check", lambda *_, **__: Report([CONSISTENT]))
-    printed = CliRunner().invoke(main, ["check"]).output
+    printed = CliRunner().invoke(main, ["check", "--details"]).output
     assert "searched:" not in printed
     assert "--html and --json show the log" in printed
     assert LOG in CliRunner().invoke(main, ["check", "--json"]).stdout

@@ -32,8 +32,8 @@ def test_sgd_does_not_idle_on_a_slow_link():
     tuned = planned(methods=["local_sgd"])
     fixed = [planned(accumulate=B).answer.guarantee for B in (1, 16, 32, 64, 128, 256)]
     assert tuned.safest.guarantee == min(fixed) < fixed[0] / 10
-    assert "This is plain SGD" in str(tuned)
-    assert f"B = {tuned.answer.B} batches" in str(tuned).splitlines()[0]
+    assert "This is plain SGD" in tuned.details()
+    assert f"B = {tuned.answer.B} batches" in tuned.details().splitlines()[0]
 
 
 @pytest.mark.slow

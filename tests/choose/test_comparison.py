@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 from click.testing import CliRunner
 from hard_runs import hard_run
+from screen import assert_fits_a_screen
 
 import verify_rates as vr
 from verify_rates._arguments.userfile import forget
@@ -82,7 +83,7 @@ def test_every_row_has_a_guarantee_or_a_reason(noisy):
 
 def test_the_text_opens_with_the_one_answer(noisy):
     answer = noisy.answer
-    first, rule, ratios, *_ = str(noisy).splitlines()
+    first, rule, ratios, *_ = noisy.details().splitlines()
     assert first.startswith(f"Use {answer.method} with H = {answer.H}, ")
     assert all(word in first for word in ("bits", "overlap"))
     assert "within 25 % of the best guarantee" in rule
@@ -95,7 +96,9 @@ def test_the_text_opens_with_the_one_answer(noisy):
 
 
 def test_the_text_fits_on_one_screen(noisy):
-    lines = str(noisy).splitlines()
+    assert_fits_a_screen(str(noisy))
+    assert_fits_a_screen(str(replace(noisy, to_try=(_Setting(noisy.answer, (1, 1, None)),))))
+    lines = noisy.details().splitlines()
     assert len(lines) <= 35
     assert max(map(len, lines)) <= 120
     assert all(any(line.startswith(option.method) for line in lines) for option in noisy.options)
@@ -105,11 +108,12 @@ def with_harder_case(decision, *ratios):
     """The answer and a rival, with these ratios on the harder problem."""
     rival = next(option for option in decision.options if option.method == "scaffold")
     settings = (_Setting(one, (1, 1, ratio)) for one, ratio in zip((decision.answer, rival), ratios, strict=True))
-    return str(replace(decision, to_try=tuple(settings)))
+    return replace(decision, to_try=tuple(settings)).details()
 
 
 def test_an_answer_without_a_guarantee_on_the_harder_problem_has_a_warning(noisy):
     assert "Warning" not in with_harder_case(noisy, 3, 1)
+    assert "Warning: no guarantee" in str(replace(noisy, to_try=(_Setting(noisy.answer, (1, 1, None)),)))
     assert "harder problem below. If yours may be that hard,\n    use scaffold with" in with_harder_case(noisy, None, 1)
     assert "harder problem below, nor for its rivals." in with_harder_case(noisy, None, None)
 
@@ -124,7 +128,7 @@ def test_an_answer_without_a_guarantee_on_the_harder_problem_has_a_warning(noisy
 )
 def test_the_answer_names_outer_settings_for_a_neural_network(noisy, step, tau, advice):
     only = replace(noisy.safest, step=step, tau=tau, alpha=1, beta=0)
-    assert advice in str(replace(noisy, options=(only,), to_try=()))
+    assert advice in replace(noisy, options=(only,), to_try=()).details()
 
 
 def lengths_by_kind(network, methods=(), taus=(0, 1), chooses_lengths=True):
@@ -264,7 +268,7 @@ def test_a_slower_link_asks_for_more_local_steps(few_kinds):
     question = {"compute": 1, "size": "1MB", "bandwidth": "1Tbps", "problem": problem, "over": {"H": [4], "tau": [0]}}
     fast, slow = (vr.decide(latency=latency, **question) for latency in (0, 50))
     assert (fast.fastest.H, slow.fastest.H) == (1, 4)
-    assert "largest that was tried" in str(slow)
+    assert "largest that was tried" in slow.details()
     gd = next(option for option in slow.options if option.method == "gd")
     run = vr.simulate("gd", problem, {"gamma": gd.run_gamma}, steps=50, measures=("distance",), engine="numpy")
     distances = run.values["distance"][0]
@@ -275,8 +279,8 @@ def test_noise_without_a_bound_has_runs_and_a_reason(few_kinds):
     problem = "quadratic(n=2, d=4, mu=0.5, noise=student, tail=1.5, scale=0.001)"
     answer = vr.decide(**SLOW_LINK, problem=problem, over={"H": [2]})
     assert answer.safest is None
-    assert answer.answer == answer.fastest and "This one has the fastest run" in str(answer)
-    assert "no bound on its noise" in str(answer)
+    assert answer.answer == answer.fastest and "This one has the fastest run" in answer.details()
+    assert "no bound on its noise" in answer.details()
 
 
 @pytest.fixture(scope="module")
@@ -298,7 +302,7 @@ def with_prox_and_coins():
     ],
 )
 def test_the_text_says_what_the_guarantee_assumes(with_prox_and_coins, sentence):
-    assert sentence in str(with_prox_and_coins)
+    assert sentence in with_prox_and_coins.details()
 
 
 def test_a_guaranteed_time_is_rounded_up(with_prox_and_coins):
@@ -356,10 +360,10 @@ def test_three_places_are_three_workers(few_kinds, more, n, seconds):
 def test_notes_name_arguments_in_python_and_options_in_the_shell(monkeypatch):
     monkeypatch.setattr(decision, "built_in", lambda *_: [baseline()])
     places = vr.read_links(REGIONS).among(["Ohio", "Tokyo", "Frankfurt"])
-    in_python = str(vr.decide(places=places, size="7B:bf16", compute="2s", mu=0.5))
+    in_python = vr.decide(places=places, size="7B:bf16", compute="2s", mu=0.5).details()
     assert "n=2 takes two" in in_python
     assert "--" not in in_python
-    assert "--workers 2 takes two" in CliRunner().invoke(main, THREE_PLACES).output
+    assert "--workers 2 takes two" in CliRunner().invoke(main, [*THREE_PLACES, "--details"]).output
 
 
 OWN = """

@@ -382,7 +382,7 @@ def test_the_command_surveys(tmp_path):
         w for k, v in {"L": 1, "mu": 0.1, "V0": 1.0, "R2": 1.0, "F0": 1.0}.items() for w in ("--letter", f"{k}={v}")
     ]
     for name in ("s.png", "s.json"):
-        done = CliRunner().invoke(main, [*given, "--sensitivity", str(tmp_path / name)])
+        done = CliRunner().invoke(main, [*given, "--details", "--sensitivity", str(tmp_path / name)])
         assert done.exit_code == 0 and "longer than the best at worst" in done.stdout
     found = json.loads((tmp_path / "s.json").read_text())
     assert np.shape(found["seconds"]) == (1, 13, 13) and (tmp_path / "s.png").stat().st_size > 5000

@@ -65,7 +65,7 @@ def test_an_inconclusive_verdict_names_the_undecided_point():
 def test_refutations_are_counted_by_who_states_them():
     kinds = ("paper", "code", "recalled", "derived")
     report = check([Claim(k, "A.", check=wide_at_two, grid=product(n=3), source="s", provenance=k) for k in kinds])
-    assert report.refuted_from == {PUBLISHED: 1, BESIDE: 1, OWN: 2} and "1 from a paper" in str(report)
+    assert report.refuted_from == {PUBLISHED: 1, BESIDE: 1, OWN: 2} and "1 from a paper" in report.details()
 
 
 DYING = """

@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import jsonschema
 import pytest
 from click.testing import CliRunner
+from screen import in_full
 from shipped import shipped
 from waiting import HUNG, wait_until
 
@@ -86,7 +87,7 @@ def files(tmp_path, monkeypatch):
 
 
 def run(*args):
-    return CliRunner().invoke(main, list(args))
+    return CliRunner().invoke(main, in_full(args))
 
 
 WORST = ("worst-case", "gd", "gamma=1", "--steps", "2")

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import pytest
 import sympy as sp
 from click.testing import CliRunner
+from screen import in_full
 from test_engines import families
 
 import verify_rates as vr
@@ -27,7 +28,7 @@ PRINTED = 1e-5  # numbers have six digits
 
 
 def run(line, code=0):
-    done = CliRunner().invoke(main, shlex.split(line))
+    done = CliRunner().invoke(main, in_full(shlex.split(line)))
     assert done.exit_code == code, done.output
     return " ".join(done.output.split())
 
@@ -249,7 +250,7 @@ def test_a_claim_about_gossip_is_told_what_it_lacks(point, setting, says):
         source="derived",
     )
     try:
-        told = str(vr.check([claim]))
+        told = vr.check([claim]).details()
     except vr.UsageError as error:
         told = str(error)
     assert says in told

@@ -14,6 +14,7 @@ import jsonschema
 import numpy as np
 import pytest
 from click.testing import CliRunner
+from screen import in_full
 from waiting import HUNG
 
 import verify_rates as vr
@@ -90,7 +91,7 @@ def theory(tmp_path, monkeypatch):
 
 
 def run(*args):
-    result = CliRunner().invoke(main, [str(a) for a in args])
+    result = CliRunner().invoke(main, in_full(args))
     assert result.exception is None or isinstance(result.exception, SystemExit), result.exception
     return result
 

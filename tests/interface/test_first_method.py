@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 from click.testing import CliRunner
+from screen import in_full
 from shipped import shipped
 from waiting import HUNG
 
@@ -34,7 +35,7 @@ NETWORK = {"compute": "1s", "latency": "1s", "bandwidth": "1Gbit/s", "size": "1M
 
 
 def run(line, code=0):
-    done = CliRunner().invoke(main, shlex.split(line))
+    done = CliRunner().invoke(main, in_full(shlex.split(line)))
     assert done.exit_code == code, done.output
     return done
 

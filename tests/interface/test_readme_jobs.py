@@ -32,7 +32,7 @@ def run(tmp_path, monkeypatch):
 
 def test_a_theorem_in_latex(run, tmp_path):
     question = "rate my_method gamma=0.01 H=2 --functions smooth --sigma2 1 --workers 1"
-    assert "proved" in run(f"{question} --formula --formula-seconds 2 --latex theorem.tex")
+    assert "Proved for my_method" in run(f"{question} --formula --formula-seconds 2 --latex theorem.tex")
     assert r"\begin{theorem}" in (tmp_path / "theorem.tex").read_text(encoding="utf-8")
 
 

@@ -57,6 +57,6 @@ def test_no_advice_in_python_names_an_option():
 )
 def test_advice_in_the_shell_names_options(command, hint):
     in_python, in_shell = hint.value
-    output = CliRunner().invoke(main, command.split()).stdout
+    output = CliRunner().invoke(main, [*command.split(), "--details"]).stdout
     assert in_shell in output
     assert in_python not in output

@@ -100,7 +100,7 @@ def test_the_inputs_of_a_time_line_have_units():
 @pytest.mark.parametrize(
     ("command", "answer"),
     [
-        ("check rates.1 --jobs 1", "1 claim: 1 "),
+        ("check rates.1 --jobs 1 --details", "1 claim: 1 "),
         ("theorems", "verdicts: "),
         ("sweep gd gamma=0.5,1 --steps 2 --jobs 1", "the least value is 0.1, at gamma = 1"),
         ("simulate gd gamma=1/L --steps 5", "gd: function_gap goes from 0.3 to "),

@@ -72,7 +72,7 @@ def test_the_rule(change, kind):
 
 def test_a_recollection_is_not_shown_as_refuted(tmp_path):
     report = checked(source=Source("S", "Theorem 1", Reading.MEMORY))
-    for text in (str(report), report._repr_html_(), vr.write_html(report, tmp_path / "r.html").read_text()):
+    for text in (report.details(), report._repr_html_(), vr.write_html(report, tmp_path / "r.html").read_text()):
         assert RECOLLECTION_FAILS in text
         assert "refuted (expected)" not in text
 
@@ -155,8 +155,8 @@ def test_the_figure_of_theorems_marks_only_errata():
 def test_a_report_shows_sources_first_and_folds_our_own_failures(tmp_path):
     ours = ["acco.6", "acco.7", "acco.9", "zen.4", "zen.12", "poplar.3"]
     report = vr.check([*ours, "acco.8", "rar_scheduling.5"], jobs=1)
-    assert re.findall(r"\b[a-z_]+\.\d+", str(report).partition("\nRefuted")[0]) == ["rar_scheduling.5", "acco.8"]
-    assert "leaves out 6 readings and guesses of ours" in str(report)
+    assert re.findall(r"\b[a-z_]+\.\d+", report.details().partition("\nRefuted")[0]) == ["rar_scheduling.5", "acco.8"]
+    assert "leaves out 6 readings and guesses of ours" in report.details()
     shown, _, folded = vr.write_html(report, tmp_path / "r.html").read_text().partition("<details id=ours>")
     assert re.findall(r"</b> <code>(.*?)</code>", shown) == ["rar_scheduling.5", "acco.8"]
     assert sorted(re.findall(r"</b> <code>(.*?)</code>", folded)) == sorted(ours)
@@ -165,4 +165,4 @@ def test_a_report_shows_sources_first_and_folds_our_own_failures(tmp_path):
 def test_a_surprise_is_never_folded_away():
     ours = [claims()[name] for name in ("acco.6", "acco.7", "acco.9", "zen.4", "zen.12", "poplar.3")]
     surprise = replace(claims()["poplar.3.proportional"], expect="holds")
-    assert "1 needs attention" in str(vr.check([*ours, surprise], jobs=1))
+    assert "1 needs attention" in vr.check([*ours, surprise], jobs=1).details()

@@ -151,6 +151,6 @@ def test_a_claim_does_not_pass_for_lack_of_a_constant(constants, says):
         runs=vr.product(problem={"name": "bare"}, N=2),
         source="derived",
     )
-    text = str(vr.check([claim], jobs=1))
+    text = vr.check([claim], jobs=1).details()
     assert "1 inconclusive" in text
     assert says in text

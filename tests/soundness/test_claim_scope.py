@@ -84,7 +84,7 @@ def test_two_gossips_in_a_step_need_symmetry(symmetric, expected, method):
 
 @pytest.mark.parametrize(("bound", "told"), [("1/4", True), ("V0/4", False)])
 def test_a_bound_without_its_start_is_reported(bound, told):
-    assert ("V0 <= 1" in str(vr.check([claim(bound=bound, **GD)]))) is told
+    assert ("V0 <= 1" in vr.check([claim(bound=bound, **GD)]).details()) is told
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,7 @@ def test_a_report_and_a_certificate_say_what_the_calls_assume(method, functions,
     point = {"L": 1} if functions == ON_A_SET else {}
     report = report_on(method, "2.5 + V0", vr.Setting(functions, n=1), gamma=1.5, **point)
     vr.write_html(report, tmp_path / "report.html")
-    assert words in " ".join(str(report).split())
+    assert words in " ".join(report.details().split())
     assert words in (tmp_path / "report.html").read_text()
     assert words in str(report.results[0].to_json()["checks"][0]["assumes"])
     assert words in check(

@@ -184,7 +184,7 @@ def test_the_command(tmp_path):
     )
     file = tmp_path / "p.csv"
     file.write_text("worker,seconds\n0,1\n0,3\n1,2\n")
-    told = CliRunner().invoke(main, [*given, "--stragglers", f"profile:{file}"]).stdout
+    told = CliRunner().invoke(main, [*given, "--details", "--stragglers", f"profile:{file}"]).stdout
     assert "2 workers with one of 2 measured times; one of 1 measured times" in told
     assert CliRunner().invoke(main, [*given, "--stragglers", "exponential(mean=1s)"]).exit_code == 2  # how many?
     assert module.KINDS.keys() == {"exponential", "lognormal", "uniform", "pareto", "shifted_exponential"}

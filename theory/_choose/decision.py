@@ -13,6 +13,7 @@ from typing import cast
 import numpy as np
 
 from verify_rates._support import progress as _progress
+from verify_rates._support.later import later
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
 from verify_rates.problems import get_problem
 from verify_rates.solvers._engine.arrays import state_of, world_of
@@ -22,9 +23,18 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._choose.accumulation import LessNoisy, batches
 from verify_rates.theory._choose.forecast import Constants, Forecast, forecast
-from verify_rates.theory._choose.guarantee import IN_FLIGHT, STREAMED, Guarantee, guarantee
 from verify_rates.theory._choose.lengths import RowsAt, with_hiding_lengths
-from verify_rates.theory._choose.options import CONSTANT_DIGITS, NOT_TRIED, Decision, Inputs, Option, _Case, _Setting
+from verify_rates.theory._choose.options import (
+    CONSTANT_DIGITS,
+    NOT_TRIED,
+    PLACES_ARE_WORKERS,
+    TOP_K_VALUES,
+    Decision,
+    Inputs,
+    Option,
+    _Case,
+    _Setting,
+)
 from verify_rates.theory._choose.pace import Network
 from verify_rates.theory._choose.problems import require_plannable
 from verify_rates.theory._choose.robust import nearness, other_cases, to_try
@@ -33,10 +43,14 @@ from verify_rates.theory._choose.utilisation import Utilisation, utilisation
 from verify_rates.theory._inputs.bends import BY_ROWS, at_own_size
 from verify_rates.theory._inputs.links import Links
 from verify_rates.theory._letters import units
-from verify_rates.theory._lyapunov.long.long_bounds import LONG_FROM
-from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.exchange import spelled
+from verify_rates.theory._timeline.question import USUAL_COLLECTIVE
+
+with later():  # the network's table does not wait for the prover
+    from verify_rates.theory._choose import guarantee as proofs
+    from verify_rates.theory._choose.guarantee import Guarantee, guarantee
+    from verify_rates.theory._lyapunov.long import long_bounds
 
 __all__ = ["Decision", "Option", "decide"]
 
@@ -110,12 +124,12 @@ def decide(
     accumulate : the batches B that are averaged for each gradient.  They take B times as long as one, and divide
         sigma2 by B.  By default every method gets its own B, up to 1,024.
     progress : is called with the steps of the work that are done, their number, and the next one's name.
-    early : is called with the share of the time spent computing, before the slow work begins.
+    early : is called with the advice and the share of the time spent computing, before the slow work begins.
 
     Returns
     -------
-    A ``Decision``.  Its ``answer`` is the recommended setting, and ``options`` has all that were compared.  Times are
-    in seconds.
+    A ``Decision``.  Its ``utilisation.advice`` holds for any model on this network.  Its ``answer`` is the
+    recommended setting for convex problems, and ``options`` has all that were compared.  Times are in seconds.
 
     Examples
     --------
@@ -133,13 +147,16 @@ def decide(
         n = len(places.names) if places else None
     task = Task(_convex(problem, n), target)
     tried = batches(accumulate, task.constants.sigma2)
-    network, notes = _network(compute, latency, bandwidth, size, task.problem.n, collective or "ring", places)
+    network, notes = _network(compute, latency, bandwidth, size, task.problem.n, collective or USUAL_COLLECTIVE, places)
     joined = [methods] if isinstance(methods, (str, Method)) else methods
-    at_least_batch = replace(network, compute=tried[0] * network.compute) if tried[0] > 1 else network
-    rows = _rows(joined, grid, at_least_batch, chooses_lengths="H" not in (over or {}))
-    shares = utilisation(network, grid["H"])
+    for method in joined:  # one that cannot join is refused before anything is told
+        list(joining(method, grid["H"]))
+    names = places.names if places and isinstance(network.latency, np.ndarray) else ()
+    shares = utilisation(network, grid["H"], may_overlap=any(grid["tau"]), least_batches=tried[0], places=names)
     if early:
         early(shares)
+    at_least_batch = replace(network, compute=tried[0] * network.compute) if tried[0] > 1 else network
+    rows = _rows(joined, grid, at_least_batch, chooses_lengths="H" not in (over or {}))
     comparison = _Comparison(task, network, progress, tried)
     options = comparison.options(rows)
     if not any(option.run or option.guarantee for option in options):
@@ -222,13 +239,13 @@ def _network(
         if not has_own_links:
             notes.append(f"all links are like the slowest one among the {len(places.names)} places.")
         elif n > 2:
-            notes.append(f"by default every place is a worker; {Hint.TWO_WORKERS}.")
+            notes.append(PLACES_ARE_WORKERS)
     for name in sorted({"latency", "bandwidth"} - link.keys()):
         raise UsageError(f"give the {name}, or places that have it.")
     if at_own_size(link["latency"], link["bandwidth"], lambda: units.model_bytes(size)):
         notes.append(BY_ROWS)
     if (width := units.number_bytes(size)) != units.FLOAT_BYTES:
-        notes.append(f"top-k sends {8 * width}-bit values, as the model has, and not 32-bit ones.")
+        notes.append(TOP_K_VALUES.format(8 * width))
     return Network(units.seconds(compute, "compute"), link["latency"], link["bandwidth"], size, n, collective), notes
 
 
@@ -355,10 +372,10 @@ class Task:
         if not self.has_constants:
             return Guarantee(why="the problem has no bound on its noise or its heterogeneity")
         if row.is_streamed and row.hyper["parts"] > 1:
-            return Guarantee(why=STREAMED)
+            return Guarantee(why=proofs.STREAMED)
         is_in_flight = row.method.name == "streaming_diloco" and row.hyper.get("parts") == 1 and row.hyper.get("tau")
         if is_in_flight and row.H > MOST_STREAMED_STEPS:
-            return Guarantee(why=IN_FLIGHT.format(MOST_STREAMED_STEPS))
+            return Guarantee(why=proofs.IN_FLIGHT.format(MOST_STREAMED_STEPS))
         ahead = self.forecast(row)
         largest = self._first_step_size(row)
         is_top_k = row.compression is Compression.TOP_K
@@ -639,7 +656,7 @@ class _Comparison:
 
     def _prove_one(self, entry: _Entry, best: float) -> None:
         rounds = best / entry.seconds_per_round
-        hopeless = OUT_OF_REACH * rounds if entry.row.H >= LONG_FROM else math.inf
+        hopeless = OUT_OF_REACH * rounds if entry.row.H >= long_bounds.LONG_FROM else math.inf
         entry.proved = self.task.guarantee(entry.row, CONTENDER * rounds, hopeless)
         self._best_guarantee = min(self._best_guarantee, entry.guarantee)
 

@@ -3,29 +3,35 @@
 from __future__ import annotations
 
 import html
-from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable
+from decimal import ROUND_HALF_EVEN
+from fractions import Fraction
+
+from verify_rates._support.screen import Table
+from verify_rates.theory._lyapunov.rounds.rounding import printed
+
+TIME_DIGITS = 3
 
 
-class Table(NamedTuple):
-    """Texts in rows."""
+def duration(seconds: float | None, way: str = ROUND_HALF_EVEN) -> str:
+    """Three digits in a fitting unit.
 
-    header: Sequence[str]
-    rows: Sequence[Sequence[str]]
+    >>> duration(1.234), duration(3000), duration(1e6), duration(None)
+    ('1.23 s', '50 min', '11.6 d', '-')
+    >>> duration(1.234, ROUND_CEILING), duration(0.1 * 3, ROUND_CEILING)
+    ('1.24 s', '0.3 s')
+    """
+    if seconds is None:
+        return "-"
+    for below, unit, length in ((600, "s", 1), (7200, "min", 60), (360_000, "h", 3600)):
+        if seconds < below:
+            return f"{_rounded(seconds / length, way, TIME_DIGITS)} {unit}"
+    return f"{_rounded(seconds / 86400, way, TIME_DIGITS)} d"
 
-    def __str__(self) -> str:
-        rows = [self.header, *self.rows]
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
 
-    def html(self) -> str:
-        """The same as an element."""
-
-        def row(cells: Sequence[str], tag: str) -> str:
-            return "<tr>" + "".join(f"<{tag}>{html.escape(cell)}</{tag}>" for cell in cells) + "</tr>"
-
-        body = "".join(row(cells, "td") for cells in self.rows)
-        return f"<table><thead>{row(self.header, 'th')}</thead><tbody>{body}</tbody></table>"
+def _rounded(value: float, way: str, digits: int) -> str:
+    """As text.  The last digits of a double do not count."""
+    return f"{float(printed(Fraction(f'{value:.12g}'), way, digits)):g}"
 
 
 def as_text(blocks: Iterable[str | Table]) -> str:

@@ -5,29 +5,31 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass, field
-from decimal import ROUND_CEILING, ROUND_HALF_EVEN
-from fractions import Fraction
+from decimal import ROUND_CEILING
 from pathlib import Path
 from typing import TYPE_CHECKING, NotRequired, TypedDict
 
 from verify_rates._support import views
-from verify_rates.theory._choose.layout import Table, as_html, as_text
+from verify_rates._support.screen import LINES, Table, fitting, paragraphs, wrapped
+from verify_rates.theory._choose.layout import TIME_DIGITS, _rounded, as_html, as_text
+from verify_rates.theory._choose.layout import duration as duration
 from verify_rates.theory._choose.pace import TWICE_ROUNDED
 from verify_rates.theory._choose.rows import ROUNDED, Compression
 from verify_rates.theory._choose.utilisation import Utilisation, percent
 from verify_rates.theory._letters.told import Told
 from verify_rates.theory._letters.units import FLOAT_BYTES
-from verify_rates.theory._lyapunov.rounds.rounding import printed
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 CONSTANT_DIGITS = 4  # a problem's constants are rounded outwards to so many, and printed with all of them
-TIME_DIGITS = 3
 NEAR = 1.25  # times the best guarantee
 SAME_PACE = 9  # digits to which two steps take equally long
 MARK = "*"
+TOP_K_VALUES = "top-k sends {}-bit values, as the model has, and not 32-bit ones."
+PLACES_ARE_WORKERS = f"by default every place is a worker; {Hint.TWO_WORKERS}."
+MOST_RIVALS = 5
 NOT_TRIED = f"not tried, as another H or outer step of this method is faster; {Hint.ROUND_LENGTH}"
 COLUMNS = ("method", "inner", "H", "outer step", "compression", "delay", "a step", "guarantee", "step size", "run")
 SETTING = COLUMNS[:6]
@@ -38,6 +40,7 @@ KNOWN_OUTER_STEPS = frozenset(
     {"gd", "local_sgd", "scaffold", "fedavg", "slowmo", "co2", "outer_nesterov", "muloco"}
     | {"diloco", "streaming_diloco", "hierarchical_diloco"}
 )
+BUILT_IN = frozenset({"gd", "local_sgd", "scaffold", "diloco", "streaming_diloco"})  # they join every plan
 WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
 # Outer rates and momenta for neural networks.  docs/findings/outer.md has the runs from which they come.
 USUAL_OUTER = (0.7, 0.9)
@@ -168,27 +171,6 @@ class Option:
         return f"{self.kind}, H = {self.H}{self._batches}{inner}{outer}; a step takes {duration(self.seconds_per_step)}"
 
 
-def duration(seconds: float | None, way: str = ROUND_HALF_EVEN) -> str:
-    """Three digits in a fitting unit.
-
-    >>> duration(1.234), duration(3000), duration(1e6), duration(None)
-    ('1.23 s', '50 min', '11.6 d', '-')
-    >>> duration(1.234, ROUND_CEILING), duration(0.1 * 3, ROUND_CEILING)
-    ('1.24 s', '0.3 s')
-    """
-    if seconds is None:
-        return "-"
-    for below, unit, length in ((600, "s", 1), (7200, "min", 60), (360_000, "h", 3600)):
-        if seconds < below:
-            return f"{_rounded(seconds / length, way, TIME_DIGITS)} {unit}"
-    return f"{_rounded(seconds / 86400, way, TIME_DIGITS)} d"
-
-
-def _rounded(value: float, way: str, digits: int) -> str:
-    """As text.  The last digits of a double do not count."""
-    return f"{float(printed(Fraction(f'{value:.12g}'), way, digits)):g}"
-
-
 class _Case(TypedDict):
     """The constants that nobody knows well."""
 
@@ -271,14 +253,70 @@ class Decision(Told):
         return views.figure(self, path)
 
     def __str__(self) -> str:
+        """The short answer: the advice for the network, and then the methods on convex problems."""
+        return f"{self._short()}\n{Hint.DETAILS}."
+
+    def details(self) -> str:
+        """The best setting on convex problems, its rivals with their times and step sizes, and all assumptions."""
         return as_text(self._blocks())
 
     _repr_pretty_ = Told._repr_pretty_  # IPython would take this class's own repr before an inherited method
 
     def _repr_html_(self) -> str:
         more = [Table([*COLUMNS, "B"], [self._marked(o, [*o.cells(), str(o.B)]) for o in self.recommended])]
-        folded = f"<summary>The best rows of each kind</summary>{as_html([*more, *_reasons(self.recommended)])}"
-        return f"{as_html(self._blocks())}<details>{folded}</details>"
+        details = [*self._blocks(), "", "The best rows of each kind:", *more, *_reasons(self.recommended)]
+        return views.with_details(views.preformatted(self._short()), as_html(details))
+
+    # --- the short answer ---
+
+    def _short(self) -> str:
+        return "\n\n".join(filter(None, [self._of_network, self._of_methods()]))
+
+    @property
+    def _of_network(self) -> str:
+        return str(self.utilisation) if self.utilisation else ""
+
+    def _of_methods(self) -> str:
+        """It fills the screen below the network's part, and leaves room for an empty line and the last one."""
+        caveats = [wrapped(caveat, later="  ") for caveat in self._caveats()]
+        layouts = (
+            paragraphs(self._ranking(most), caveats, gap=gap)
+            for most, gap in ((MOST_RIVALS, True), *((most, False) for most in range(MOST_RIVALS, -1, -1)))
+        )
+        return fitting(layouts, LINES - len(self._of_network.splitlines()) - 2)
+
+    def _ranking(self, most: int) -> Iterator[str]:
+        """The answer and the best setting of each other method.  Those that the user has added are dropped last."""
+        answer, safest = self.answer, self.safest
+        if safest is None or safest.guarantee is None:
+            yield wrapped(f"No option has a guarantee here: {answer.why}.")
+            yield wrapped(f"The fastest run on a convex problem is that of {answer._advice(self._message)}.")
+            return
+        best = {option.method: option for option in reversed(self.recommended) if option.method != answer.method}
+        wanted = sorted(best.values(), key=lambda o: (o.method in BUILT_IN, o.method != "gd", o.guarantee or math.inf))
+        shown = dict.fromkeys([answer, safest, *(o for o in wanted[:most] if o.guarantee or o.method not in BUILT_IN)])
+        yield f"Proved time, relative to the best, to {self.inputs['target']:g} of the first squared distance D,"
+        yield wrapped(f"on convex problems with {self._constants}:")
+        for option in sorted(shown, key=lambda o: o.guarantee or math.inf):
+            ratio = option.guarantee and _rounded(option.guarantee / safest.guarantee, ROUND_CEILING, TIME_DIGITS)
+            setting = option._advice(option._message(self._bits))
+            yield wrapped(setting if ratio else f"{option.method}: {option.why}", f"  {ratio or 'none':<5} ")
+
+    def _caveats(self) -> Iterator[str]:
+        subject = self.answer.label if self.answer != self.safest else "the best one"
+        if warning := " ".join(map(str.strip, self._warning(subject, "a harder problem"))):
+            yield warning
+        advice = self.utilisation and self.utilisation.advice
+        yield "A neural network needs other numbers of steps, so check by a short run."
+        if advice and advice.overlaps:
+            pairs = " and ".join(map(_outer_step, OUTER_IF_LATE))
+            usual = _outer_step(USUAL_OUTER)
+            yield f"Try the outer rate/momentum {pairs}. With overlap, the usual {usual} can diverge."
+        yield from self._at_the_edge()
+        minor = (TOP_K_VALUES.format(self._bits), PLACES_ARE_WORKERS)
+        yield from (f"Note: {note}" for note in self.notes if note not in minor)
+
+    # --- the details ---
 
     def _blocks(self) -> Iterator[str | Table]:
         yield from self._advice()
@@ -324,17 +362,17 @@ class Decision(Told):
             yield "  This is plain SGD: local steps, compression and overlap do not pay here."
         elif answer.H == 1 and any(o.H > 1 for o in self.options if o.method == answer.method):
             yield "  Local steps do not pay here: the best H is 1."
-        yield from self._warning()
+        yield from self._warning("it", "the harder problem below")
         yield from self._on_neural_networks()
 
-    def _warning(self) -> Iterator[str]:
+    def _warning(self, subject: str, problem: str) -> Iterator[str]:
         """If the answer has no guarantee on the harder problem."""
         if_harder = {setting.option: setting.nearness[-1] for setting in self.to_try}
         if self.answer not in if_harder or if_harder[self.answer]:
             return
         proved = {option: ratio for option, ratio in if_harder.items() if ratio}
         safer = min(proved, key=proved.__getitem__, default=None)
-        warning = "  Warning: no guarantee was found for it on the harder problem below"
+        warning = f"  Warning: no guarantee was found for {subject} on {problem}"
         if safer is None:
             yield f"{warning}, nor for its rivals."
         else:
@@ -352,8 +390,8 @@ class Decision(Told):
             return
         is_late = answer.tau and not answer._is_streamed
         pairs = dict.fromkeys([(answer.alpha, answer.beta), *(OUTER_IF_LATE if is_late else [USUAL_OUTER])])
-        listed = ", ".join(f"{rate:g}/{momentum:g}" for rate, momentum in pairs)
-        risk = " With overlap, the usual {:g}/{:g} can diverge.".format(*USUAL_OUTER) if is_late else ""
+        listed = ", ".join(map(_outer_step, pairs))
+        risk = f" With overlap, the usual {_outer_step(USUAL_OUTER)} can diverge." if is_late else ""
         yield f"{caveat}."
         yield f"  On yours, try the outer rate/momentum {listed}.{risk}"
 
@@ -384,17 +422,20 @@ class Decision(Told):
             yield f"  Easier ({easier}), harder ({harder}): the guarantee over the best of {self.compared} rows there."
         yield from _reasons(shown)
 
-    def _assumptions(self) -> Iterator[str]:
-        inputs, answer = self.inputs, self.answer
-        constants = {name: inputs.get(name) for name in ("L", "mu", "sigma2", "zeta2_star", "D")}
-        values = ", ".join(
+    @property
+    def _constants(self) -> str:
+        constants = {name: self.inputs.get(name) for name in ("L", "mu", "sigma2", "zeta2_star", "D")}
+        return ", ".join(
             f"{name} = {_rounded(value, ROUND_CEILING, CONSTANT_DIGITS)}"  # a larger D only helps
             for name, value in constants.items()
             if isinstance(value, (int, float))
         )
+
+    def _assumptions(self) -> Iterator[str]:
+        inputs, answer = self.inputs, self.answer
         target = f"the expected squared distance of the mean model to x* is at most {inputs['target']:g} of its start D"
         yield f"Guarantee: after this time, {target},"
-        yield f"  on all problems with {values}."
+        yield f"  on all problems with {self._constants}."
         inner = " The local steps are SGD." * (answer.inner == "SGD")
         yield f"  Every worker's own function must have its curvature between mu and L.{inner}"
         accumulates = max(inputs.get("B", [1])) > 1
@@ -409,12 +450,20 @@ class Decision(Told):
                 f"  Whole vectors go by {inputs['collective']}. "
                 f"Rounded ones go by {TWICE_ROUNDED}, an all-to-all that uses every link, also the slowest."
             )
+        yield from self._at_the_edge()
+        yield from (f"Note: {note}" for note in self.notes)
+
+    def _at_the_edge(self) -> Iterator[str]:
+        inputs, answer = self.inputs, self.answer
         if len(inputs.get("B", ())) > 1 and inputs["B"][-1] == answer.B:
             yield f"Note: B = {answer.B} is the largest that was tried; a larger one may be faster."
         longest = max(*inputs["H"], *(option.H for option in self.options if option.kind == answer.kind))
         if longest in (answer.H, (self.safest or answer).H):
             yield f"Note: H = {longest} is the largest that was tried; a larger one may be faster."
-        yield from (f"Note: {note}" for note in self.notes)
+
+
+def _outer_step(rate_and_momentum: tuple[float, float]) -> str:
+    return "{:g}/{:g}".format(*rate_and_momentum)
 
 
 def _reasons(options: Iterable[Option]) -> Iterator[str]:

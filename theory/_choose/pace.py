@@ -16,7 +16,7 @@ from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.coins import Expected, expected_time
 from verify_rates.theory._timeline.exchange import Link, table
 from verify_rates.theory._timeline.line import TimeLine, timeline
-from verify_rates.theory._timeline.question import AVERAGES
+from verify_rates.theory._timeline.question import AVERAGES, USUAL_COLLECTIVE
 
 TWICE_ROUNDED = "direct"  # every number is summed in one place, so that it is rounded only twice
 GATHER = "ring_all_gather"
@@ -32,7 +32,7 @@ class Network:
     bandwidth: LinkValue
     size: Size
     n: int
-    collective: str = "ring"
+    collective: str = USUAL_COLLECTIVE
     _paces: dict[Row, tuple[float, str]] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @property

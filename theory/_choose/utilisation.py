@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, partial
 
-from verify_rates.theory._choose.layout import Table
-from verify_rates.theory._choose.pace import Network
+from verify_rates._support.screen import Table, paragraphs, wrapped
+from verify_rates.theory._choose.advice import Advice, Way, mildest
+from verify_rates.theory._choose.layout import duration
+from verify_rates.theory._choose.pace import TWICE_ROUNDED, Network
 from verify_rates.theory._choose.rows import AVERAGING, ROUNDED, Compression, _diloco
 from verify_rates.theory._letters import units
+from verify_rates.theory._symbolic.assumptions.sentences import listed
 
 HALF = 16  # bits; a model with longer numbers is also timed with these
 MOSTLY = 0.9
 ALL_THE_TIME = 1 - 1e-9  # up to rounding
+MOST_COLUMNS = 5  # of shares, in the short answer
 MAX_LENGTH = 10**9  # of a round; a search for the least one ends there
+
+Carried = tuple[Network, Compression]  # a message, as its time is computed
 
 
 @dataclass(frozen=True)
@@ -39,18 +45,53 @@ class Exchange:
 
 @dataclass(frozen=True)
 class Utilisation:
-    """The exchanges, with their shares at these numbers of local steps."""
+    """The exchanges, with their shares at these numbers of local steps.
+
+    Attributes
+    ----------
+    advice : how often to exchange, in how many bits, and with overlap or not; None if no way keeps the workers busy.
+    scope : the model and the network for which all this holds, in words.
+    """
 
     lengths: tuple[int, ...]
     exchanges: tuple[Exchange, ...]
+    advice: Advice | None = None
+    scope: str = ""
+
+    def __str__(self) -> str:
+        """The advice, and the table on which it rests."""
+        heading = "Time spent computing, without / with overlap, by the batches between two exchanges:"
+        return paragraphs(_in_words(self.advice), [heading, str(self._short_table()), wrapped(self.scope)])
+
+    def _short_table(self) -> Table:
+        columns = range(0, len(self.lengths), math.ceil(len(self.lengths) / MOST_COLUMNS))
+        rows = []
+        for waiting, overlapping in self._pairs():
+            message, *shares = _cells(waiting, overlapping)
+            rows.append([message, *(shares[k] for k in columns), str(overlapping.hidden_from or "never")])
+        return Table(["message", *(str(self.lengths[k]) for k in columns), "overlap hides it from"], rows)
+
+    def _pairs(self) -> Iterator[tuple[Exchange, Exchange]]:
+        """Each message without and with overlap."""
+        waiting = [exchange for exchange in self.exchanges if not exchange.overlaps]
+        return zip(waiting, (exchange for exchange in self.exchanges if exchange.overlaps), strict=True)
 
     def blocks(self) -> Iterator[str | Table]:
         """The table with its heading.  It has one line for each message."""
         yield "Time spent computing, without / with overlap, for any model of this size (H local steps in a round):"
-        waiting = [exchange for exchange in self.exchanges if not exchange.overlaps]
-        overlapping = [exchange for exchange in self.exchanges if exchange.overlaps]
         header = ["message", *(f"H = {H}" for H in self.lengths), "90 % from H", "overlap hides the link from"]
-        yield Table(header, list(map(_cells, waiting, overlapping)))
+        yield Table(header, [_cells(*pair) for pair in self._pairs()])
+
+
+def _in_words(advice: Advice | None) -> Iterator[str]:
+    if advice is None:
+        yield "The workers mostly wait for the network, however rarely they exchange."
+        return
+    often = "after every batch" if advice.batches == 1 else f"every {advice.batches:,} batches"
+    meanwhile = "keep computing meanwhile" if advice.overlaps else "wait for the average"
+    yield f"Exchange {often} ({duration(advice.seconds)}), in {advice.bits} bits, and {meanwhile}."
+    plain = f", against {percent(advice.plain_share)} with a plain average after every batch"
+    yield f"Workers then compute {percent(advice.share)} of the time{plain * (advice.plain_share < advice.share)}."
 
 
 def _cells(waiting: Exchange, overlapping: Exchange) -> list[str]:
@@ -71,28 +112,71 @@ def percent(share: float) -> str:
     return f"{tenths // 10} %" if tenths >= 100 else f"{tenths / 10:g} %"
 
 
-def utilisation(network: Network, lengths: Sequence[int]) -> Utilisation:
-    """For the model's own numbers, for shorter ones and for top-k, each without and with overlap."""
+def utilisation(
+    network: Network,
+    lengths: Sequence[int],
+    *,
+    may_overlap: bool = True,
+    least_batches: int = 1,
+    places: Sequence[str] = (),
+) -> Utilisation:
+    """For the model's own numbers, for shorter ones and for top-k, each without and with overlap.
+
+    The advised round is a multiple of ``least_batches``.  ``places`` are the names of the workers.
+    """
     shorter = [one for one in ROUNDED if (one.bits or 0) < network.bits]
     messages = {f"{network.bits} bits": (network, Compression.NONE)}
     if network.bits > HALF:
         halved = replace(network, size=units.model_bytes(network.size) * HALF / network.bits)
         messages[f"{HALF} bits"] = halved, Compression.NONE
     messages |= {str(one): (network, one) for one in (*shorter, Compression.TOP_K)}
-    exchanges = (
+    exchanges = tuple(
         _exchange(message, *carried, overlaps, lengths)
         for overlaps in (False, True)
         for message, carried in messages.items()
     )
-    return Utilisation(tuple(lengths), tuple(exchanges))
+    allowed = [exchange for exchange in exchanges if may_overlap or not exchange.overlaps]
+    advice = _advice(messages, allowed, least_batches)
+    return Utilisation(tuple(lengths), exchanges, advice, _scope(network, places))
+
+
+def _advice(messages: Mapping[str, Carried], exchanges: Sequence[Exchange], least_batches: int) -> Advice | None:
+    """Top-k is never advised, as its cost in steps depends most on the model."""
+    ways = {}
+    for exchange in exchanges:
+        least = exchange.hidden_from if exchange.overlaps else exchange.mostly_from
+        if least and exchange.message != Compression.TOP_K:
+            bits = int(exchange.message.removesuffix(" bits"))
+            batches = least_batches * math.ceil(least / least_batches)
+            ways[Way(bits, exchange.overlaps, batches)] = messages[exchange.message]
+    if (way := mildest(list(ways))) is None:
+        return None
+    whole, *_ = messages.values()
+    network, _ = whole
+    seconds, plain = _seconds(*ways[way], way.overlaps, way.batches), _seconds(*whole, False, 1)
+    share, plain_share = (min(1.0, network.compute / step) for step in (seconds, plain))
+    return Advice(way.batches, way.batches * seconds, way.bits, way.overlaps, share, plain_share)
+
+
+def _scope(network: Network, places: Sequence[str]) -> str:
+    size = units.with_prefix(units.model_bytes(network.size), "B")
+    where = f"in {listed(list(places))}" if places else f"on {network.n} workers"
+    rounded = f"; 8 and 4 bits go by {TWICE_ROUNDED}" * (network.collective != TWICE_ROUNDED)
+    return (
+        f"This holds for any {size} model with {duration(network.compute)} a batch {where}, "
+        f"if compressing takes no time. The collective is {network.collective}{rounded}."
+    )
+
+
+def _seconds(network: Network, compression: Compression, overlaps: bool, H: int) -> float:
+    """Of a step, in rounds of H steps."""
+    return network.seconds_per_step(_diloco(H, AVERAGING, int(overlaps), compression))
 
 
 def _exchange(
     message: str, network: Network, compression: Compression, overlaps: bool, lengths: Sequence[int]
 ) -> Exchange:
-    @cache
-    def seconds(H: int) -> float:
-        return network.seconds_per_step(_diloco(H, AVERAGING, int(overlaps), compression))
+    seconds = cache(partial(_seconds, network, compression, overlaps))
 
     def share(H: int) -> float:
         return min(1.0, network.compute / seconds(H)) if seconds(H) else 1.0

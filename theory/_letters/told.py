@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 import html
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import fields
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from numbers import Real
 from typing import Any
 
 from verify_rates._support import views
+from verify_rates._support.later import later
 from verify_rates._support.plain import Plain
+from verify_rates._support.screen import LINES, fitting, paragraphs, wrapped
 from verify_rates.solvers._sums import as_text
 from verify_rates.theory._letters.units import with_prefix
 
+with later():
+    from verify_rates.solvers import measures
+
+ASSUMES = "Assumes  "
+ROOM = LINES - 2  # for a short answer; a command adds its last line, and may name a file that it has written
 UNITS = {"compute": "s", "encode": "s", "latency": "s", "bandwidth": "bit/s", "size": "B", "bytes_sent": "B"}
 ACCEPTED = "accepted by the independent checker"
 UNCHECKED = "not independently checked"
@@ -50,6 +58,35 @@ def interval(lower: float, upper: float, digits: int = 10) -> str:
         for end, way in ((lower, ROUND_FLOOR), (upper, ROUND_CEILING))
     )
     return "[" + ", ".join(f"{float(end):.{digits}g}" for end in ends) + "]"
+
+
+def of_measure(name: str) -> str:
+    """The formula of a measure of the package.
+
+    >>> of_measure("function_gap")
+    'f(x) - f* at the mean model'
+    """
+    known = measures.MEASURES | measures.LOSSES
+    if name not in known:
+        return name
+    line = (known[name].__doc__ or name).splitlines()[0].rstrip(".")
+    return re.sub(r"`` \((.*)\)$", r" \1", line).replace("``", "")
+
+
+def assumed(assumptions: Sequence[str], is_packed: bool = False) -> Iterator[str]:
+    """The assumptions of a short answer, one a line, or as one paragraph."""
+    if is_packed:
+        yield wrapped("; ".join(assumptions), ASSUMES)
+        return
+    margin = " " * len(ASSUMES)
+    for index, assumption in enumerate(assumptions):
+        yield wrapped(assumption, margin if index else ASSUMES, f"{margin}  ")
+
+
+def with_assumptions(answer: Sequence[str], assumptions: Sequence[str], lines: int) -> str:
+    """The answer, and all that it assumes.  They are set closer if they need more than so many lines."""
+    layouts = ((False, True), (True, True), (True, False))
+    return fitting((paragraphs(answer, assumed(assumptions, is_packed), gap=gap) for is_packed, gap in layouts), lines)
 
 
 class Told(Plain):
@@ -99,5 +136,16 @@ class Told(Plain):
         of_V = dict(V.facts()) if V else {}
         facts = [(html.escape(name), html.escape(value)) for name, value in self._shown_facts() if name not in of_V]
         rows = "".join(f"<tr><th>{name}</th><td>{value}</td></tr>" for name, value in facts)
-        text = f"<pre style='white-space: pre-wrap'>{html.escape(str(self))}</pre>"
+        text = views.preformatted(str(self))
         return text + (rows and f"<table>{rows}</table>") + (views.cell(V) if V else "")
+
+
+class Brief(Told):
+    """A result with a short answer.  A notebook shows that, and folds the whole text and the facts."""
+
+    def _short(self, lines: int = ROOM) -> str:
+        """The answer in so many lines, unless its assumptions need more."""
+        raise NotImplementedError
+
+    def _repr_html_(self) -> str:
+        return views.with_details(views.preformatted(self._short()), super()._repr_html_())

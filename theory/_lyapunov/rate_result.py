@@ -13,8 +13,10 @@ from typing import Any
 
 from verify_rates._support.later import later
 from verify_rates._support.progress import shown
+from verify_rates._support.screen import in_columns, wrapped
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._operators.measures import size_of
+from verify_rates.theory._letters.told import ROOM, UNCHECKED, Brief, with_assumptions
 from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Status
 from verify_rates.theory._lyapunov.proof.rate_choice import rounds_to
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
@@ -48,7 +50,7 @@ SOURCES = {
 
 
 @dataclass(frozen=True)
-class Rate(Answer):
+class Rate(Answer, Brief):
     """After k rounds a measure is at most ``factor^k (constant D + offset) + floor``, in expectation.
 
     For a mean over k rounds the factor is 1, and the bound is ``(constant D + offset)/k + floor``.
@@ -236,6 +238,15 @@ class Rate(Answer):
             size = f"{self._letter} = {self.statement['initial_value']:g}"
             yield "target", f"{target:g} after k = {rounds} ({rounds * self.steps_per_round} steps), if {size}"
         yield "verified", self.why
+
+    def _short(self, lines: int = ROOM) -> str:
+        if not self.ok:
+            return in_columns(str(self))
+        subject, *assumptions = self._lines()
+        facts = [f"{name}: {text}" for name, text in self.facts() if not name.startswith(("from ", "verified"))]
+        about = [f"for {subject}", *facts, *[UNCHECKED] * (not self.checked)]
+        answer = [wrapped(self.headline, later="    "), *(wrapped(line, "  ", "    ") for line in about)]
+        return with_assumptions(answer, assumptions, lines)
 
     @cached_property
     def _reached_by_a_run(self) -> str:

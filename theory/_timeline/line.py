@@ -13,11 +13,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from verify_rates._support import views
 from verify_rates._support.later import later
+from verify_rates._support.screen import in_columns
 from verify_rates.errors import UsageError, nearest, whole
 from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._letters.told import Told
+from verify_rates.theory._letters.told import ROOM, Brief
 from verify_rates.theory._timeline.delays import delays_in
 from verify_rates.theory._timeline.exchange import Exchange, Link, too_long
 from verify_rates.theory._timeline.graph import EventGraph, steps_shown
@@ -50,7 +51,7 @@ NAMED = (
 
 
 @dataclass(frozen=True)
-class TimeLine(Told):
+class TimeLine(Brief):
     """Steady-state pace of a method and the first events.
 
     Attributes
@@ -123,14 +124,19 @@ class TimeLine(Told):
         return "; ".join(str(part) for part in parts if part not in (None, ""))
 
     def __str__(self) -> str:
+        return "\n".join([*self._lines(), f"link: {self.link}", *(f"note: {note}" for note in self.notes)])
+
+    def _short(self, lines: int = ROOM) -> str:
+        return in_columns("\n".join([*self._lines(), *(f"note: {note}" for note in self.notes)]))
+
+    def _lines(self) -> list[str]:
         lines = [f"{self.method}: {self.seconds_per_step:.6g} s per step, {self.seconds_per_round:.6g} s per round"]
         formula = self._told()
         lines += [f"limit: {self.sentence}", f"formula: {formula}"]
         used = set(re.findall(r"\w+", formula))
         if letters := [f"{name} = {meaning}" for name, meaning in self.graph.letters().items() if name in used]:
             lines.append(f"  This is the time per step, with {'; '.join(letters)}.")
-        lines += self.question.charged()
-        return "\n".join([*lines, f"link: {self.link}", *(f"note: {note}" for note in self.notes)])
+        return lines + self.question.charged()
 
     def to_dict(self) -> dict[str, Any]:
         """Plain data; the formula as text, events with named columns."""
@@ -183,7 +189,7 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
         such as "lognormal(mean=50ms, sigma=0.3)" draws every time independently. The result is then a simulated
         :class:`.stragglers.Stragglers`.
     latency : seconds from the end of a transfer to its arrival.
-        An (n, n) table from row to column needs a ``collective``.
+        An (n, n) table from row to column has a ring, unless ``collective`` names another algorithm.
     bandwidth : bit/s, a text such as "1Gbit/s", or such a table.
     size : bytes of one uncompressed vector (float32), or a text such as "400MB".
     compressor, bytes_share : the size of a message, from the compressor's exact bits or as a share of ``size``.

@@ -70,6 +70,7 @@ LINKS = {
 MOST_BUCKETS = 10_000
 _BACKWARD = 2 / 3  # the usual share of the backward pass in a gradient's time
 ONE = Fraction(1)
+USUAL_COLLECTIVE = "ring"  # of a plan, and of a time line among given workers
 SENDS = {"compress", "masked"}  # the words that make messages
 # The words that a collective carries out.
 AVERAGES = {"mean", "mean_sent", "gathered", "low_rank_mean", "total", "tree_mean", "factor_mean"}
@@ -292,7 +293,7 @@ def asked(
         if n is not None and n != len(links):
             raise UsageError(f"the table of links is of {len(links)} workers, but n = {n}.")
         if collective is None and not AVERAGES.isdisjoint(words):
-            raise UsageError("with a table of links, an average needs a collective; name it, as collective='ring'.")
+            collective = USUAL_COLLECTIVE
         n, apart = len(links), True
     neighbours, times = _workers(compute, topology, n, words, exact, apart)
     if collective is None and "gossip" in words and (links or _changing(topology, _number(compute, topology, n))):

@@ -138,7 +138,21 @@ class NewParagraph(Paragraph):
         return "\n" + super().latex()
 
 
-Block = Paragraph | Items | Display | Environment
+@dataclass(frozen=True)
+class Written:
+    """A block that was typeset earlier."""
+
+    in_latex: str
+    in_markdown: str
+
+    def latex(self) -> str:
+        return self.in_latex
+
+    def markdown(self) -> str:
+        return self.in_markdown
+
+
+Block = Paragraph | Items | Display | Environment | Written
 
 
 class Latex(str):

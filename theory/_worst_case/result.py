@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from verify_rates._support.later import later
-from verify_rates.theory._letters.told import UNCHECKED, Told, interval
+from verify_rates._support.screen import in_columns, wrapped
+from verify_rates.theory._letters.told import ROOM, UNCHECKED, Brief, interval, of_measure, with_assumptions
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.vectors.records import PlainData
 from verify_rates.theory._typeset.text import Latex
@@ -35,7 +36,7 @@ def minimisers(statement: PlainData) -> str:
 
 
 @dataclass(frozen=True)
-class WorstCase(Told):
+class WorstCase(Brief):
     """A worst case between two ends.
 
     Attributes
@@ -128,6 +129,21 @@ class WorstCase(Told):
             return f"{self.headline}\n  {self.message}"
         details = [*Statement(self.statement).lines, f"verified: {self.why}", UNCHECKED]
         return "\n  ".join([self.headline, *details])
+
+    def _short(self, lines: int = ROOM) -> str:
+        if not self.ok:
+            return in_columns(str(self))
+        asked = self.statement
+        measure, steps = str(asked["measure"]), f"{asked['steps']} step{'s' * (asked['steps'] != 1)}"
+        what = f"{measure} after {steps}" if asked["take"] == "last" else f"{measure} ({asked['take']}) over {steps}"
+        hyper = dict(self.facts()).get("hyper")
+        names = dict.fromkeys(name for name in (measure, asked.get("initial")) if isinstance(name, str))
+        about = [f"{asked['method']} with {hyper}" if hyper else str(asked["method"])]
+        about += [f"{name} is {of_measure(name)}" for name in names if of_measure(name) != name]
+        about += [self.why] * (not self.exact or self.status != Status.SOLVED)
+        answer = [wrapped(f"{self.headline}, for {what}", later="  "), *(wrapped(line, "  ", "    ") for line in about)]
+        exact_gradients = ["gradients without noise"] * (not asked.get("sigma2"))
+        return with_assumptions(answer, [*Statement(asked).lines, *exact_gradients], lines)
 
     def latex(self) -> Latex:
         """The update rule, the assumptions and the bound, as a theorem.  A notebook shows it typeset."""

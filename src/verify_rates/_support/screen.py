@@ -2,10 +2,36 @@
 
 from __future__ import annotations
 
+import html
+import re
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 LINES, COLUMNS = 25, 100
+_RELATION = re.compile(" [<>=]?= ")  # a line does not end beside it
+_NO_BREAK = "\0"
+
+
+class Table(NamedTuple):
+    """Texts in rows."""
+
+    header: Sequence[str]
+    rows: Sequence[Sequence[str]]
+
+    def __str__(self) -> str:
+        rows = [self.header, *self.rows]
+        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+        return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+
+    def html(self) -> str:
+        """The same as an element."""
+
+        def row(cells: Sequence[str], tag: str) -> str:
+            return "<tr>" + "".join(f"<{tag}>{html.escape(cell)}</{tag}>" for cell in cells) + "</tr>"
+
+        body = "".join(row(cells, "td") for cells in self.rows)
+        return f"<table><thead>{row(self.header, 'th')}</thead><tbody>{body}</tbody></table>"
 
 
 def fitting(layouts: Iterable[str], lines: int = LINES) -> str:
@@ -25,6 +51,15 @@ def paragraphs(*parts: Iterable[str], gap: bool = True) -> str:
     return ("\n\n" if gap else "\n").join(filter(None, ("\n".join(part) for part in parts)))
 
 
+def in_columns(text: str) -> str:
+    """The text with its long lines wrapped.  What goes on from a line is indented two blanks further."""
+    lines = []
+    for line in text.splitlines():
+        indent = line.removesuffix(line.lstrip())
+        lines.append(wrapped(line.lstrip(), indent, f"{indent}  ") if len(line) > COLUMNS else line)
+    return "\n".join(lines)
+
+
 def wrapped(text: str, first: str = "", later: str | None = None) -> str:
     """A paragraph within the columns.  ``first`` opens its first line, and ``later`` the others (as many blanks).
 
@@ -32,6 +67,8 @@ def wrapped(text: str, first: str = "", later: str | None = None) -> str:
          word
     """
     indent = " " * len(first) if later is None else later
-    return textwrap.fill(
-        text, COLUMNS, initial_indent=first, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+    joined = _RELATION.sub(lambda found: found[0].replace(" ", _NO_BREAK), text)
+    filled = textwrap.fill(
+        joined, COLUMNS, initial_indent=first, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
     )
+    return filled.replace(_NO_BREAK, " ")

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cache, cached_property
+from typing import TypeVar, cast
 
 import sympy as sp
 
+from verify_rates._support import views
 from verify_rates._support.later import later
+from verify_rates._support.plain import plain
+from verify_rates._support.screen import in_columns
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.theory._formulas.formula import Standing
+from verify_rates.theory._letters.told import ROOM
 from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
 from verify_rates.theory._lyapunov.find_theorem.fixed_integers import integer_of
 from verify_rates.theory._lyapunov.find_theorem.order import Found, search
-from verify_rates.theory._lyapunov.find_theorem.search import Data, Finding
+from verify_rates.theory._lyapunov.find_theorem.search import CHECKED, Data, Finding
 from verify_rates.theory._lyapunov.find_theorem.sketch import SHARE
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.prove_theorem.proof import LetterProof
@@ -26,14 +32,16 @@ from verify_rates.theory._lyapunov.state_theorem.accepted import Refused, with_d
 from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
 from verify_rates.theory._lyapunov.state_theorem.integers import laws_of
+from verify_rates.theory._lyapunov.state_theorem.kept import VARIABLE, Shelf, shelf_of
 from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
 from verify_rates.theory._lyapunov.state_theorem.proof_page import proof_of_page
+from verify_rates.theory._lyapunov.state_theorem.short import on_one_screen
 from verify_rates.theory._lyapunov.state_theorem.shortcomings import about_time, what_to_try, why_empty
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory._lyapunov.state_theorem.tightness import better_orders, remarks
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.assumptions.statement import Statement
-from verify_rates.theory._typeset.text import Latex
+from verify_rates.theory._typeset.text import Block, Latex, Written, text_in_markdown
 from verify_rates.theory._worst_case.question import Question
 
 with later():  # they rest on this folder
@@ -43,6 +51,10 @@ with later():  # they rest on this folder
 
 MAX_SECONDS = 60.0  # of counted work
 FILL_MEMORIES = "if a memory of gradients starts at 0, let the first step fill it, as in v = g if t == 0 else s.v"
+# What a damaged file, or one about another method, raises when it is read.
+DAMAGED = (Refused, Unsupported, LookupError, TypeError, ValueError, AttributeError, ArithmeticError)
+
+Text = TypeVar("Text")
 
 
 class FalseTheorem(RuntimeError):
@@ -68,6 +80,19 @@ class RateFormula:
     found: Found | None = field(default=None, repr=False)
     statement: Statement | None = field(default=None, repr=False)
     cut_short: tuple[Stage, ...] = ()
+    _shelf: Shelf | None = field(default=None, repr=False, compare=False, kw_only=True)
+
+    def _kept(self, name: str, write: Callable[[], Text]) -> Text:
+        """A text that needs the search.  A theorem that was kept may have it already."""
+        return self._shelf.text(self.certificate, name, write) if self._shelf else write()
+
+    def _keep_texts(self) -> None:
+        """So that a later call gets the details and the written proof without a search."""
+        if self._shelf:
+            self._kept("caveats", self._caveats)
+            self.to_dict()
+            with suppress(Unsupported):
+                self._proof_page()
 
     @property
     def ok(self) -> bool:
@@ -146,6 +171,9 @@ class RateFormula:
 
     @cached_property
     def _notes(self) -> list[str]:
+        return self._kept("notes", self._all_notes)
+
+    def _all_notes(self) -> list[str]:
         stated, found = self._required, self.found
         assert found is not None
         notes = list(filter(None, [why_empty(stated)]))
@@ -156,10 +184,22 @@ class RateFormula:
             with one_thread():
                 notes += better_orders(found.finding, {name: one.unit for name, one in stated.parameters.items()})
         notes += _kept_numbers(found, stated)
-        if len(found.several) > 1:
-            values = listed(list(map(str, found.several)))
-            notes += [f"proved at {integer_of(found.finding.sketch.question)} = {values}, each with its own constants"]
-        return notes + self._for_every_count()
+        return notes + _at_several(found) + self._for_every_count()
+
+    def _caveats(self) -> list[str]:
+        """The notes that can change a decision: an empty bound, and the numbers that stay, with one remedy."""
+        stated, found = self._required, self.found
+        assert found is not None
+        notes = [why_empty(stated), *_only_given(found), *what_to_try(found, most=1), *_at_several(found)]
+        return list(filter(None, notes))
+
+    @property
+    def _warnings(self) -> list[str]:
+        notes = [*[self.why] * (not self.certificate), *self._kept("caveats", self._caveats), *self._about_time]
+        return [f"{note[0].upper()}{note[1:]}." for note in notes]
+
+    def _short(self, lines: int = ROOM) -> str:
+        return on_one_screen(self.stated, self._warnings, lines) if self.stated else in_columns(str(self))
 
     def __str__(self) -> str:
         if self.stated is None:
@@ -173,7 +213,7 @@ class RateFormula:
         data["cut short"] = {"stages": stages, "option": "--formula-seconds"} if stages else None
         if self.stated is None:
             return data
-        several = {str(value): one.to_dict() for value, one in self.several.items()}
+        several = self._kept("several", lambda: {str(value): one.to_dict() for value, one in self.several.items()})
         more = {"empty": bool(why_empty(self.stated)), "notes": self._notes, "several": several}
         return data | self.stated.to_dict() | more
 
@@ -182,11 +222,18 @@ class RateFormula:
 
         ``proof=False`` leaves out the last two.  A conjecture has none.
         """
-        stated, finding = self._required, self.finding
-        theorem = theorem_of_page(stated)
-        if proof is False or not (finding and finding.proof):
-            return Latex.of([theorem])
-        return Latex.of([theorem, proof_of_page(stated, finding.proof, finding.sketch)])
+        theorem = theorem_of_page(self._required)
+        return Latex.of([theorem] if proof is False else [theorem, *self._proof_page()])
+
+    def _proof_page(self) -> list[Block]:
+        def page() -> list[Block]:
+            finding = self.finding
+            return [proof_of_page(self._required, finding.proof, finding.sketch)] if finding and finding.proof else []
+
+        if not self._shelf:
+            return page()
+        texts = self._kept("proof", lambda: [(block.latex(), block.markdown()) for block in page()])
+        return [Written(*text) for text in texts]
 
     def in_seconds(self, **network: object) -> seconds_answer.InSeconds:
         """The rounds times the seconds of a round, at the best step size, H, tau and delta.
@@ -195,21 +242,34 @@ class RateFormula:
         settings that reach it, ``latex()``, and ``best(constants, eps)`` for the numbers.
         """
         law = proved.law_of_theorem(self._required)
-        if self.finding and (name := self._required.server_step):
+        if (name := self._required.server_step) and self.finding:
             law = law.with_hyper({name: getattr(self.finding.sketch.question.hyper, name)}) or law
         return seconds_answer.InSeconds(law, Network(**network))
 
     def _repr_markdown_(self) -> str | None:
-        return self.latex(proof=False).markdown if self.ok else None
+        if not self.ok:
+            return None
+        answer = "\n\n".join([self.latex(proof=False).markdown, *map(text_in_markdown, self._warnings)])
+        return views.with_details(answer, views.preformatted(str(self)))
+
+
+def _at_several(found: Found) -> list[str]:
+    if len(found.several) < 2:
+        return []
+    values = listed(list(map(str, found.several)))
+    return [f"proved at {integer_of(found.finding.sketch.question)} = {values}, each with its own constants"]
+
+
+def _only_given(found: Found) -> list[str]:
+    by_reason: dict[str, list[str]] = {}
+    for name, why in found.kept.items():
+        by_reason.setdefault(why.rstrip("."), []).append("share of sampled workers" if name == SHARE else name)
+    return [f"proved only for the given {listed(names)}: {why}" for why, names in by_reason.items()]
 
 
 def _kept_numbers(found: Found, stated: Theorem) -> list[str]:
     """What has kept numbers from becoming letters, and a conjecture in which they are."""
-    by_reason: dict[str, list[str]] = {}
-    for name, why in found.kept.items():
-        by_reason.setdefault(why.rstrip("."), []).append("share of sampled workers" if name == SHARE else name)
-    notes = [f"proved only for the given {listed(names)}: {why}" for why, names in by_reason.items()]
-    notes += what_to_try(found)
+    notes = [*_only_given(found), *what_to_try(found)]
     wider = formula_from(Found(found.conjecture, {})) if found.conjecture else None
     if wider and wider.stated:
         own = [line for line in wider.stated.assumptions[1:] if line not in stated.assumptions]
@@ -224,18 +284,23 @@ def _law_line(name: str, law: LetterBound) -> str:
     return f"conjectured for every {name}: the bound {' + '.join(law.terms())} if gamma <= {law.limit()}"
 
 
+def _worded(certificate: Data, question: Question) -> Theorem:
+    """Refused unless the checker accepts it for the method and the measure of the question."""
+    try:
+        theorem = theorem_of(certificate, question.method, question.measure)
+    except Disagreement as why:
+        raise FalseTheorem(f"a proved theorem was worded wrongly, and we refuse {why}") from None
+    if instance := theorem.counterexample():
+        raise FalseTheorem(f"a proved theorem is false as it would be printed, on {instance}: {theorem}")
+    return theorem
+
+
 def formula_from(found: Found) -> RateFormula:
     """Word what the search has found, and try that text on parabolas."""
     finding = found.finding
     question = finding.sketch.question
     if finding.certificate:
-        try:
-            theorem = theorem_of(finding.certificate, question.method, question.measure)
-        except Disagreement as why:
-            raise FalseTheorem(f"a proved theorem was worded wrongly, and we refuse {why}") from None
-        if instance := theorem.counterexample():
-            raise FalseTheorem(f"a proved theorem is false as it would be printed, on {instance}: {theorem}")
-        return RateFormula(Standing.PROVED, finding.why, theorem, found)
+        return RateFormula(Standing.PROVED, finding.why, _worded(finding.certificate, question), found)
     if finding.statement.scale:  # no parabola could test a conjecture
         return RateFormula(Standing.NONE, f"nothing was proved: {finding.why.partition('; ')[2]}")
     try:
@@ -267,6 +332,51 @@ def _searched(round: ScriptedRound, take: Take, seconds: float | None, decreases
     require_round(RateKind.LETTERS, round)
     if round.setting.others and round.initial:
         raise RateKind.LETTERS.refusal("a sum whose rate counts D from the method's fixed point", FILL_MEMORIES)
+    shelf = shelf_of(round.question, take, round.one_matrix, seconds, decreases)
+    if shelf is None:
+        return _search(round, take, seconds, decreases)
+
+    @cache
+    def search_and_keep() -> RateFormula:
+        formula = _search(round, take, seconds, decreases)
+        if not formula.certificate:
+            return formula
+        shelf.keep({"certificate": formula.certificate, "cut short": formula.cut_short})
+        return replace(formula, _shelf=shelf)
+
+    return _from_shelf(shelf, round.question, search_and_keep) or search_and_keep()
+
+
+def _from_shelf(shelf: Shelf, question: Question, search_again: Callable[[], RateFormula]) -> RateFormula | None:
+    """The theorem that was kept, if the checker accepts it."""
+    if not isinstance(record := shelf.theorem(), dict):
+        return None
+    try:
+        theorem = _worded(record["certificate"], question)
+        cut_short = tuple(map(Stage, record["cut short"]))
+    except DAMAGED:
+        return None
+    found = cast(Found, _FoundAgain(record["certificate"], search_again))
+    return RateFormula(Standing.PROVED, CHECKED, theorem, found, cut_short=cut_short, _shelf=shelf)
+
+
+@dataclass(frozen=True)
+class _FoundAgain:
+    """What the search for a kept theorem has left.  The search is repeated only if some of that is read."""
+
+    certificate: Data
+    search: Callable[[], RateFormula]
+
+    def __getattr__(self, name: str) -> object:
+        if name not in Found._fields:
+            raise AttributeError(name)
+        formula = self.search()
+        if plain(formula.certificate) != self.certificate:
+            raise Unsupported(f"a new search has not found the kept theorem again; {VARIABLE}=0 leaves that aside")
+        return getattr(formula.found, name)
+
+
+def _search(round: ScriptedRound, take: Take, seconds: float, decreases: bool) -> RateFormula:
     clock = Clock(seconds)
     try:
         found = search(round.question, take, round.one_matrix, clock, decreases)

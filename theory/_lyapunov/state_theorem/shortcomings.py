@@ -59,8 +59,11 @@ def about_time(stages: Sequence[Stage]) -> str:
     )
 
 
-def what_to_try(found: Found) -> Iterator[str]:
-    """For the parameters that stay numbers.  The reason for H or tau already names the line to change."""
+def what_to_try(found: Found, most: int | None = None) -> Iterator[str]:
+    """For the parameters that stay numbers, all remedies or the ``most`` first ones.
+
+    The reason for H or tau already names the line to change.
+    """
     sketch = found.finding.sketch
     hypers = [name for name in sketch.question.hyper._fields if name not in ("H", "tau")]
     kept = [name for name in found.kept if name not in ("H", "tau", "n", SHARE)]
@@ -80,6 +83,6 @@ def what_to_try(found: Found) -> Iterator[str]:
     options += [str(Hint.ONE_WORKER)] * (sketch.question.setting.n != 1)
     options += [str(Hint.NONCONVEX)] * (sketch.take is Take.LAST and not sketch.question.setting.others)
     options += ["other values, each of which may get its own theorem"]
-    yield f"for {listed(names)}, try {'; or '.join(options)}"
-    if not (sketch.round.operators or sketch.question.setting.others):
+    yield f"for {listed(names)}, try {'; or '.join(options[:most])}"
+    if not (most or sketch.round.operators or sketch.question.setting.others):
         yield "if you know which bound to expect, state it as a claim: check then searches for a proof of that bound"

@@ -78,11 +78,16 @@ def _headline(result: Result) -> str:
         return f"proved {result.scope}"
     if result.claim.unknown_constants:
         return first.partition(", as at ")[0]
+    ratio, where = closest(result)
+    return f"no counterexample was found, and the left side reached {ratio:.3g} times the bound{where}"
+
+
+def closest(result: Result) -> tuple[float, str]:
+    """The largest ratio of a search's left sides to their bounds, and its place in brackets if it is a single point."""
     evidence = [check for check in result.checks if check.state is State.OK and math.isfinite(check.lower)]
     reached = [(check.lower, "") for check in evidence if check.bound is None]
     reached += [(check.lower / check.bound, f" ({check.kind} at {check.where})") for check in evidence if check.bound]
-    ratio, where = max(reached, key=lambda one: round(one[0], 3), default=(0.0, ""))
-    return f"no counterexample was found, and the left side reached {ratio:.3g} times the bound{where}"
+    return max(reached, key=lambda one: round(one[0], 3), default=(0.0, ""))
 
 
 def _first_clause(text: str) -> str:
@@ -130,14 +135,16 @@ def needs_remark(result: Result) -> bool:
     return not result.as_expected or result.verdict is Verdict.INCONCLUSIVE
 
 
-def on_coverage(results: Sequence[Result], attacked: bool) -> Iterator[str]:
-    """What the passing verdicts do not cover."""
+def on_coverage(results: Sequence[Result], attacked: bool, is_brief: bool = False) -> Iterator[str]:
+    """What the passing verdicts do not cover.  A brief text leaves that to a search's own blind spots."""
     passed = [result for result in results if result.verdict in PASSES]
     if small_starts := [result for result in passed if without_start(result.claim)]:
         yield f"Without V0 in the bound, a claim covers only starts with V0 <= 1: {_ids(small_starts)}."
     for proviso in dict.fromkeys(filter(None, (result._proviso for result in passed))):
         yield f"{_ids([result for result in passed if result._proviso == proviso])}: {proviso}."
-    consistent = [result for result in passed if result.verdict is Verdict.CONSISTENT]
+    consistent = [
+        result for result in passed if result.verdict is Verdict.CONSISTENT and not (is_brief and result.tested)
+    ]
     parts = {result.claim.id: check.message for result in consistent for check in result.checks if check.kind == PART}
     if len(parts) <= MOST_EXPLAINED:
         yield from (f"{claim_id} is covered in part: {reason}." for claim_id, reason in parts.items())

@@ -98,6 +98,33 @@ def _of_a_search(result: Result) -> Iterator[str]:
         yield "This is evidence, and no proof."
 
 
+def blind_spots(result: Result) -> Iterator[str]:
+    """Where a mistake could hide in a claim whose search has not refuted it."""
+    if result.verdict is Verdict.REFUTED or result.proof or _is_proved(result):
+        return
+    if not (tested := result.tested):
+        yield from _of_points(result)
+        return
+    spots = [spot for term in tested["terms"] for spot in _untested_in(result, term)]
+    if slack := [one["limit"] for one in tested.get("limits", []) if not one["is_tested"]]:
+        spots.append(_named("step limit", slack))
+    spots += [text for text in tested["not_tried"] if not text.startswith("functions other")]
+    spots.append(f"other functions and values than those of its {tested['runs']:,} runs")
+    yield f"Not tested by the search: {'; '.join(spots)}."
+
+
+def _untested_in(result: Result, term: Json) -> Iterator[str]:
+    text = _without_constant(term["term"]) if "O(" in result.claim.bound else term["term"]
+    if not term["is_tested"]:
+        yield f"the term {text}"
+        return
+    parts = ["the numerical factor"] * (term["closest"] < SHARP and not result.claim.unknown_constants)
+    for name, ends in term["untested_letters"].items():
+        parts.append(f"values beyond {_searched_range(name, ends)}" if ends else f"the dependence on {name}")
+    if parts:
+        yield f"{_listed(parts)} in {text}"
+
+
 def _chosen(result: Result, checks: Sequence[Check]) -> str:
     """The points of these checks, unless the claim lists them."""
     return f", namely {_listed(f'({check.where})' for check in checks)}" if result.claim.chooses_points else ""

@@ -11,12 +11,14 @@ from functools import lru_cache
 from importlib import resources
 from pathlib import Path
 
+from verify_rates._support import views
 from verify_rates._support.later import later
 from verify_rates._support.plain import answer_first, plain
-from verify_rates._support.views import Printer
+from verify_rates._support.screen import wrapped
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import SCHEMA_VERSION, State, Verdict, kinds_in_words
 from verify_rates.checks.reports import _notes as notes
+from verify_rates.checks.reports import _short as short
 from verify_rates.checks.reports._keys import versions
 from verify_rates.checks.reports._standing import Standing, is_ours, premises_met, standing, verdict_words
 from verify_rates.checks.reports._store import write_atomically
@@ -286,18 +288,34 @@ class Report:
     def _sentences(self) -> list[str]:
         return [*self.attacks(), *self.scope()]
 
+    def _short(self) -> str:
+        """The answer on one screen, without warnings."""
+        rows = [_short_row(result) for result in self]
+        is_single = len(rows) == 1 and not (self.mistakes or self.errors or self.interrupted)
+        return short.of_one(rows[0]) if is_single else short.of_several(self.summary(), rows)
+
+    def _with_troubles(self) -> str:
+        return "\n".join([self._short(), *(wrapped(line, later="  ") for line in self._troubles())])
+
     def __str__(self) -> str:
-        """The table as plain text, as wide as it needs to be."""
+        """The short answer."""
+        return f"{self._with_troubles()}\n{Hint.DETAILS}. {Hint.REPORT}."
+
+    def details(self) -> str:
+        """A paragraph for a review on each claim that was searched, the whole table, and all that was not tested."""
         console = Console(width=TEXT_WIDTH, no_color=True, highlight=False, force_jupyter=False, force_terminal=False)
         with console.capture() as capture:
             console.print(self.table())
         table = "\n".join(line.rstrip() for line in capture.get().splitlines())
         return "\n".join([answer_first(self.summary()), *self._answers(), *self._troubles(), table, *self._sentences()])
 
-    def _repr_pretty_(self, printer: Printer, cycle: bool) -> None:
+    def _repr_pretty_(self, printer: views.Printer, cycle: bool) -> None:
         printer.text(str(self))
 
     def _repr_html_(self) -> str:
+        return views.with_details(views.preformatted(self._with_troubles()), self._details_in_html())
+
+    def _details_in_html(self) -> str:
         answer = f"<p><b>{html.escape(self.summary())}</b></p>"
         answer += "".join(f"<p>{html.escape(remark)}</p>" for remark in (*self._answers(), *self._troubles()))
         head = "".join(f"<th style='text-align:left'>{html.escape(name)}</th>" for name in COLUMNS)
@@ -306,6 +324,10 @@ class Report:
         sentences = "".join(f"<p>{html.escape(line)}</p>" for line in self._sentences() if line != notes.LOGS)
         sentences += "".join(f"<details><summary>The search</summary>{html.escape(log)}</details>" for log in logs)
         return f"{answer}<table><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>{sentences}"
+
+
+def _short_row(result: Result) -> short.Row:
+    return short.Row(result, shown(result) + surprise(result), tightness(result).removesuffix(" *"), checked_by(result))
 
 
 def _answer(result: Result) -> str:

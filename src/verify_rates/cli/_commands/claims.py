@@ -19,11 +19,12 @@ import click
 from verify_rates._arguments.userfile import load_all, measure
 from verify_rates._support.later import later
 from verify_rates._support.plain import answer_first, plain
-from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NATURAL, OUTPUT
+from verify_rates._support.screen import in_columns
+from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NATURAL, OUTPUT
 from verify_rates.cli._common.output import print_json, print_table, say, writable
 from verify_rates.cli._front import main
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._symbolic.vectors.hints import in_shell
+from verify_rates.theory._symbolic.vectors.hints import Hint, in_shell
 
 with later():
     from verify_rates._pages.report import write_html
@@ -33,17 +34,20 @@ with later():
     from verify_rates.checks.reports import _notes as notes
     from verify_rates.checks.reports import _store as store
     from verify_rates.checks.reports import witness
+    from verify_rates.checks.reports._first_verdict import listening
     from verify_rates.checks.reports._junit import save
     from verify_rates.checks.reports._store import write_atomically
+    from verify_rates.checks.reports.report import Report
     from verify_rates.checks.reports.result import Result
     from verify_rates.checks.reports.witness import close, read
-    from verify_rates.cli._common.progress import Progress
+    from verify_rates.cli._common.progress import FirstVerdicts, Progress
     from verify_rates.solvers._kernels.cache import root as cache_folder
     from verify_rates.theory._worst_case.instances.instance import Instance
     from verify_rates.theory.claims import collect
 
 SCREEN_ROWS = 20  # after a longer table the answer is repeated
 REPLAYS_SHOWN = 5  # refuted claims whose replay is spelt out
+NO_PROOF = "No such proof was found, which refutes nothing. The verdict stands."
 
 
 @main.command()
@@ -88,7 +92,8 @@ REPLAYS_SHOWN = 5  # refuted claims whose replay is spelt out
     help="Write the witnesses of refuted claims here, each with a NumPy script, "
     "and the certificates of claims that are proved for all parameters.",
 )
-def check(globs, suite, files, attack, data, json_out, html, junit, seed, jobs, scheduler, strict, fresh, witness_dir):
+@DETAILS
+def check(globs, files, json_out, html, junit, strict, witness_dir, details, **settings):
     """Check claims against exact worst cases and runs.
 
     GLOB is a claim (slowmo.1), a paper (slowmo), a method (ef21) or a pattern ('deco.1*').
@@ -101,20 +106,15 @@ def check(globs, suite, files, attack, data, json_out, html, junit, seed, jobs, 
     if json_out not in (None, "-") and _names_claims(json_out, files):
         globs, json_out = (json_out, *globs), "-"
     writable(json_out)
-    report = _checked(
-        globs,
-        strict,
-        suite=suite,
-        files=files,
-        data=data,
-        seed=seed,
-        jobs=jobs,
-        scheduler=scheduler,
-        fresh=fresh,
-        attack=attack,
-    )
+    is_short = json_out != "-" and not details
+    first = FirstVerdicts(may_answer=is_short and settings["attack"] is None)
+    report = _checked(globs, strict, first, files=files, **settings)
+    if is_short:
+        _print_short(report, first.answered, has_page=bool(html))
+    else:
+        _print_whole(report, as_json=json_out == "-")
     _deliver(report, json_out, junit)
-    _keep_witnesses(report, witness_dir, files)
+    _keep_witnesses(report, witness_dir, files, 1 if is_short else REPLAYS_SHOWN)
     if witness_dir:
         _keep_certificates(report, Path(witness_dir))
     if html:
@@ -133,11 +133,11 @@ def _names_claims(word: str, files: Sequence[str]) -> bool:
         return False
 
 
-def _checked(globs: Sequence[str], strict: bool, **settings: Any) -> Any:
+def _checked(globs: Sequence[str], strict: bool, first: FirstVerdicts, **settings: Any) -> Any:
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("ignore")
         warnings.simplefilter("always", store.StoreWarning)
-        with Progress() as progress:
+        with Progress(first=first) as progress, listening(first):
             report = pipeline.check(globs, progress=progress, **settings)
     told = [*report.warnings, *(str(w.message) for w in caught)]
     if not report.results and not report.interrupted and not report.errors:
@@ -146,10 +146,20 @@ def _checked(globs: Sequence[str], strict: bool, **settings: Any) -> Any:
     return dataclasses.replace(report, strict=strict, warnings=list(dict.fromkeys(told)))
 
 
-def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
-    is_short = json_out != "-" and len(report) <= notes.MOST_EXPLAINED
-    first = report._answers() if is_short and any(map(notes.is_searched, report)) else []
-    if json_out == "-":
+def _print_short(report: Report, answered: Result | None, has_page: bool) -> None:
+    """``answered`` is the result that was printed before the search for its proof."""
+    if len(report):
+        is_unchanged = answered and not report.results[0].scope
+        click.echo(NO_PROOF if is_unchanged else in_columns(in_shell(report._short())))
+        click.echo(in_shell(f"{Hint.DETAILS}." if has_page else f"{Hint.DETAILS}. {Hint.REPORT}."))
+    for line in report._troubles():
+        say(line)
+
+
+def _print_whole(report: Report, as_json: bool) -> None:
+    is_explained = not as_json and len(report) <= notes.MOST_EXPLAINED
+    first = report._answers() if is_explained and any(map(notes.is_searched, report)) else []
+    if as_json:
         click.echo(report.dumps(), nl=False)
     elif len(report):
         click.echo(answer_first(report.summary()))
@@ -165,6 +175,9 @@ def _deliver(report: Any, json_out: str | None, junit: str | None) -> None:
             click.echo(report.summary())
     for line in report._troubles() if first else report.remarks():
         say(line)
+
+
+def _deliver(report: Report, json_out: str | None, junit: str | None) -> None:
     if report.interrupted:
         say("verify-rates: interrupted; what is finished is kept, and the same command goes on from there.")
     if json_out not in (None, "-"):
@@ -184,7 +197,7 @@ def _keep_certificates(results: Iterable[Result], folder: Path) -> None:
                 raise UsageError(f"cannot write the certificate {str(path)!r}: {error.strerror or error}.") from None
 
 
-def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> None:
+def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str], shown: int) -> None:
     """A refuted claim's witness as a file, and the command that replays it."""
     told = []
     owners = {
@@ -203,10 +216,11 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str]) -> No
             given = f" --from {source}" if source and "stated" not in made else ""
             command = f"verify-rates replay {path if folder else r.claim.id}{given}"
             told.append(f"{remark}{r.claim.id} is refuted; replay it with: {command}")
-    for line in told[:REPLAYS_SHOWN]:
+    for line in told[:shown]:
         say(line)
-    if len(told) > REPLAYS_SHOWN:
-        say(f"{len(told) - REPLAYS_SHOWN} more are refuted; each replays by its id.")
+    if len(told) > shown:
+        verb = "is" if len(told) == shown + 1 else "are"
+        say(f"{len(told) - shown} more {verb} refuted; each replays by its id.")
 
 
 def _keep_script(result: Result, path: Path) -> str:

@@ -11,18 +11,21 @@ import click
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import hyper, number, split
 from verify_rates._support.later import later
+from verify_rates._support.screen import in_columns
 from verify_rates.cli._commands.times import NETWORK
 from verify_rates.cli._common.measured import Measured, network, network_with_places
-from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NUMBER, PICTURE, Output
+from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, PICTURE, Output
 from verify_rates.cli._common.output import say
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.method import home, methods
-from verify_rates.theory._symbolic.vectors.hints import in_shell
+from verify_rates.theory._symbolic.vectors.hints import Hint, in_shell
 
 with later():
     from verify_rates.theory._choose import door
+    from verify_rates.theory._choose.options import Decision
+    from verify_rates.theory._choose.planner import Plan
 
 OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 
@@ -76,13 +79,16 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
     help="The best choice over bandwidth and latency: a picture, or the data (.json).",
 )
 @FROM
+@DETAILS
 @AS_JSON
-def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensitivity, files, as_json, **options):
+def plan(
+    method, latency, bandwidth, measured, size, letters, over, plot, sensitivity, files, details, as_json, **options
+):
     """Choose the method, local steps, compression and delay for a network.
 
-    Without METHOD it gives one answer: H, the batch, bits and overlap. Of the settings within 25 % of the best
-    guarantee, that one computes most. The guarantees are proved rates of local SGD, SCAFFOLD and DiLoCo, and the
-    methods of a --from file join them.
+    Without METHOD it says at once how often to exchange, in how many bits, and with overlap or not. That holds for
+    any model of this size. It then compares the proved times of SGD, local SGD, SCAFFOLD and DiLoCo on convex
+    problems, and the methods of a --from file join them.
     With METHOD it finds the settings for which a claim about that method guarantees the shortest time.
 
     For example: plan --latency 80ms --bandwidth 1Gbit/s --size 1B:bf16 --compute 500ms --sigma2 1 --workers 8
@@ -99,7 +105,8 @@ def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensit
                 "--letter, --claim, --compressor and --sensitivity are about one method; name it, as in plan dd_ef_sgd."
             )
         options |= network_with_places(measured, latency=latency, bandwidth=bandwidth)
-        answer = door.plan(size=size, methods=_joining(joining, modules), **options)
+        early = None if as_json or details else lambda shares: click.echo(f"{shares}\n")
+        answer = door.plan(size=size, methods=_joining(joining, modules), early=early, **options)
     else:
         options |= network(measured, None, latency=latency, bandwidth=bandwidth)
         if joining or options.keys() & OF_THE_COMPARISON:
@@ -111,14 +118,21 @@ def plan(method, latency, bandwidth, measured, size, letters, over, plot, sensit
         answer = door.plan(method, size=size, letters=hyper(letters), **options)
     if plot:
         answer.plot(plot)
-    click.echo(answer.to_json(indent=1) if as_json else in_shell(str(answer)))
+    click.echo(answer.to_json(indent=1) if as_json else in_shell(_text(answer, details)))
     if sensitivity:
         survey = answer.sensitivity()
         if sensitivity.endswith(".json"):
             Path(sensitivity).write_text(survey.to_json(indent=1) + "\n", encoding="utf-8")
         else:
             survey.plot(sensitivity)
-        click.echo(str(survey), err=as_json)
+        click.echo(str(survey) if details else in_columns(str(survey)), err=as_json)
+
+
+def _text(answer: Decision | Plan, details: bool) -> str:
+    """What is left to print.  The short answer of a comparison has begun with the network's part."""
+    if isinstance(answer, Decision):
+        return answer.details() if details else f"{answer._of_methods()}\n{Hint.DETAILS}."
+    return str(answer) if details else in_columns(in_shell(str(answer)))
 
 
 def _joining(specs: Sequence[str], modules: Sequence[ModuleType]) -> list[str]:

@@ -11,16 +11,19 @@ import verify_rates
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
 from verify_rates._support.later import later
+from verify_rates._support.progress import is_wanted
+from verify_rates._support.screen import in_columns
 from verify_rates.cli._commands.worst_cases import AHEAD, _command, _posed, _written
 from verify_rates.cli._common.assumptions import assumptions_of
 from verify_rates.cli._common.help import HELP_ALL, write_groups
 from verify_rates.cli._common.latex import PaperOptions, for_a_paper
-from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NUMBER, OUTPUT, PAIRS
-from verify_rates.cli._common.output import print_facts, print_json, say
+from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, OUTPUT, PAIRS
+from verify_rates.cli._common.output import print_facts, print_json, print_short, say
 from verify_rates.cli._common.seconds import in_seconds, network_taken_from, on_a_network
 from verify_rates.cli._common.waiting import doing
 from verify_rates.cli._front import Command, main
 from verify_rates.errors import Unsupported
+from verify_rates.theory._letters.told import ROOM
 from verify_rates.theory._symbolic.assumptions.table import Analysis
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
@@ -36,10 +39,12 @@ NO_BOUND = 4
 MAIN_OPTIONS = {
     "The problem": ("--workers", "--functions", "--L", "--mu", "--sigma2", "--zeta2-star", "--zeta2-sup"),
     "What is sent": ("--delta", "--omega", "--mixing"),
-    "The answer": ("--target", "--initial-value", "--formula", "--latex", "--certificate", "--json"),
+    "The answer": ("--target", "--initial-value", "--formula", "--latex", "--certificate", "--details", "--json"),
     "In seconds, with --formula": ("--compute", "--latency", "--bandwidth", "--size"),
     "Your own method": ("--from",),
 }
+CHECKED = "Checked in exact arithmetic."
+PROOF = "Proof: --latex FILE."
 SUPPLEMENT = "note: the page cites the certificate as its supplement; --certificate FILE writes it."
 
 
@@ -71,6 +76,7 @@ class _InGroups(Command):
 @on_a_network
 @AHEAD
 @FROM
+@DETAILS
 @AS_JSON
 @HELP_ALL
 def rate(
@@ -98,7 +104,7 @@ def rate(
     answer = verify_rates.rate(method, split(pairs), **problem)
     if paper.formula and answer.ok:
         return 0 if _in_letters(answer, paper, certificate, network) else NO_BOUND
-    _print(answer, as_json)
+    _print(answer, paper)
     certified = answer.ok and (certificate is None or _written(answer, certificate))
     delivered = paper.deliver(answer)
     if delivered and paper.path and answer.checked and certificate is None:
@@ -106,9 +112,12 @@ def rate(
     return 0 if delivered and certified else NO_BOUND
 
 
-def _print(answer: Rate, as_json: bool, **more: object) -> None:
-    if as_json:
+def _print(answer: Rate, paper: PaperOptions, **more: object) -> None:
+    if paper.as_json:
         print_json(answer.to_dict() | more)
+        return
+    if not paper.details:
+        print_short(answer._short(), *_on_the_proof(answer.ok and answer.checked, paper))
         return
     click.echo(in_shell(str(answer)))
     if answer.ok:
@@ -116,31 +125,55 @@ def _print(answer: Rate, as_json: bool, **more: object) -> None:
         print_facts(dict(answer.facts()))
 
 
+def _on_the_proof(is_checked: bool, paper: PaperOptions) -> list[str]:
+    return [CHECKED, *[PROOF] * (paper.path is None and not paper.proof)] * is_checked
+
+
+def _print_theorem(formula: theorems.RateFormula, answer: Rate, seconds: InSeconds | None, paper: PaperOptions) -> None:
+    if paper.details:
+        at_numbers = f"for these parameter values, by a separate proof: {answer.inequality}"
+        click.echo(f"{in_shell(str(formula))}\n\n{at_numbers}", err=paper.as_json)
+        if seconds:
+            click.echo(f"\n{seconds}", err=paper.as_json)
+        return
+    time = f"\n{in_columns(str(seconds))}" if seconds else ""
+    print_short(formula._short(ROOM - time.count("\n")) + time, *_on_the_proof(bool(formula.certificate), paper))
+
+
+def _print_factor(text: str, answer: Rate, paper: PaperOptions) -> None:
+    """An exact factor, or the reason why there is no formula.  The bound at numbers has the assumptions."""
+    if paper.details:
+        if not paper.as_json:
+            _print(answer, paper)
+        click.echo(f"\n{text}", err=paper.as_json)
+        return
+    first = f"{in_columns(text)}\nFor these parameter values:"
+    print_short(f"{first}\n{answer._short(ROOM - len(first.splitlines()))}")
+
+
 def _in_letters(answer: Rate, paper: PaperOptions, path: str | None, network: Mapping[str, object]) -> bool:
-    """A theorem with noise takes the place of the bound at numbers.  An exact factor follows that bound."""
+    """A theorem with noise takes the place of the bound at numbers.  An exact factor stands beside it."""
+    if is_wanted() and not paper.details:
+        say(f"for these parameter values, {answer.inequality}")
     doing("searching for a formula")
     try:
         formula = answer.formula(paper.seconds)
     except Unsupported as why:
-        _print(answer, paper.as_json)
+        _print(answer, paper)
         say(f"not supported: {str(why).rstrip('.')}.")
         if path is not None:
             _written(answer, path)
         return False
     seconds = _in_seconds(formula, answer, network) if network else None
     is_complete = bool(seconds or not network)
-    text = in_shell(str(formula))
     if paper.as_json:
-        _print(answer, as_json=True, formula=formula.to_dict(), **({"seconds": seconds.to_dict()} if seconds else {}))
+        _print(answer, paper, formula=formula.to_dict(), **({"seconds": seconds.to_dict()} if seconds else {}))
     if isinstance(formula, theorems.RateFormula) and formula.ok:
-        click.echo(f"{text}\n\nfor these parameter values, by a separate proof: {answer.inequality}", err=paper.as_json)
-        if seconds:
-            click.echo(f"\n{seconds}", err=paper.as_json)
+        _print_theorem(formula, answer, seconds, paper)
+        formula._keep_texts()
         return _theorem_written(formula, paper, path, seconds) and is_complete
-    if not paper.as_json:
-        _print(answer, as_json=False)
+    _print_factor(in_shell(str(formula)), answer, paper)
     is_certified = path is None or _written(answer, path)
-    click.echo(f"\n{text}", err=paper.as_json)
     return paper.write(formula, paper.proof) and is_certified and is_complete
 
 

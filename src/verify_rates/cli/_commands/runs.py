@@ -12,13 +12,14 @@ from verify_rates._arguments.values import split
 from verify_rates._plots.history import X_LABELS, draw_history
 from verify_rates._support.later import later
 from verify_rates._support.progress import doing as counting
-from verify_rates.cli._common.meanings import of_measure
+from verify_rates._support.screen import COLUMNS, Table, fitting, in_columns, paragraphs, wrapped
 from verify_rates.cli._common.measured import Measured
 from verify_rates.cli._common.options import (
     _DATA,
     _WEIGHTS,
     AS_JSON,
     COUNT,
+    DETAILS,
     FROM,
     FUNCTIONS,
     NATURAL,
@@ -27,10 +28,11 @@ from verify_rates.cli._common.options import (
     PAIRS,
     PICTURE,
 )
-from verify_rates.cli._common.output import print_facts, print_json, print_rows, say
+from verify_rates.cli._common.output import print_facts, print_json, print_rows, print_short, say
 from verify_rates.cli._common.waiting import doing
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError, found
+from verify_rates.theory._letters.told import ROOM, of_measure
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 if TYPE_CHECKING:
@@ -42,7 +44,8 @@ with later():
 
     from verify_rates.theory.claims import claims
 
-RECORDS_SHOWN = 12
+RECORDS_SHOWN, FEW_RECORDS = 12, 6
+IN_DETAILS = ("engine", "dtype", "bits")  # rows that a short answer leaves out
 NETWORK = ("compute", "latency", "bandwidth")
 NO_GUARANTEE = 4
 
@@ -104,6 +107,7 @@ NO_GUARANTEE = 4
 @click.option("--latency", type=Measured("latency"), help="Latency of the network, likewise.")
 @click.option("--bandwidth", type=Measured("bandwidth"), help="Bandwidth of the network, likewise.")
 @FROM
+@DETAILS
 @AS_JSON
 def simulate(
     method, pairs, problem, data, workers, measures, plot, guarantee, claim, worst_cases, x, files, as_json, **given
@@ -121,6 +125,7 @@ def simulate(
     With --guarantee, exits with 4 if an assumption fails or no rate is found.
     """
     modules = load_all(files)
+    details = given.pop("details")
     x, network = _axis(x, {name: given.pop(name) for name in NETWORK}, plot)
     horizons = [COUNT.convert(steps, None, None) for steps in worst_cases.split(",")] if worst_cases else []
     if claim:
@@ -143,8 +148,10 @@ def simulate(
             draw_history(history, plot, x, network)
     if as_json:
         print_json(history.to_dict() | ({"guarantee": proved.to_dict()} if proved else {}))
-    else:
+    elif details:
         _print_answer(history, proved)
+    else:
+        print_short(_short_with_bound(history, proved) if proved else _short(history))
     if "not_compiled" in history.settings:
         say(
             f"note: the run used the slower array engine: {history.settings['not_compiled'].partition('; engine=')[0]}."
@@ -184,7 +191,42 @@ def _print_answer(history: History, proved: Guarantee | None) -> None:
     else:
         click.echo(history.summary)
     click.echo()
-    _print_history(history)
+    print_facts(_facts(history))
+    click.echo()
+    print_rows(_rows(history, RECORDS_SHOWN))
+
+
+def _short(history: History, lines: int = ROOM) -> str:
+    """What became of the measure, the task, and as many steps as fit."""
+    facts = _facts(history)
+    facts["method"] += f" with {facts.pop('hyper')}" if "hyper" in facts else ""
+    facts["problem"] += f", with n = {history.settings['n']} workers and the dimension {history.settings['d']}"
+    facts = {name: text for name, text in facts.items() if name not in (*IN_DETAILS, "n", "d")}
+    width = max(map(len, facts)) + 2
+    task = [wrapped(str(text), name.ljust(width)) for name, text in facts.items()]
+    summary = [wrapped(history.summary, later="  ")]
+    layouts = [paragraphs(summary, task, _table(history, records)) for records in range(FEW_RECORDS, 1, -1)]
+    return fitting([*layouts, paragraphs(summary, task, gap=False)], lines)
+
+
+def _table(history: History, records: int) -> list[str]:
+    """With the columns that fit."""
+    rows = _rows(history, records)
+    for columns in range(len(rows[0]), 0, -1):
+        cells = [list(map(str, row.values()))[:columns] for row in rows]
+        lines = str(Table(list(rows[0])[:columns], cells)).splitlines()
+        if max(map(len, lines)) <= COLUMNS:
+            break
+    return lines
+
+
+def _short_with_bound(history: History, proved: Guarantee) -> str:
+    if proved.rate is None:
+        refusal = in_columns(in_shell(str(proved)))
+        return f"{refusal}\n\n{_short(history, ROOM - len(refusal.splitlines()) - 1)}"
+    facts = [f"{name}: {text}" for name, text in proved.facts()]
+    of_the_run = in_columns(in_shell("\n".join([*proved.notes, *facts, history.summary])))
+    return f"{proved.rate._short(ROOM - len(of_the_run.splitlines()))}\n{of_the_run}"
 
 
 def _progress(share: float) -> None:
@@ -192,14 +234,12 @@ def _progress(share: float) -> None:
     counting(f"{share:.0%} of the steps are done" if share else compiling, share)
 
 
-def _print_history(history: History) -> None:
+def _rows(history: History, records: int) -> list[dict[str, object]]:
     """A few steps of the history: the median over the seeds and its range."""
-    shown = np.unique(
-        np.linspace(0, len(history.steps) - 1, min(RECORDS_SHOWN, len(history.steps))).round().astype(int)
-    )
+    shown = np.unique(np.linspace(0, len(history.steps) - 1, min(records, len(history.steps))).round().astype(int))
     rows = []
     for k in shown:
-        row = {
+        row: dict[str, object] = {
             "step": int(history.steps[k]),
             "round": f"{history.rounds[k]:g}",
             "bits sent": f"{history.bits[:, k].mean():.6g}",
@@ -208,6 +248,10 @@ def _print_history(history: History) -> None:
             at = values[:, k]
             row[name] = f"{np.median(at):.6g}" + (f"  [{at.min():.3g}, {at.max():.3g}]" if len(at) > 1 else "")
         rows.append(row)
+    return rows
+
+
+def _facts(history: History) -> dict[str, str]:
     hyper = (
         f"{k}={v[0]:.6g} ... {v[-1]:.6g}" if isinstance(v, list) else f"{k}={v:.6g}"
         for k, v in history.settings["hyper"].items()
@@ -231,6 +275,4 @@ def _print_history(history: History) -> None:
         ),
         "runs": f"{runs}  (the table shows median [least, largest])" if runs > 1 else None,
     }
-    print_facts({k: v for k, v in facts.items() if v})
-    click.echo()
-    print_rows(rows)
+    return {name: text for name, text in facts.items() if text}

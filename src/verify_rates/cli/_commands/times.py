@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
@@ -12,29 +13,42 @@ import verify_rates
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import hyper, split, without_constants
 from verify_rates._support.later import later
-from verify_rates.cli._common.measured import Measured, file_and_rest, network, profile
-from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NUMBER, OUTPUT, PAIRS, PICTURE
-from verify_rates.cli._common.output import print_json, writable
+from verify_rates.cli._common.measured import (
+    Measured,
+    file_and_rest,
+    network,
+    network_with_places,
+    note,
+    notes_unless_refused,
+    profile,
+)
+from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, OUTPUT, PAIRS, PICTURE
+from verify_rates.cli._common.output import print_json, print_short, writable
 from verify_rates.cli._front import main
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers.method import get_method
+from verify_rates.theory._letters.told import Brief
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 with later():
+    import numpy as np
+
     from verify_rates.theory._inputs import measured, traces
     from verify_rates.theory._inputs.traces import outage
-    from verify_rates.theory._timeline import collectives, pipelines
+    from verify_rates.theory._timeline import collectives, pipelines, question
     from verify_rates.theory._timeline.coins import expected_time
     from verify_rates.theory._timeline.line import _has_letters
     from verify_rates.theory._timeline.line import timeline as read
     from verify_rates.theory._timeline.networks import run_along
     from verify_rates.theory._timeline.question import asked
     from verify_rates.theory._timeline.stragglers import stragglers, varies
+    from verify_rates.theory._timeline.tasks.periods import constants, words_used
     from verify_rates.theory._timeline.traffic import traffic as count_traffic
 
 if TYPE_CHECKING:
     from verify_rates.theory._timeline.question import Question
 
-
+NO_COLLECTIVE = "none"
 VALUE_BITS = click.option(
     "--value-bits", type=COUNT, help="Bits of a number that a compressor keeps (default: as in the model)."
 )
@@ -151,6 +165,7 @@ def NETWORK(command: Callable[..., object]) -> Callable[..., object]:
     help="Also with times that vary: 'lognormal(mean=50ms, spread=0.3)', profile:FILE.",
 )
 @FROM
+@DETAILS
 @AS_JSON
 @click.option(
     "--expected",
@@ -171,6 +186,7 @@ def timeline(
     spread,
     files,
     as_json,
+    details,
     expected,
     outage,
     **given,
@@ -180,32 +196,91 @@ def timeline(
     For example: timeline dd_ef_sgd tau=2 --compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB --bytes-share
     0.01. Plain data-parallel training (DDP) is METHOD gd with --buckets.
 
+    With --workers, or a table of places, an average goes by a ring, as in plan. Otherwise, and with --collective none,
+    it is one transfer.
+
     H=H, tau=tau and --compressor topk:delta leave these parameters open, and give the seconds of a round as a formula.
     """
     load_all(files)
-    times = list(compute) if len(compute) > 1 else compute[0]
-    given |= network(measured, links, latency=latency, bandwidth=bandwidth)
+    given["compute"] = list(compute) if len(compute) > 1 else compute[0]
+    shown = _Shown(plot, page, chrome, spread, outage, expected, as_json, details)
+    link = {"latency": latency, "bandwidth": bandwidth}
+    if given["collective"] is None:
+        with suppress(UsageError, Unsupported), notes_unless_refused():  # a fair link, for one, takes no collective
+            workers = _as_in_a_plan(measured, links, link, given["n"])
+            _require_averages(method, pairs)
+            return _time(method, pairs, shown, given | workers)
+    if given["collective"] == NO_COLLECTIVE:
+        given["collective"] = None
+    return _time(method, pairs, shown, given | network(measured, links, **link))
+
+
+class _Shown(NamedTuple):
+    """The options that say what is shown of a time line."""
+
+    plot: str | None
+    page: str | None
+    chrome: str | None
+    spread: str | None
+    outage: str | None
+    expected: bool
+    as_json: bool
+    details: bool
+
+    def print(self, *texts: object) -> None:
+        """One below the other."""
+        if self.details:
+            click.echo(in_shell("\n".join(map(str, texts))))
+        else:
+            print_short("\n".join(text._short() if isinstance(text, Brief) else str(text) for text in texts))
+
+
+def _require_averages(method: str, pairs: Sequence[str]) -> None:
+    """Unsupported unless the method averages, and does not gossip.  An open H or tau counts as 2."""
+    step = get_method(method)
+    values = {name: "2" if value == name else value for name, value in split(pairs).items()}
+    words = set(words_used(step, constants(step, hyper(without_constants(values)))))
+    if question.AVERAGES.isdisjoint(words) or "gossip" in words:
+        raise Unsupported("a ring for a method that gossips, or does not average")
+
+
+def _as_in_a_plan(
+    measured: Sequence[str], links: str | None, link: Mapping[str, float | str | None], n: int | None
+) -> dict[str, object]:
+    """The workers, their links and their collective.  Unsupported if their number is not known."""
+    given = network(measured, links, **link) if links else network_with_places(measured, **link)
+    if places := given.pop("places", None):
+        n = n or len(places.names)
+        given |= places.tables() if n == len(places.names) else places.slowest()
+        if n != len(places.names):
+            note(f"note: all links are like the slowest one among the {len(places.names)} places.")
+    if not links and (n or 1) == 1:
+        raise Unsupported("a collective without several workers")
+    return given | {"n": n, "collective": question.USUAL_COLLECTIVE}
+
+
+def _time(method: str, pairs: Sequence[str], shown: _Shown, given: dict[str, Any]) -> None:
+    plot, page, chrome, spread, outage, expected, as_json, _ = shown
+    times = given.pop("compute")
     if _has_letters(split(pairs), given):
         if plot or page or chrome or spread or expected or outage:
             raise UsageError("with open parameters, a time line is only a formula; give their values for more.")
         line = verify_rates.timeline(method, split(pairs), compute=times, **given)
-        return print_json(line.to_dict()) if as_json else click.echo(in_shell(str(line)))
+        return print_json(line.to_dict()) if as_json else shown.print(line)
     if outage:
-        if plot or spread or expected or links or varies(times) or given.pop("link") != "fifo":
+        has_table = any(isinstance(given[name], np.ndarray) for name in ("latency", "bandwidth"))
+        if plot or spread or expected or has_table or varies(times) or given.pop("link") != "fifo":
             raise UsageError(
                 "--outage needs fixed compute times and alike fifo links, and draws with --html or --chrome only."
             )
-        return _outage(method, _hyper(pairs), outage, page, chrome, as_json, compute=times, **given)
+        return _outage(method, _hyper(pairs), shown, compute=times, **given)
     if expected:
         if plot or page or chrome or spread or varies(times) or given.pop("steps") is not None:
             raise UsageError("--expected has no events to show and goes with times that do not vary.")
         mean = expected_time(method, _hyper(pairs), compute=times, **given)
         if as_json:
-            print_json(mean.to_dict())
-        else:
-            click.echo(f"{method}: {mean}")
-            _print_charged(method, _hyper(pairs), given | {"compute": times})
-        return
+            return print_json(mean.to_dict())
+        return shown.print(f"{method}: {mean}", *_charged(method, _hyper(pairs), given | {"compute": times}))
     if varies(times) and (plot or page or chrome or spread):
         raise UsageError(
             "--compute says times that vary already: --stragglers says no more, and there is no one time line to show."
@@ -216,13 +291,12 @@ def timeline(
             getattr(found, write)(path)
     more = _stragglers(method, _hyper(pairs), spread, given) if spread else None
     if as_json and more:
-        print_json({**found.to_dict(), "stragglers": more.to_dict()})
-    elif as_json:
-        click.echo(found.to_json(indent=1))
-    else:
-        click.echo(in_shell(f"{found}\n{more}" if more else str(found)))
-        if varies(times) or given["link"] == "fair":
-            _print_charged(method, _hyper(pairs), given | {"compute": times})
+        return print_json({**found.to_dict(), "stragglers": more.to_dict()})
+    if as_json:
+        return click.echo(found.to_json(indent=1))
+    names_no_costs = varies(times) or given["link"] == "fair"
+    charged = _charged(method, _hyper(pairs), given | {"compute": times}) if names_no_costs else []
+    return shown.print(found, *filter(None, [more]), *charged)
 
 
 def _question(method: str, hyper: Mapping[str, object], given: Mapping[str, Any]) -> Question:
@@ -234,35 +308,32 @@ def _question(method: str, hyper: Mapping[str, object], given: Mapping[str, Any]
     return asked(method, hyper, **sent)
 
 
-def _print_charged(method: str, hyper: Mapping[str, object], given: Mapping[str, Any]) -> None:
-    """Print what is charged, under a result that does not say it."""
-    click.echo(in_shell("\n".join(_question(method, hyper, given).charged())))
+def _charged(method: str, hyper: Mapping[str, object], given: Mapping[str, Any]) -> list[str]:
+    """What is charged, for a result that does not say it."""
+    return _question(method, hyper, given).charged()
 
 
 def _outage(
     method: str,
     hyper: Mapping[str, object],
-    spec: str,
-    page: str | None,
-    chrome: str | None,
-    as_json: bool,
+    shown: _Shown,
     **given: Any,
 ) -> None:
     """The first steps with an outage, and how much later they end than without it."""
-    start, _, duration = spec.partition(":")
+    start, _, duration = str(shown.outage).partition(":")
     costs = _question(method, hyper, given).costs
     rate, late = costs.bandwidth, costs.latency
     del given["bandwidth"], given["latency"]
     given["steps"] = given["steps"] or 100
     run, calm = (run_along(method, hyper, outage(rate, start, length, late), **given) for length in (duration, 0))
-    for path, write in ((chrome, run.to_chrome), (page, run.to_html)):
+    for path, write in ((shown.chrome, run.to_chrome), (shown.page, run.to_html)):
         if path:
             write(path)
     lost = run.seconds - calm.seconds
-    if as_json:
+    if shown.as_json:
         return print_json(run.to_dict() | {"seconds_lost": lost})
-    click.echo(f"{run.method}: {run.steps} steps take {run.seconds:.6g} s. The outage costs {lost:.6g} s of that.")
-    return _print_charged(method, hyper, given)
+    answer = f"{run.method}: {run.steps} steps take {run.seconds:.6g} s. The outage costs {lost:.6g} s of that."
+    return shown.print(answer, *_charged(method, hyper, given))
 
 
 def _stragglers(method: str, hyper: Mapping[str, object], spec: str, given: Mapping[str, Any]) -> Any:
@@ -342,7 +413,7 @@ def trace(file, pairs, latency, gaps, generate, method, steps, chrome, page, plo
     else:
         click.echo(f"{run}\n{read}" if run else str(read))
         if run:
-            _print_charged(method, _hyper(pairs), given)
+            click.echo(in_shell("\n".join(_charged(method, _hyper(pairs), given))))
 
 
 @main.command()

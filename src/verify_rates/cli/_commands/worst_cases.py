@@ -24,6 +24,7 @@ from verify_rates.cli._common.meanings import explained
 from verify_rates.cli._common.options import (
     AS_JSON,
     COUNT,
+    DETAILS,
     FROM,
     NATURAL,
     NUMBER,
@@ -31,7 +32,7 @@ from verify_rates.cli._common.options import (
     PAIRS,
     PICTURE,
 )
-from verify_rates.cli._common.output import print_facts, print_json, say, tell
+from verify_rates.cli._common.output import print_facts, print_json, print_short, say, tell
 from verify_rates.cli._common.waiting import doing
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
     from verify_rates.theory._lyapunov.rate_result import Rate
 
 LONGEST_FRACTION = 20  # characters that are still read at a glance
+NUMERICAL = "It is not independently checked; --certificate FILE proves the upper end."
 CASE = (
     click.option("--initial", help="Measure that is bounded at the start (default: distance)."),
     click.option("--initial-value", type=NUMBER, help="The bound on that measure (default: 1)."),
@@ -119,6 +121,7 @@ def _posed(given: dict[str, Any], modules: Iterable[ModuleType] = ()) -> dict[st
 )
 @for_a_paper
 @FROM
+@DETAILS
 @AS_JSON
 def worst_case(method, pairs, instance, plot, certificate, files, as_json, **given):
     """Find the exact worst case of a method over a class of functions.
@@ -135,7 +138,11 @@ def worst_case(method, pairs, instance, plot, certificate, files, as_json, **giv
     _keep(found, instance, plot)
     stated = {k: v for k, v in problem.items() if k not in ("solver", "low_rank", "accuracy")}
     proved = _certified(certificate, "certify", method, split(pairs), bound=to_prove(found), **stated)
-    tell(found, as_json)
+    if paper.details:
+        tell(found, as_json)
+    else:
+        is_numerical = found.ok and not (certificate and proved)
+        print_short(found._short(), *[NUMERICAL] * is_numerical)
     written = paper.deliver(found)
     return 4 if found.status in ("failed", "inaccurate") or not (proved and written) else 0
 
@@ -375,8 +382,9 @@ def _chained(
 @AHEAD
 @of_one_case
 @FROM
+@DETAILS
 @AS_JSON
-def tune(method, pairs, ranges, by, steps, schedule, largest, certificate, files, as_json, **given):
+def tune(method, pairs, ranges, by, steps, schedule, largest, certificate, files, details, as_json, **given):
     """Find the step size, or other parameters, with the best guarantee.
 
     For example: tune gd --mu 0.1, or tune gd --steps 5 for the worst case after 5 steps.
@@ -418,13 +426,16 @@ def tune(method, pairs, ranges, by, steps, schedule, largest, certificate, files
         largest=largest,
         **problem,
     )
+    searched = ", ".join(f"{name} from {low:g} to {high:g}" for name, (low, high) in found.over.items())
     if as_json:
         print_json(found.to_dict())
+    elif not details:
+        best = str(found.best) if found.best else f"  {', '.join(f'{k} = {v}' for k, v in problem.items())}"
+        print_short(f"{found}\n  searched: {searched}\n{best}")
     else:
         click.echo(str(found))
         if found.best:
             click.echo(in_shell(str(found.best)))
-        searched = ", ".join(f"{name} from {low:g} to {high:g}" for name, (low, high) in found.over.items())
         rows = {"searched": f"{searched}  (--over NAME=LOW:HIGH sets a range, or tunes another parameter)"}
         print_facts(rows | (explained(found.best, with_V=False) if found.best else problem))
     stated = _without_solver(problem)

@@ -8,10 +8,15 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 import click
 
+from verify_rates._support.later import later
+from verify_rates._support.screen import in_columns
 from verify_rates.cli._common.options import NUMBER, OUTPUT
 from verify_rates.cli._common.output import say
 from verify_rates.cli._common.waiting import doing
 from verify_rates.errors import Unsupported, UsageError
+
+with later():
+    from verify_rates.theory._formulas import formula as formulas
 
 if TYPE_CHECKING:
     from verify_rates.theory._formulas.formula import Formula
@@ -64,12 +69,13 @@ class PaperOptions:
     formula: bool
     seconds: float | None
     as_json: bool
+    details: bool = True  # the long text is printed
 
     @staticmethod
     def taken_from(options: dict, as_json: bool, has_proof: bool = False) -> PaperOptions:
         """Take them out of a command's options.  ``has_proof``: the answer has a proof without a formula."""
         path, proof, formula, seconds = map(options.pop, ("latex", "proof", "formula", "formula_seconds"))
-        paper = PaperOptions(path, proof, formula, seconds, as_json)
+        paper = PaperOptions(path, proof, formula, seconds, as_json, options.pop("details", True) or as_json)
         if paper.proof and not (paper.formula or has_proof):
             raise UsageError(
                 "--proof needs --formula here; the command rate also has a proof for given parameter values."
@@ -100,7 +106,7 @@ class PaperOptions:
             return True
         doing("searching for a formula")
         formula = answer.formula(self.seconds)
-        click.echo(f"\n{formula}", err=self.as_json)
+        click.echo(f"\n{formula if self.details else in_columns(str(formula))}", err=self.as_json)
         return self.write(formula, self.proof)
 
     def write(self, formula: Formula | RateFormula, with_proof: bool, more: Sequence[Block] = ()) -> bool:
@@ -110,7 +116,7 @@ class PaperOptions:
         elif self.path is not None or self.proof:
             page = formula.latex(with_proof)
             self._put(page.of([*page.blocks, *more]))
-        return formula.ok and (formula.theorem is not None or not self.proof)
+        return formula.ok and (not self.proof or formula.standing is formulas.Standing.PROVED)
 
     def _put(self, latex: Latex) -> None:
         if self.path is not None:

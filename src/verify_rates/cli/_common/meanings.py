@@ -7,6 +7,7 @@ from typing import Any
 
 from verify_rates._support.later import later
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._letters.told import of_measure
 from verify_rates.theory._symbolic.assumptions.record import Key
 
 with later():
@@ -33,19 +34,6 @@ MEANINGS = {
     "apart": "each worker is modelled separately",
     "ahead": "V may use the points p1, p2, ... that so many next steps evaluate",
 }
-
-
-def of_measure(name: str) -> str:
-    """The formula of a measure of the package.
-
-    >>> of_measure("function_gap")
-    'f(x) - f* at the mean model'
-    """
-    known = measures.MEASURES | measures.LOSSES
-    if name not in known:
-        return name
-    line = (known[name].__doc__ or name).splitlines()[0].rstrip(".")
-    return re.sub(r"`` \((.*)\)$", r" \1", line).replace("``", "")
 
 
 def explained(found: Any, with_V: bool = True) -> dict[str, str]:

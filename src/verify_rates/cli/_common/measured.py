@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 import click
@@ -55,7 +56,7 @@ class Measured(click.ParamType):
         if role == "d":
             return COUNT.convert(units.parameters(value) or value, param, ctx)
         if sentence := understood(value, role):
-            _tell(f"note: {param.opts[0] if param else role} {value} is read as {sentence}.")
+            note(f"note: {param.opts[0] if param else role} {value} is read as {sentence}.")
         return value
 
 
@@ -87,18 +88,32 @@ def file_and_rest(text: str) -> tuple[str, str]:
     return text[:end], text[end + 1 :]
 
 
-def _tell(sentence: str) -> None:
+def note(sentence: str) -> None:
     """Say it once, after the answer; a command that fails says only why."""
     ctx = click.get_current_context()
+    is_first = __name__ not in ctx.meta
     told = ctx.meta.setdefault(__name__, {})
 
     def at_the_end() -> None:
         for each in told if sys.exception() is None else ():
             say(each)
 
-    if not told:
+    if is_first:
         ctx.call_on_close(at_the_end)
     told[sentence] = None
+
+
+@contextmanager
+def notes_unless_refused() -> Iterator[None]:
+    """If the block fails, its notes on how the files were read are taken back."""
+    meta = click.get_current_context().meta
+    earlier = set(meta.get(__name__, ()))
+    try:
+        yield
+    except Exception:
+        for sentence in set(meta.get(__name__, ())) - earlier:
+            del meta[__name__][sentence]
+        raise
 
 
 def link(text: str) -> dict[str, float]:
@@ -108,9 +123,9 @@ def link(text: str) -> dict[str, float]:
     name, rest = file_and_rest(text)
     found = fit(name, rest or None)
     values = found.link()
-    _tell(f"note: {name} is read as {found.measured}.")
+    note(f"note: {name} is read as {found.measured}.")
     for doubt in found.doubts:
-        _tell(f"doubt about {name}: {doubt}")
+        note(f"doubt about {name}: {doubt}")
     return values
 
 
@@ -131,7 +146,7 @@ def network_with_places(files: Sequence[str], **numbers: float | str | None) -> 
         reading = fit(name, rest or None)
         if isinstance(reading, MeasuredLink) and (places := reading.places):
             for sentence in filter(None, (places.note and f"{places.note}.", *reading.doubts)):
-                _tell(f"note: {name}: {sentence}")
+                note(f"note: {name}: {sentence}")
             still_open = {k: v for k, v in numbers.items() if v is not None or k not in places.tables()}
             return network([other for other in files if other is not text], None, **still_open) | {"places": places}
     return network(files, None, **numbers)
@@ -148,7 +163,7 @@ def network(files: Sequence[str], tables: str | None, **given: float | str | Non
         found = read_links(name)
         sources.append(("--links", found.tables(places.split(",") if places else None)))
         if found.note:
-            _tell(f"note: {name}: {found.note}.")
+            note(f"note: {name}: {found.note}.")
     joined = _joined(sources)
     for key in given:
         if key not in joined:

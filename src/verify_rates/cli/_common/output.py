@@ -16,9 +16,10 @@ import click
 
 from verify_rates._support.later import later
 from verify_rates._support.plain import plain
+from verify_rates._support.screen import in_columns, wrapped
 from verify_rates.cli._common.meanings import explained
 from verify_rates.errors import UsageError
-from verify_rates.theory._symbolic.vectors.hints import in_shell
+from verify_rates.theory._symbolic.vectors.hints import Hint, in_shell
 
 with later():
     from rich import box
@@ -146,6 +147,12 @@ def print_facts(facts: Mapping[str, Any]) -> None:
     for name, value in facts.items():
         table.add_row(name, Text(str(value)))
     print_table(table)
+
+
+def print_short(answer: str, *last_words: str) -> None:
+    """A short answer.  Its last line says where the rest is."""
+    click.echo(in_columns(in_shell(answer)))
+    click.echo(wrapped(in_shell(" ".join([*last_words, f"{Hint.DETAILS}."])), later="  "))
 
 
 def tell(found: Any, as_json: bool) -> None:

@@ -7,23 +7,56 @@ The pipeline calls it with events: ``{"event": "started", "id": ..., "total": ..
 
 from __future__ import annotations
 
+import sys
 import time
 from typing import Any, Self
 
+import click
+
 from verify_rates._support.later import later
-from verify_rates._support.progress import has_bar
+from verify_rates._support.progress import has_bar, is_wanted
 from verify_rates.cli._common.output import say
+from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 with later():
     from verify_rates.checks.reports._events import in_words
+    from verify_rates.checks.reports.report import Report
+    from verify_rates.checks.reports.result import Result
 
 PLAIN_EVERY = 10.0  # seconds between two plain lines
+SEARCH = "Searching for a proof for all parameters ..."
+CLEAR_LINE = "\r\x1b[K"
+
+
+class FirstVerdicts:
+    """It tells each verdict before the search for its proof begins.
+
+    That of a single claim is the answer, if ``may_answer``.  Those of several claims go to stderr.
+    """
+
+    def __init__(self, may_answer: bool) -> None:
+        self._may_answer = may_answer
+        self._has_bar = has_bar()  # a process of the pool cannot tell
+        self.is_single = False
+        self.answered: Result | None = None
+
+    def __call__(self, result: Result) -> None:
+        if self._may_answer and self.is_single:
+            self.answered = result
+            click.echo(f"{in_shell(Report([result])._short())}\n\n{SEARCH}")
+            return
+        line = f"{result.claim.id}: {result.verdict.value} so far. {SEARCH}"
+        if self._has_bar:
+            click.echo(CLEAR_LINE + line, file=sys.__stderr__)
+        elif is_wanted():
+            say(line)
 
 
 class Progress:
     """A context manager that is called with events; ``quiet`` shows nothing."""
 
-    def __init__(self, quiet: bool = False) -> None:
+    def __init__(self, quiet: bool = False, first: FirstVerdicts | None = None) -> None:
+        self._first = first
         self._quiet = quiet or has_bar()
         self._last = 0.0
 
@@ -35,6 +68,8 @@ class Progress:
         return
 
     def __call__(self, event: dict[str, Any]) -> None:
+        if self._first and event["event"] == "started":
+            self._first.is_single = event["total"] == 1
         is_last = event["event"] == "finished" and event["done"] == event["total"]
         is_due = is_last or time.monotonic() - self._last >= PLAIN_EVERY
         if is_due and event["event"] != "started" and not self._quiet:
