@@ -250,6 +250,8 @@ def _as_in_a_plan(
     """The workers, their links and their collective.  Unsupported if their number is not known."""
     given = network(measured, links, **link) if links else network_with_places(measured, **link)
     if places := given.pop("places", None):
+        for name in sorted(given.keys() & places.tables().keys()):
+            raise UsageError(f"the places have their own {name}; leave it out.")
         n = n or len(places.names)
         given |= places.tables() if n == len(places.names) else places.slowest()
         if n != len(places.names):
