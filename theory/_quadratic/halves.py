@@ -80,6 +80,10 @@ class _Halves(MeasureWorld, _FirstOfASum):
         self.means, self.deviations = dict(self.layout.means), dict(self.layout.deviations)
         self.variances: list[np.ndarray] = []  # of each draw, as a row over the second moments
 
+    @property
+    def is_measuring(self) -> bool:
+        return not self.noisy
+
     def rows(self, form: Form) -> tuple[np.ndarray, np.ndarray]:
         """The mean and the deviation over the coordinates and the draws so far, with a row for each half."""
         halves = self.moments.halves

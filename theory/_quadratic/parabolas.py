@@ -318,6 +318,10 @@ class _FirstOfASum(World):
 
     problem: Parabolas
 
+    @property
+    def is_measuring(self) -> bool:
+        raise NotImplementedError
+
     def _require_linear(self) -> None:
         if not self.problem.linear:
             self.refuse("prox")
@@ -326,7 +330,11 @@ class _FirstOfASum(World):
         return super().prox_of(v, gamma, of, error) if of in ("", "f") else 1 * v
 
     def grad_of(self, x, of):
-        return super().grad_of(x, of) if of == "f" else 0 * x
+        if of != "f":
+            return 0 * x
+        if not self.is_measuring:
+            return super().grad_of(x, of)
+        return self.consensus(self.full_grad(x)) if self.consensus(x) is x else self.full_grad(x)
 
 
 class _Trials(_FirstOfASum):
@@ -350,6 +358,10 @@ class _Trials(_FirstOfASum):
         self.offsets = np.repeat(problem.offsets(), rows)[:, None]
         self.shape = (len(self.weights), trials)
         self.reach = 0.0 if math.isfinite(problem.box) else math.inf
+
+    @property
+    def is_measuring(self) -> bool:
+        return self.exact
 
     def _generator(self) -> np.random.Generator:
         if self.rng is None:

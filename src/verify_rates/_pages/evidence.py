@@ -42,6 +42,7 @@ def assumptions(setting: Setting) -> str:
         _FUNCTIONS.get(setting.functions, f"{subject} {setting.functions.replace('_', ' ')}"),
         f"{constants} of every worker's function, not of the average" if setting.per_worker else "",
         "any number of workers" if setting.n == "any" else f"{setting.n} worker{'' if setting.n == 1 else 's'}",
+        "with any positive weights, in the objective and in every mean" if setting.weights else "",
         _COMPRESSORS.get(setting.compressor, ""),
         "all workers' functions have a common minimiser" if setting.shared_minimiser else "",
         "gradient noise of variance at most σ² per worker, independent between workers"

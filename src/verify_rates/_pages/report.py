@@ -263,6 +263,7 @@ def _assumptions(claim: Claim, has_formulas: bool) -> str:
     """Those of the setting, and those that the claim makes by using a letter."""
     letters = letters_in_texts(claim) if has_formulas else set()
     told = [assumptions(claim.setting), *(text for letter, text in BOUNDED.items() if letter in letters)]
+    told += [one.in_words(one.name, {name: name for name in one.keywords}) for one in claim.assume.values()]
     sentence = in_own_letters(claim, "; ".join(told))
     return f"{sentence}; {sampling(claim)}" if draws_workers(claim) else sentence
 

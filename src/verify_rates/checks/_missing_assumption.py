@@ -9,6 +9,7 @@ from typing import NamedTuple
 from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.reading import HETEROGENEITY
 from verify_rates.checks._base.arithmetic import hides_a_constant, names_in
+from verify_rates.checks._base.pieces.problem import Small
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, judge
 from verify_rates.errors import Unsupported, UsageError
@@ -89,6 +90,9 @@ def _problem_of(witness: Json) -> _Workers:
     if witness["kind"] == "parabolas":
         problem = Parabolas.from_dict(point["problem"])
         return _Workers(problem.n, not problem.alike, bool(problem.zeta2_star))
+    if witness["kind"] == "small":
+        small = Small.from_dict(point["problem"])
+        return _Workers(small.n, small.differ, bool(small.apart.any()))
     n = point.get("problem", point).get("n", 2)
     instance = witness.get("instance")
     may_differ = (

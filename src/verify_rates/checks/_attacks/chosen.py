@@ -6,7 +6,7 @@ import math
 from dataclasses import replace
 
 from verify_rates.checks._attacks.faces.terms import has_errors
-from verify_rates.checks._attacks.growth.search import finding_on
+from verify_rates.checks._attacks.last_resort.joined import widest_finding
 from verify_rates.checks._attacks.points.arenas import natural_range
 from verify_rates.checks._attacks.points.domain import START, Domain, Range, declared
 from verify_rates.checks._attacks.points.record import Front
@@ -63,7 +63,7 @@ def at_chosen_points(claim: Claim, seed: int) -> list[Check]:
 
 def on_faces(claim: Claim, seed: int) -> list[Check]:
     """The search on parabolas, with each source of error alone, and on long runs in the plane."""
-    finding = finding_on(claim, seed, is_wide=True)
+    finding = widest_finding(claim, seed)
     tested = finding.coverage.to_data()
     if finding.check:
         return [replace(finding.check.with_remark(finding.reason), tested=tested)]

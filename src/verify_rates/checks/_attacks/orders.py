@@ -24,11 +24,12 @@ from verify_rates.checks._attacks.growth.needs import (
     needs_in_words,
     suspect_constant,
 )
-from verify_rates.checks._attacks.growth.search import constant_of, finding_on
+from verify_rates.checks._attacks.growth.search import constant_of
 from verify_rates.checks._attacks.growth.stepwise import GROWTH as GROWTH
 from verify_rates.checks._attacks.growth.stepwise import MAX_DECADES as MAX_DECADES
 from verify_rates.checks._attacks.growth.stepwise import RAY_WORK as RAY_WORK
 from verify_rates.checks._attacks.growth.stepwise import UNCONFIRMED, growth_on_a_ray
+from verify_rates.checks._attacks.last_resort.joined import widest_finding
 from verify_rates.checks._attacks.points.summands import spelt_out, with_strict_conditions
 from verify_rates.checks._attacks.reading import READ, OrderReading
 from verify_rates.checks._attacks.worst_cases import LENGTHS, with_doubled_steps
@@ -73,10 +74,10 @@ def _searched_order(claim: Claim, seed: int, evidence: Evidence, furthest: bool 
     """The checks of the claim as papers mean it, with a remark that says how it was read."""
     reading = OrderReading(claim)
     remarks = [reading.in_words]
-    finding = finding_on(reading.claim, seed, furthest=furthest, is_wide=True)
+    finding = widest_finding(reading.claim, seed, furthest)
     if finding.outcome != "consistent" and reading.large_n and not _is_late(finding, reading.large_n):
         is_false_early = bool(finding.check)
-        finding = finding_on(reading.for_large_n, seed, furthest=furthest, is_wide=True)
+        finding = widest_finding(reading.for_large_n, seed, furthest)
         remarks.append(f"{READ} as a statement on large N, namely {reading.large_n}")
         if is_false_early and not finding.check:
             remarks.append("but without a condition on N no C works, so the theorem should state one")

@@ -26,6 +26,7 @@ from verify_rates.checks._base.arithmetic import (
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._assumed import WEIGHT_LETTERS
 from verify_rates.theory._letters.own import ROUNDS, asks_for_whole_rounds, quantifiers_in
 from verify_rates.theory._letters.printed import ACCURACY, LOGS
 from verify_rates.theory._symbolic.assumptions.classes import get_class
@@ -124,6 +125,11 @@ class OrderReading:
         setting = self.typed.setting
         if self.hides_start:
             self._limit("the start", START, self._sizes_of_the_start())
+        for name in sorted(self.typed.own_constants - {*WEIGHT_LETTERS}):
+            if name in self.typed.assume:
+                self._limit(name, [name], [name])
+            else:
+                self._hold(name, "==", (2, *UNITS))
         if "G2" in self.named:  # it covers the noise and the heterogeneity
             return
         if "G2" in self.used:

@@ -75,8 +75,8 @@ def refute(checks: list[Check]) -> bool:
 
 
 def worst_cases_at(claim: Claim, points: list[Point]) -> list[Check]:
-    """Empty if the claim changes the size of the start, which a worst case sets itself."""
-    if any(name in names_in(claim.lets[name]) for name in claim.lets.keys() & set(START)):
+    """Empty if the claim changes the size of the start, which a worst case sets itself, or is only searched."""
+    if claim.only_searched or any(name in names_in(claim.lets[name]) for name in claim.lets.keys() & set(START)):
         return []
     checks = [check_worst_case(claim, point, guard=True) for point in points]
     return [_as_part_if_undecided(check) for check in checks if check.state is State.OK]

@@ -18,6 +18,7 @@ from verify_rates.theory.claims import Claim, Point
 
 with later():
     from verify_rates.checks._base.bowls import Plane
+    from verify_rates.checks._base.pieces.problem import Small
     from verify_rates.checks._base.statistics import e_value
     from verify_rates.theory._quadratic.parabolas import Parabolas
 
@@ -156,7 +157,7 @@ class Check:
     def where(self) -> str:
         """The parameter point as text."""
         point = (self.witness or {}).get("point", self.parameters)
-        of_the_run = ("method", "hyper", "steps") if "hyper" in point else ()
+        of_the_run = ("method", "hyper", "steps", "letters") if "hyper" in point else ()
         letters = {name: value for name, value in point.items() if name not in of_the_run and value is not None}
         return shown(letters) or "its only point"
 
@@ -224,6 +225,8 @@ def shown(point: Mapping[str, object]) -> str:
 
 def _problem_in_words(problem: Point) -> str:
     """The functions of a search; empty for another problem."""
+    if problem.get("name") == "small":
+        return Small.from_dict(dict(problem)).in_words()
     if problem.get("name") == "plane":
         return Plane.from_dict(dict(problem)).in_words()
     return Parabolas.from_dict(problem).in_words() if problem.get("name") == "parabolas" else ""

@@ -11,10 +11,12 @@ from dataclasses import replace
 
 import numpy as np
 
+from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, names_in
 from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
 from verify_rates.checks._base.meanings import keep_defaults, without_start
+from verify_rates.checks._base.pieces.assumed import constant_of_parabolas
 from verify_rates.checks._base.points import steps_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.statistics import e_value, trials_needed
@@ -29,6 +31,7 @@ from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers._sampling import samples_means
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._assumed import WEIGHT_LETTERS
 from verify_rates.theory._quadratic.alike import enclose_alike
 from verify_rates.theory._quadratic.extremes import enclose_best, stays_in_box
 from verify_rates.theory._quadratic.halves import MAX_BEST_STEPS, MAX_READINGS, enclose
@@ -80,9 +83,17 @@ def _admits_parabolas(setting: Setting) -> bool:
     return first.name == "f" and is_wider and has_own_letters and vanish and setting.objective is None
 
 
-def constants_of(claim: Claim, problem: Parabolas) -> Numbers:
-    """The letters of the problem, as far as the claim's setting has them."""
+def constants_of(claim: Claim, problem: Parabolas, point: Point | None = None) -> Numbers:
+    """The letters of the problem, as far as the claim has them.  Its own assumptions may read those of a point."""
     letters = problem.constants()
+    if claim.setting.weights:
+        letters |= dict.fromkeys(WEIGHT_LETTERS, 1 / problem.n)
+    if claim.assume:
+        known = letters | dict(point or {})
+        for name, text in claim.lets.items():
+            with suppress(NoLetter, *NO_VALUE):  # it needs a constant that is not known yet
+                known[name] = formula(text)(known)
+        letters |= _own_constants(claim, problem, known)
     for name in set(COMPRESSORS.values()) - {COMPRESSORS.get(claim.setting.compressor)}:
         letters.pop(name, None)
     if claim.setting.noise and "sigma2" not in claim.lets:
@@ -90,6 +101,29 @@ def constants_of(claim: Claim, problem: Parabolas) -> Numbers:
     if claim.initial in START_LETTER:
         letters["V0"] = letters[START_LETTER[claim.initial]]
     return letters
+
+
+def _own_constants(claim: Claim, problem: Parabolas, values: Point) -> Numbers:
+    """Those whose keywords have values."""
+    constants = {}
+    for name, assumption in claim.assume.items():
+        if all(names_in(text) <= values.keys() for text in assumption.keywords.values()):
+            keywords = tuple((keyword, formula(text)(values)) for keyword, text in assumption.keywords.items())
+            is_sum = len(claim.setting.terms) > 1
+            constants[name] = constant_of_parabolas(assumption.function, keywords, replace(problem, x0=0.0), is_sum)
+    return constants
+
+
+def own_violation(claim: Claim, problem: Parabolas, values: Point) -> str:
+    """Which of the claim's own constants may be false of the problem; empty if none is."""
+    actual = _own_constants(claim, problem, values)
+    for name, assumption in claim.assume.items():
+        if not actual.get(name, math.inf) < math.inf or actual[name] > values[name] * (1 + RTOL_RUN):
+            return f"the problem is not known to meet the assumption {assumption.name}"
+    weights = WEIGHT_LETTERS * claim.setting.weights
+    return (
+        "" if all(math.isclose(values[name], 1 / problem.n) for name in weights) else "its workers have equal weights"
+    )
 
 
 def negligible(problem: Parabolas, L: float) -> float:
@@ -145,13 +179,15 @@ def _require_setting(claim: Claim, problem: Parabolas, actual: Mapping[str, floa
 
 def _values(claim: Claim, problem: Parabolas, point: Point) -> Numbers:
     """The letters at a point; NotApplicable if the problem does not meet what the claim assumes."""
-    actual = constants_of(claim, problem)
+    actual = constants_of(claim, problem, point)
+    if not all(math.isfinite(actual.get(name, math.inf)) for name in claim.assume):
+        raise NotApplicable("the problem is not known to meet the claim's own assumption")
     _require_setting(claim, problem, actual)
     if point.get("N", 1) > MAX_SCHEDULE and "t" in letters_in_texts(claim):
         raise TooLarge(f"a schedule has more than {MAX_SCHEDULE} steps")
     finite = {name: value for name, value in actual.items() if math.isfinite(value)}
     values = define(claim, finite | dict(point))
-    if reason := impossible(values):
+    if reason := impossible(values) or own_violation(claim, problem, values):
         raise NotApplicable(reason)
     assumed = letters_of(claim) - free_names(claim)
     for name in sorted(assumed.intersection(UPPER_BOUNDS, actual, values)):

@@ -48,6 +48,7 @@ from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._own import is_own
 from verify_rates.solvers._sums import names_in_problem
 from verify_rates.solvers._tensors import TENSOR_WORDS, shapes_of
+from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -231,6 +232,8 @@ def _convexity(setting: Setting, problem: Oracle) -> float:
 def _require_workers(setting: Setting, problem: Oracle, topology: Topology | None) -> None:
     if setting.one_matrix and topology is not None and len(topology.members) > 1:
         raise NotApplicable(f"the claim is about one mixing matrix, and {topology.name} changes")
+    if has_weights(problem):
+        raise NotApplicable("the claim is about workers of equal weight")
     if setting.n not in ("any", problem.n):
         raise NotApplicable(f"the claim is about n = {setting.n}, the problem has {problem.n} workers")
     if setting.shared_minimiser and not _has_shared_minimiser(problem):

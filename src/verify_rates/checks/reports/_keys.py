@@ -111,6 +111,7 @@ def _functions(claim: Claim) -> dict[str, Function]:
     """The claim's measures, its method's step and rounds, and its own check in a user's file."""
     measures = {"measure": claim.measure, "initial": claim.initial}
     functions = {role: measure for role, measure in measures.items() if callable(measure)}
+    functions |= {f"assumption {name}": assumption.function for name, assumption in claim.assume.items()}
     if claim.method and (method := methods().get(claim.method)):
         functions |= {"step": method.step, "rounds": method.rounds}
     module, _, name = claim.check.partition(":")

@@ -27,6 +27,7 @@ with later():
     from verify_rates.checks._by_runs.parabolas import check_witness
     from verify_rates.checks._by_runs.plane.check import check_plane
     from verify_rates.checks._by_runs.runs import measured, recipe
+    from verify_rates.checks._by_runs.small.check import check_small
     from verify_rates.checks._by_worst_case.exact import check_worst_case, replay_instance
     from verify_rates.checks.reports._counterexamples.stated import claim_of, stated
 
@@ -71,7 +72,7 @@ class Replay:
     @property
     def sentence(self) -> str:
         """Whether the witness was reproduced, with its numbers."""
-        evidence = {"parabolas": "run on parabolas", "plane": "run"}.get(self.kind, self.kind)
+        evidence = {"parabolas": "run on parabolas", "plane": "run", "small": "run"}.get(self.kind, self.kind)
         verb = "reproduced" if self.reproduced else "NOT reproduced"
         scaled = ""
         if self.factor != 1:
@@ -227,6 +228,8 @@ def _replayed(witness: Json, claim: Claim) -> Replay:
 
 
 def _repeated(witness: Json, claim: Claim) -> Repeated:
+    if claim.only_searched and witness["kind"] in ("run", "moments", WORST_CASE):
+        raise UsageError(f"the witness of {claim.id} lies outside of the claim: {claim.only_searched}.")
     try:
         if claim.unknown_constants:
             require_large_constants(claim, witness["point"])
@@ -267,6 +270,11 @@ def _plane(claim: Claim, witness: Json) -> Repeated:
     return check, check.lower
 
 
+def _small(claim: Claim, witness: Json) -> Repeated:
+    check = check_small(claim, witness["point"], seed=witness.get("seed", 0), trials=witness.get("trials", 1))
+    return check, check.lower
+
+
 def _worst_case(claim: Claim, witness: Json) -> Repeated:
     """Replay the instance.  If the witness says that the worst case is below a bound, solve it again."""
     is_below = float(witness["value"]) < float(witness["bound"])
@@ -298,5 +306,6 @@ _REPEATERS: dict[str, Callable[[Claim, Json], Repeated]] = {
     "formula": _formula,
     "parabolas": _parabolas,
     "plane": _plane,
+    "small": _small,
 }
 KINDS = tuple(_REPEATERS)

@@ -28,6 +28,7 @@ from verify_rates.checks._by_runs.parabolas import (
     constants_of,
     needs_start,
     negligible,
+    own_violation,
     require_parabolas,
     run_of,
 )
@@ -35,6 +36,7 @@ from verify_rates.checks._by_worst_case.scope import SQUARES
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._assumed import WEIGHT_LETTERS
 from verify_rates.theory._quadratic.halves import Expected, HalvesMoments, estimate
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run, TossesCoins, sample, scout
 from verify_rates.theory._quadratic.radius import radius_of
@@ -164,7 +166,7 @@ class Face:
 
     def _free_names(self) -> set[str]:
         claim = self.claim
-        derived = {*OF_THE_PROBLEM, *claim.lets, *claim.unknown_constants, "kappa"}
+        derived = {*OF_THE_PROBLEM, *claim.lets, *claim.unknown_constants, "kappa", *claim.assume, *WEIGHT_LETTERS}
         if claim.setting.noise:
             derived.add("sigma")
         of_the_shape = {Shape.HALVES: {"ratio"}, Shape.KINK: {"knee"}}.get(self.shape, set())
@@ -271,7 +273,7 @@ class Face:
 
     def _limited(self, problem: Parabolas) -> Parabolas:
         """The problem with finite G2 and zeta2_sup, if the claim needs them.  Local steps do not leave its limits."""
-        limits_spread = self.shape in (Shape.HALVES, Shape.ONE_STEEP) and self.used & SPREAD
+        limits_spread = self.shape in (Shape.HALVES, Shape.ONE_STEEP) and (self.used & SPREAD or self.claim.assume)
         if not (limits_spread or "G2" in self.used):
             return problem
         push = max(map(abs, problem.offsets())) + math.sqrt(problem.sigma2)
@@ -300,7 +302,7 @@ class Face:
 
     def _defined(self, problem: Parabolas, letters: Numbers) -> Numbers | None:
         """All letters; None if the claim defines a limit that the problem exceeds."""
-        values = constants_of(self.claim, problem)
+        values = constants_of(self.claim, problem, letters)
         values |= self._declared(letters, values["mu"]) | {"t": 0}
         for name, text in self.claim.lets.items():
             defined = formula(text)(values)
@@ -309,7 +311,7 @@ class Face:
             if name == "kappa" and not names_in(text) and defined * values["mu"] < values["L"] * (1 - RTOL_RUN):
                 return None
             values[name] = defined
-        return values
+        return None if own_violation(self.claim, problem, values) else values
 
     def _admits(self, problem: Parabolas, values: Numbers) -> bool:
         is_problem = (problem.n > 1 or problem.alike) and problem.low <= problem.high and not impossible(values)

@@ -90,6 +90,8 @@ def arenas(claim: Claim) -> list[Arena]:
         return [Formula(claim)] if claim.domain or any("seed" in point for point in claim.grid) else []
     _require_known_letters(claim)
     require_ties(claim)
+    if claim.only_searched:
+        return []
     free = _free(claim)
     has_runs = claim.relation == "<=" and (claim.runs or (claim.setting.noise and not claim.grid) or _runnable(claim))
     limited_graphs = "rho" in free and SPREAD & free  # without noise, no worst case keeps to these letters

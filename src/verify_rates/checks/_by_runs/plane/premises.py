@@ -39,6 +39,7 @@ class Premises:
         self.of_classes = claim.setting.letters
         self.assumed = letters_of(claim) - free_names(claim) - (self.of_classes - {"G2"})
         unknown = sorted(self.assumed & {"D", "E0", "d", "L", "mu"})  # the last two, if no class has them
+        unknown += sorted(self.assumed & claim.own_constants)
         reasons = {
             "is no upper bound on a measure": claim.relation != "<=" or claim.check or claim.measure == CONTRACTION,
             "reads the whole run": claim.take == "run" or claim.initial == "gap_to_last",

@@ -38,6 +38,12 @@ def full_grad(x):
 def gap(x):
     return CURVATURE.mean() * x**2 / 2"""
 
+GRAD_OF = """\
+def grad_of(x, of):
+    if of != "f":
+        return 0 * x
+    return full_grad(x) if x.ndim == 2 else WEIGHTS @ full_grad(x)"""
+
 FIXED_SAMPLE = f"""\
 SAMPLED = {{size}}  # workers, drawn without replacement
 
@@ -79,7 +85,7 @@ def _text(run: Run, words: set[str]) -> ProblemText:
         "compress": _compressor(problem),
         "prox": "def prox(v, gamma):\n    return (v - gamma * SLOPE) / (1 + gamma * CURVATURE)",
         "prox_of": "def prox_of(v, gamma, of, error):\n    return v",
-        "grad_of": "def grad_of(x, of):\n    return 0 * x",
+        "grad_of": GRAD_OF,
     }
     drawn = DRAWN
     if run.sampled:

@@ -30,7 +30,7 @@ OPERATIONS = {*WORDS, *FUNCTIONS, *DECISIONS, "field", "h", "t", "const", "dict"
 
 def stated(claim: Claim, point: Json) -> Json | None:
     """The claim as data; None if it has a function of its own besides the step, or a step that cannot be listed."""
-    if claim.check or not all(isinstance(getattr(claim, name), str) for name in TEXTS):
+    if claim.check or claim.assume or not all(isinstance(getattr(claim, name), str) for name in TEXTS):
         return None
     data = {name: getattr(claim, name) for name in (*TEXTS, "lets", "when", "free")}
     data["setting"] = asdict(claim.setting)

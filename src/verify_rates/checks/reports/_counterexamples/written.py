@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from verify_rates._support.rounded import count_in_words, rounded
+from verify_rates.checks._base.arithmetic import formula
 from verify_rates.checks._base.ignored import letters_in_texts
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
 from verify_rates.checks._base.records import Json
@@ -15,6 +16,7 @@ from verify_rates.checks.reports._counterexamples.in_the_plane import in_the_pla
 from verify_rates.checks.reports._counterexamples.on_instances import on_instance
 from verify_rates.checks.reports._counterexamples.on_parabolas import on_parabolas
 from verify_rates.checks.reports._counterexamples.on_runs import on_run
+from verify_rates.checks.reports._counterexamples.on_small import on_small
 from verify_rates.checks.reports._counterexamples.source import function_text, words_in
 from verify_rates.checks.reports._counterexamples.words import COMMON, DRAW_WORKERS, defined
 from verify_rates.errors import Unsupported, UsageError
@@ -85,6 +87,8 @@ def example_of(claim: Claim, witness: Json) -> Example:
         return on_instance(claim, witness)
     if witness["kind"] == "parabolas":
         return on_parabolas(claim, witness)
+    if witness["kind"] == "small":
+        return on_small(claim, witness)
     if witness["kind"] == "plane":
         return in_the_plane(claim, witness)
     if witness["kind"] in ("run", "moments") and "point" in witness:
@@ -108,7 +112,13 @@ def in_words(claim: Claim, witness: Json) -> str:
         f"Take {example.problem}. Run {example.method.name}{hyper and ' with '}{hyper}. "
         f"After {count_in_words(example.steps)} step{'s' * (example.steps > 1)} the left side is {value}{sample}, "
         f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}."
-    )
+    ) + "".join(f" The problem meets the assumption {text}." for text in _assumptions(claim, example))
+
+
+def _assumptions(claim: Claim, example: Example) -> Iterator[str]:
+    for name, assumption in claim.assume.items():
+        keywords = {keyword: _shown(formula(text)(example.constants)) for keyword, text in assumption.keywords.items()}
+        yield assumption.in_words(f"{assumption.name} = {_shown(example.constants[name])}", keywords)
 
 
 def _needed_values(claim: Claim, witness: Json, example: Example) -> dict[str, float]:
@@ -141,8 +151,8 @@ def _own_values(claim: Claim, witness: Json, example: Example) -> dict[str, floa
     for name, meaning in claim.letters.items():
         if meaning.strip() not in of_the_method and numbers.keys() >= set(NAME.findall(meaning)):
             with suppress(UsageError, TypeError):  # a letter that the bound does not read may have no real value
-                formula = parse(meaning)
-                own[name] = float(formula.subs({letter: numbers[letter.name] for letter in formula.free_symbols}))
+                meant = parse(meaning)
+                own[name] = float(meant.subs({letter: numbers[letter.name] for letter in meant.free_symbols}))
     return own
 
 

@@ -1,0 +1,111 @@
+"""When the search on small problems follows the others, and the finding of both."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from verify_rates.checks._attacks.growth.coverage import Coverage, Term
+from verify_rates.checks._attacks.growth.finding import Finding, untested
+from verify_rates.checks._attacks.growth.needs import Need, needs_in_words, suspect_constant
+from verify_rates.checks._attacks.growth.search import finding_on
+from verify_rates.checks._attacks.last_resort.search import Searched, searched
+from verify_rates.solvers._inferred import possible_words
+from verify_rates.solvers._traced.tracer import WORDS
+from verify_rates.solvers.method import get_method
+from verify_rates.solvers.words import Kind
+from verify_rates.theory._symbolic.assumptions.classes import get_class
+from verify_rates.theory.claims import Claim, claims
+
+ON_PARABOLAS = {"grad", "full_grad", "grad_pair", "prox", "mean", "spread", "gossip", "push", "compress", "delay"}
+ON_PARABOLAS |= {"chance", "each", "sample", "gathered", "seldom"}
+GAPS = {"noise", "unequal workers", "compression"}  # that the other searches may leave
+BESIDES = 0.6  # the share of the usual work, if only negative curvature is left to try
+
+
+def widest_finding(claim: Claim, seed: int, furthest: bool = False) -> Finding:
+    """The finding on parabolas and in the plane, and on small problems where those have left something out."""
+    earlier = finding_on(claim, seed, furthest=furthest, is_wide=True)
+    share = _share_of_work(claim, earlier)
+    if not share:
+        return earlier
+    found = searched(claim, seed, share)
+    if found.refutation:
+        return _contradicted(claim, found)
+    if found.closest is None and earlier.outcome != "untested":
+        not_tried = [*earlier.coverage.not_tried, *["unequal weights"] * claim.setting.weights]
+        return replace(earlier, coverage=replace(earlier.coverage, not_tried=not_tried))
+    if found.closest is None:
+        return Finding("inconclusive", found.doubt, found.doubt, claim=claim) if found.doubt else untested(found.reason)
+    return _not_contradicted(claim, earlier, found)
+
+
+def _share_of_work(claim: Claim, earlier: Finding) -> float:
+    if earlier.outcome == "untested":
+        return 1.0
+    if earlier.outcome == "contradicted" or claims().get(claim.id) == claim:
+        return 0.0
+    method, setting = get_method(claim.method), claim.setting
+    has_other_words = not ON_PARABOLAS.issuperset(possible_words(method).intersection(WORDS))
+    is_alone = setting.n == 1 and not setting.noise
+    has_gaps = not earlier.coverage.notices_damage or not GAPS.isdisjoint(earlier.coverage.not_tried)
+    if claim.only_searched or has_gaps or (has_other_words and not is_alone):
+        return 1.0
+    models_part = method.kinds.get("x") is Kind.PER_WORKER and setting.n != 1
+    return BESIDES if models_part and not get_class(setting.terms[0].kind).convex else 0.0
+
+
+def _contradicted(claim: Claim, found: Searched) -> Finding:
+    check = found.refutation
+    assert check is not None
+    run = f"at {check.where}, the left side is {check.lower:.4g}, and the bound is {check.bound:.4g}"
+    is_order = bool(claim.unknown_constants)
+    sentence = (
+        f"no C works: {found.reason}; {run}" if is_order else f"a run lies above the bound: {run}; {found.reason}"
+    )
+    return Finding("contradicted", sentence, found.reason, found.coverage, claim, check)
+
+
+def _not_contradicted(claim: Claim, earlier: Finding, found: Searched) -> Finding:
+    is_order = bool(claim.unknown_constants)
+    coverage = _both(earlier.coverage, found.coverage)
+    closest = found.where if found.coverage.largest > earlier.coverage.largest else earlier.closest
+    tested = coverage.in_words("constant" if is_order else "measured/bound")
+    doubt = found.doubt and f"{'no C seems to work: ' * is_order}{found.doubt}"
+    if earlier.outcome == "inconclusive" and not earlier.needs:
+        doubt = earlier.reason
+    if doubt:
+        return Finding("inconclusive", f"{doubt}; {tested}", doubt, coverage, claim, closest=closest)
+    if not is_order:
+        reason = f"none of {coverage.runs} runs beat the bound; the largest measured/bound is {coverage.largest:.3g}"
+        return Finding("consistent", f"{reason}; {tested}", reason, coverage, claim, None, closest)
+    assert found.closest is not None
+    needs = (*earlier.needs, Need(found.coverage.largest, found.where, exact=not found.closest.samples))
+    reason = needs_in_words(claim, needs)
+    finding = Finding("consistent", f"{reason}; {tested}", reason, coverage, claim, None, closest, needs)
+    return replace(finding, outcome="inconclusive") if coverage.largest >= suspect_constant(claim) else finding
+
+
+def _both(earlier: Coverage, small: Coverage) -> Coverage:
+    """What the earlier searches did not try is of no interest once the small problems have tried it."""
+    if not earlier.runs:
+        return small
+    ends = {
+        name: (*earlier.ranges.get(name, ()), *small.ranges.get(name, ())) for name in earlier.ranges | small.ranges
+    }
+    long_delays = [text for text in earlier.not_tried if "delays" in text]
+    left_out = [text for text in small.not_tried if text not in GAPS or text in earlier.not_tried]
+    return replace(
+        earlier,
+        largest=max(earlier.largest, small.largest),
+        terms=[_closer(*pair) for pair in zip(earlier.terms, small.terms, strict=True)],
+        ranges={name: (min(pair), max(pair)) if pair else () for name, pair in ends.items()},
+        instances=[*earlier.instances, *small.instances],
+        not_tried=[*left_out, *long_delays],
+        direction=earlier.direction or small.direction,
+        runs=earlier.runs + small.runs,
+        notices_damage=earlier.notices_damage or small.notices_damage,
+    )
+
+
+def _closer(earlier: Term, small: Term) -> Term:
+    return replace(earlier, closest=max(earlier.closest, small.closest)) if earlier.is_tested else small

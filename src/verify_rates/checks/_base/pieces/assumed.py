@@ -1,0 +1,254 @@
+"""The constant of a paper's own assumption: the supremum over x of a function that is written like a measure.
+
+Usually that function is a quadratic form in x, in the gradients at x and at x*, and in their noise, plus multiples of
+the gap.  It is then a quadratic between any two knots, in each coordinate, and its supremum is known for sure.
+A vector is the sum of a shared part and a deviation from the workers' mean, and these are orthogonal.
+Any other function is only tried at many points.
+"""
+
+from __future__ import annotations
+
+import functools
+import math
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass
+from numbers import Real
+from typing import NamedTuple, Self
+
+import numpy as np
+from numpy import ndarray
+
+from verify_rates.checks._base.pieces.functions import MIDDLE, OUTER, OUTWARDS, Pieces
+from verify_rates.checks._base.pieces.problem import Small
+from verify_rates.checks._base.pieces.world import Number, Sampling, SideBySide
+from verify_rates.errors import Unsupported
+from verify_rates.solvers.words import World
+from verify_rates.theory._assumed import Assumption
+from verify_rates.theory._quadratic.parabolas import Parabolas
+
+X, GRADIENT, AT_OPTIMUM, NOISE = "x", "gradient", "gradient at x*", "noise"
+ONE, GAP = "1", "gap"
+ROUNDING = 1e-12  # of a sum, relative to the sizes of its summands
+DISTANCES = 10.0 ** np.arange(-4, 8.1, 0.25)  # of the points of an estimate, relative to the last knot
+FAR, SETTLED = 8, 1.01  # an estimate is finite if the last few distances raise it by less than this factor
+
+
+class Workers(NamedTuple):
+    """What an assumption can see.  ``w2`` is the sum of the squared weights."""
+
+    functions: Pieces
+    w2: Number
+    sigma2: Number
+    mixing: Number
+    is_sum: bool
+
+
+class _Atom(NamedTuple):
+    name: str
+    is_deviation: bool = False
+    call: int = 0  # each call of a gradient has its own noise
+
+
+@dataclass(frozen=True, eq=False)
+class _Sum:
+    """A linear combination.  Every other operation raises TypeError."""
+
+    parts: Mapping[Hashable, Number]
+
+    __array_ufunc__ = None
+
+    def __add__(self, other: object) -> Self:
+        if isinstance(other, Real | ndarray) and isinstance(self, _Measured):
+            other = _Measured({ONE: other})
+        if not isinstance(other, type(self)):
+            return NotImplemented
+        keys = {**self.parts, **other.parts}
+        return type(self)({key: self.parts.get(key, 0.0) + other.parts.get(key, 0.0) for key in keys})
+
+    def __mul__(self, factor: Number) -> Self:
+        if not isinstance(factor, Real | ndarray):
+            return NotImplemented
+        return type(self)({key: factor * weight for key, weight in self.parts.items()})
+
+    __radd__, __rmul__ = __add__, __mul__
+
+    def __neg__(self) -> Self:
+        return self * -1.0
+
+    def __sub__(self, other: Self) -> Self:
+        return self + -other
+
+    def __rsub__(self, other: Number) -> Self:
+        return -self + other
+
+    def __truediv__(self, divisor: Number) -> Self:
+        return self * (1 / divisor)
+
+    def __bool__(self) -> bool:
+        raise TypeError("a form is neither true nor false")
+
+    def __eq__(self, other: object) -> bool:
+        raise TypeError("forms cannot be compared")
+
+
+class _Vector(_Sum):
+    """Its keys are atoms."""
+
+
+class _Measured(_Sum):
+    """Its keys are pairs of atoms, the gap, and 1."""
+
+
+class _Forms(World):
+    reading = "the exact constant of an assumption"
+
+    def __init__(self, workers: Workers) -> None:
+        self.workers = workers
+        self.calls = 0
+
+    def _is_at_x(self, word: str, point: _Vector) -> bool:
+        """False at x*."""
+        if point.parts and not (point.parts.keys() == {_Atom(X)} and np.all(point.parts[_Atom(X)] == 1)):
+            self.refuse(word, "its point is neither x nor x*")
+        return bool(point.parts)
+
+    @staticmethod
+    def _of_each_worker(name: str, call: int = 0) -> _Vector:
+        return _Vector({_Atom(name, is_deviation, call): 1.0 for is_deviation in (False, True)})
+
+    def full_grad(self, x: _Vector) -> _Vector:
+        return self._of_each_worker(GRADIENT if self._is_at_x("grad", x) else AT_OPTIMUM)
+
+    def grad_pair(self, x: _Vector, y: _Vector) -> tuple[_Vector, _Vector]:
+        self.calls += 1
+        noise = self._of_each_worker(NOISE, self.calls)
+        return self.full_grad(x) + noise, self.full_grad(y) + noise
+
+    def grad(self, x: _Vector) -> _Vector:
+        return self.grad_pair(x, x)[0]
+
+    def _mixed(self, v: _Vector, kept: Number) -> _Vector:
+        return _Vector({atom: weight * kept if atom.is_deviation else weight for atom, weight in v.parts.items()})
+
+    def mean(self, v: _Vector) -> _Vector:
+        return _Vector({atom: weight for atom, weight in v.parts.items() if not atom.is_deviation})
+
+    consensus = mean
+
+    def spread(self, v: _Vector) -> _Vector:
+        return v
+
+    def gossip(self, v: _Vector) -> _Vector:
+        return self._mixed(v, self.workers.mixing)
+
+    def optimum(self) -> _Vector:
+        return _Vector({})
+
+    def gap(self, x: _Vector) -> _Measured:
+        if self.workers.is_sum:
+            self.refuse("gap", "the other terms of the sum have other knots")
+        return _Measured({GAP: float(self._is_at_x("gap", x))})
+
+    def inner(self, a: _Vector, b: _Vector) -> _Measured:
+        pairs = ((left, right) for left in a.parts for right in b.parts if left[1:] == right[1:])
+        products = (_Measured({tuple(sorted(pair)): a.parts[pair[0]] * b.parts[pair[1]]}) for pair in pairs)
+        return sum(products, _Measured({}))
+
+    def sqnorm(self, v: _Vector) -> _Measured:
+        return self.inner(v, v)
+
+
+def sure_constant(function: Callable[..., object], keywords: Mapping[str, Number], workers: Workers) -> ndarray | None:
+    """The least constant of each problem; None if the function is no quadratic form.
+
+    It covers ``grad`` with its noise, in expectation, and also without it.
+    """
+    try:
+        form = function(_Vector({_Atom(X): 1.0}), _Forms(workers), **keywords)
+    except (Unsupported, TypeError, AttributeError, ValueError):  # an estimate calls it again, and shows a true mistake
+        return None
+    if not isinstance(form, _Measured):
+        return None
+    constant: Number = 0.0
+    noise: Number = 0.0
+    summands = []
+    for key, weight in form.parts.items():
+        if key == ONE:
+            constant = weight
+        elif key != GAP and key[0].name == NOISE:
+            noise = noise + weight * workers.sigma2 * (1 - workers.w2 if key[0].is_deviation else workers.w2)
+        else:
+            summands.append(weight * _polynomial(key, workers.functions))
+    return np.maximum(_supremum(summands, workers.functions) + constant + np.maximum(noise, 0.0), 0.0)
+
+
+@functools.lru_cache(maxsize=1024)
+def constant_of_parabolas(
+    function: Callable[..., object], keywords: tuple[tuple[str, float], ...], problem: Parabolas, is_sum: bool
+) -> float:
+    """Infinite unless it is known for sure.  The parabolas are mirrored, so that a kink lies to the right of 0."""
+    has_box = math.isfinite(problem.box)
+    box = problem.box if has_box else problem.knee + 1
+    curvatures = []
+    for middle in (problem.high, problem.high if problem.kinked else problem.low):
+        bent = problem.low if problem.kinked else middle
+        left, right = (problem.outside, problem.outside) if has_box else (middle, bent)
+        curvatures.append([left, middle, bent, bent, right])
+    knots = [-box, min(problem.knee, box) if problem.kinked else box, box, box]
+    offsets = problem.offsets()
+    numbers = (np.array(part, float)[..., None, None] for part in (knots, curvatures, offsets[-1] - offsets[0], 0.0))
+    functions = Pieces(*numbers, share=np.array([problem.sizes[0] / problem.n]))
+    constant = sure_constant(
+        function, dict(keywords), Workers(functions, 1 / problem.n, problem.sigma2, problem.mixing, is_sum)
+    )
+    return math.inf if constant is None else constant.item()
+
+
+def _line(atom: _Atom, functions: Pieces) -> tuple[ndarray, ndarray]:
+    """Its value at the anchors, and its rise with u."""
+    zero = np.zeros_like(functions.anchors)
+    if atom.name == X:
+        return functions.anchors, zero + 1
+    if atom.name == AT_OPTIMUM:
+        return zero + (functions.deviation[0][MIDDLE] if atom.is_deviation else functions.tilt), zero
+    if atom.is_deviation:
+        return functions.deviation
+    return functions.tilt + functions.mean_rises, functions.mean_curvatures
+
+
+def _polynomial(key: Hashable, functions: Pieces) -> ndarray:
+    """The coefficients of 1, u and u^2 on every stretch."""
+    if not isinstance(key, tuple):
+        return np.array([functions.heights, functions.mean_rises, functions.mean_curvatures / 2])
+    (a, a_rise), (b, b_rise) = (_line(atom, functions) for atom in key)
+    return np.array([a * b, a * b_rise + a_rise * b, a_rise * b_rise])
+
+
+@np.errstate(all="ignore")
+def _supremum(summands: list[ndarray], functions: Pieces) -> ndarray:
+    """Each coefficient is rounded in the direction that raises the polynomial."""
+    zero = np.zeros((3, *functions.anchors.shape))
+    q0, q1, q2 = sum(summands, zero)
+    e0, e1, e2 = ROUNDING * sum(map(abs, summands), zero)
+    q0, q2 = q0 + e0, q2 + e2
+    least, most = functions.ends
+    tops = []
+    for slope, ends in ((q1 - e1, (least, 0.0)), (q1 + e1, (0.0, most))):
+        vertex = np.clip(np.where(q2 < 0, -slope / (2 * q2), 0.0), *ends)
+        tops += [q0 + u * (slope + q2 * u) for u in (vertex, *(np.where(np.isfinite(end), end, 0.0) for end in ends))]
+    grows = (q2[OUTER] > 0) | ((q2[OUTER] == 0) & (OUTWARDS * q1[OUTER] + e1[OUTER] > 0))
+    return np.where(grows.any(axis=(0, 1)), math.inf, np.max(tops, axis=(0, 1)).sum(axis=0))
+
+
+@np.errstate(all="ignore")
+def estimated_constant(assumption: Assumption, keywords: Mapping[str, Number], problem: Small, first: str) -> ndarray:
+    """The largest value at many points, with exact gradients; infinite if it still grows far out."""
+    world = SideBySide(problem, np.random.default_rng(0), first, Sampling())
+    world.exact = True
+    is_single = problem.count == 1
+    given = {name: np.ravel(value)[0] if is_single else world.wide(value) for name, value in keywords.items()}
+    unit = abs(problem.knots).max(axis=0).ravel()
+    points = [*problem.knots.reshape(4, -1), *(side * distance * unit for distance in DISTANCES for side in (-1, 1))]
+    values = np.array([np.ravel(assumption.function(x, world, **given))[: problem.count] for x in points])
+    largest = np.maximum(values.max(axis=0), 0.0)
+    return np.where(largest <= SETTLED * np.maximum(values[: -2 * FAR].max(axis=0), 0.0), largest, math.inf)
