@@ -44,9 +44,9 @@ def growth_from(climb: Climb, top: Estimate, with_rays: bool) -> Growth | None:
         return Growth(top, "no constant covers the run", {})
     space = climb.scout.space
     is_steady = not space.schedules and "N" not in space.behind([*space.hyper._fields, "n", "d"])
-    if is_steady and "N" in top.genes and not (climb.genes["N"].is_limited or climb.genes["N"].options):
-        if growth := _divergence(climb, top) or _standstill(climb):
-            return growth
+    may_go_on = "N" in top.genes and not (climb.genes["N"].is_limited or climb.genes["N"].options)
+    if is_steady and may_go_on and (growth := _divergence(climb, top) or _standstill(climb)):
+        return growth
     return _along_a_ray(climb, top) if with_rays else None
 
 
