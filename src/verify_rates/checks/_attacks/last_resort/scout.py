@@ -49,10 +49,11 @@ TRIALS, SINGLE_TRIALS, FIRST_SAMPLE = 12, 4, 48  # of an estimate: side by side,
 LEAST_CANDIDATES = 4
 PROBED_STEPS = 12  # in which runs side by side must agree with a single one
 # Work is counted in about seconds, so that a search is the same on every machine.
-ADMISSION_WORK, CALL_WORK, ENTRY_WORK, SINGLE_WORK = 0.03, 2.2e-6, 1.8e-9, 4e-5
+ADMISSION_WORK, CALL_WORK, ENTRY_WORK, SINGLE_WORK = 0.03, 3e-6, 2.4e-9, 5e-5
 FURTHER_CALLS, UNTRACED_CALLS = 40, 30  # NumPy's, in a step: beyond those that its graph shows, and without a graph
 SLOW_CALLS = 25  # for a schedule, and for a measure that may need values of the functions in every step
 SAMPLE_WORK = 6.0  # the most for one full check
+HOPELESS = 2  # a sample does not grow if it would need so many times the trials that this work allows
 
 
 Niche = tuple[int, bool, float]  # the largest term, whether the run is random, and the kind of start
@@ -304,10 +305,13 @@ class Scout:
                 self.looks += 1
                 check = check_small(self.claim, where, seed=self.seed * LOOKS + self.looks, trials=trials)
                 self.work += 2 * estimate.steps * (self._step_work(0) + trials * one_more)
-                if outcome(check) is not Verdict.INCONCLUSIVE or not check.evidence_against or trials >= most:
-                    return check
                 assert check.bound is not None
-                trials = int(min(max(2 * trials_needed(check.samples, check.bound, LOOKS / LEVEL), 4 * trials), most))
+                if not check.evidence_against or outcome(check) is Verdict.REFUTED or check.lower <= check.bound:
+                    return check
+                enough = trials_needed(check.samples, check.bound, LOOKS / LEVEL)
+                if trials >= most or enough > HOPELESS * most:
+                    return check
+                trials = int(min(max(2 * enough, 2 * trials), most))
         except (NotApplicable, Broken, Unsupported, UsageError, ArithmeticError) as reason:
             self.refusals.append(str(reason).rstrip("."))
             return None

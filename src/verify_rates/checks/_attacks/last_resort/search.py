@@ -19,16 +19,18 @@ from verify_rates.checks._attacks.points.summands import least_constant
 from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
+from verify_rates.checks._by_runs.parabolas import LOOKS
 from verify_rates.checks._by_runs.small.check import MOST_STEPS
 from verify_rates.errors import Unsupported
 from verify_rates.theory.claims import Claim
 
-WORK = {8: 1.2, 64: 2.0, 512: 3.0, 4096: 3.0}  # for the runs of up to so many steps, in about seconds
+WORK = {8: 1.3, 64: 2.2, 512: 4.0, 4096: 3.5}  # for the runs of up to so many steps, in about seconds
 MOST_WORK, SIMPLER_WORK = 22.0, 2.0
 MOST_FAILURES = 6  # of full checks, after which estimates above the bound only raise a doubt
 RAY_STEPS = 512  # longer runs are too slow for a climb towards a ray
 GROWING = 1.8  # the factor by which the ratio grows from one length to the next, like N**0.28
 NOTICEABLE = 5.0  # a smaller constant that grows may still be on its way to its final value
+SUSPECT_EVIDENCE = 100.0  # an e-value of one sample
 NOTHING_MET = "no small problem met the claim's assumptions and conditions"
 
 
@@ -130,16 +132,17 @@ class _Search:
     # --- refutations ---
 
     def _above(self, climb: Climb, least: float) -> Iterator[Searched]:
-        """A run without chance is quicker to check, and easier to follow."""
+        """A run without chance is quicker to check.  A random one near the bound waits for longer runs."""
         for top in sorted(climb.ranked, key=lambda top: top.is_random):
-            if top.ratio < least or self.failures >= MOST_FAILURES or self.scout.work > MOST_WORK:
+            is_spent = self.failures >= MOST_FAILURES or self.scout.work > MOST_WORK
+            if top.ratio < (CLEAR if top.is_random else least) or is_spent:
                 continue
             simple = climb.simplest(top, min(top.ratio, CLEAR * (2 if top.is_random else 1)), SIMPLER_WORK)
             for candidate in [simple] if simple is top else [simple, top]:
                 check = self.scout.checked(candidate, {})
                 if check and outcome(check) is Verdict.REFUTED:
                     yield Searched(self._coverage(), check, f"found on {_instances(candidate)}")
-                if check and outcome(check) is Verdict.INCONCLUSIVE:
+                if check and _is_suspect(check):
                     self._note_doubt(check)
             self.failures += 1
             climb.forget(top)
@@ -157,7 +160,7 @@ class _Search:
         if check and outcome(check) is Verdict.REFUTED:
             reason = f"{growth.reason}; this was found on {_instances(growth.far)}"
             return Searched(replace(self._coverage(), direction=growth.direction), check, reason)
-        if check and outcome(check) is Verdict.INCONCLUSIVE:
+        if check and _is_suspect(check):
             self.doubt, self.direction = f"{growth.reason}; but no such run is sure to beat the bound", growth.direction
         return None
 
@@ -180,7 +183,7 @@ class _Search:
         largest, closest = max(checks, key=lambda one: one[0])
         if outcome(closest) is Verdict.REFUTED and not self.is_order:
             return Searched(self._coverage(), closest, "found on a small problem")
-        if outcome(closest) is Verdict.INCONCLUSIVE and not self.is_order:
+        if _is_suspect(closest) and not self.is_order:
             self._note_doubt(closest)
         if self.is_order and self._grows and self.climbs[-1].ranked[0].ratio >= NOTICEABLE and not self.doubt:
             first, last = self.climbs[-3].ranked[0], self.climbs[-1].ranked[0]
@@ -226,6 +229,11 @@ class _Search:
             not_tried=[what for what, is_left_out in left_out.items() if is_left_out],
             runs=seen.runs,
         )
+
+
+def _is_suspect(check: Check) -> bool:
+    """Whether a run that refutes nothing still speaks against the bound."""
+    return outcome(check) is Verdict.INCONCLUSIVE or (check.evidence_against or 0.0) * LOOKS >= SUSPECT_EVIDENCE
 
 
 def _instances(estimate: Estimate) -> str:

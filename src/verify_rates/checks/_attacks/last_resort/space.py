@@ -232,7 +232,7 @@ class Space:
     def _moved(self, condition: str, name: str, genes: Genes, actual: Genes) -> ndarray:
         gene, count = self.genes[name], len(genes[name])
         start = gene.places(genes[name])
-        start = np.where(np.isinf(start), gene.places(gene.at(np.array(-1e3))), start)
+        start = np.where(np.isinf(start), gene.places(gene.at(np.array(-1e3))) - 2, start)
         changes = np.array([sign * size for size in (0, *REPAIRS) for sign in (-1, 1)])
         everywhere = [columns_of(one, np.tile(np.arange(count), len(changes))) for one in (genes, actual)]
         everywhere[0][name] = gene.at((start + changes[:, None]).ravel(), math.inf)
