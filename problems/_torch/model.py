@@ -41,12 +41,14 @@ class Passes(NamedTuple):
     is_separable : in evaluation mode, the loss of many rows is the weighted mean of the losses of their parts.
     joins : in training, several batches in one pass give the mean of their gradients.
     seeds_python : the module, the loss or a Dataset may draw from Python's or NumPy's generator.
+    divides_inside : the module itself calls a cross entropy.  Only then is it watched, which turns off fast kernels.
     """
 
     room: int = 1
     is_separable: bool = False
     joins: bool = False
     seeds_python: bool = True
+    divides_inside: bool = True
 
 
 class Model:
@@ -100,8 +102,9 @@ class Model:
 
     def loss_of(self, samples: Samples, rows: np.ndarray, seed: int, divisors: Divisors | None = None) -> torch.Tensor:
         call = samples.form.call(samples.name, self.take(samples, rows, seed), self.device)
-        with nullcontext() if divisors is None else watched(divisors):
+        with watched(divisors if self.passes.divides_inside else None):
             outputs = called(f"the module, on {samples.name},", self.module, *call.inputs, **call.named)
+        with watched(divisors):
             try:
                 return loss_in(samples.name, self.loss, outputs, call)
             except UsageError:

@@ -35,7 +35,7 @@ def mapped(change: Callable[[torch.Tensor], object], nest: object) -> object:
         return change(nest)
     if isinstance(nest, (tuple, list)):
         parts = [mapped(change, part) for part in nest]
-        return type(nest)(*parts) if hasattr(nest, "_fields") else type(nest)(parts)
+        return getattr(nest, "_make", type(nest))(parts)  # a named tuple has its own way
     if isinstance(nest, Mapping):
         return {key: mapped(change, part) for key, part in nest.items()}
     return nest

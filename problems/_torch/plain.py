@@ -69,13 +69,16 @@ class Plain:
         for weight, piece in zip(self.weights, pieces, strict=True):
             weight.data.copy_(piece.view(weight.shape))
 
-    def loss_of(self, source: Source, form: Form, rows: np.ndarray, seed: int) -> torch.Tensor:
+    def loss_of(
+        self, source: Source, form: Form, rows: np.ndarray, seed: int, divisors: Divisors | None = None
+    ) -> torch.Tensor:
         device = self.weights[0].device
         seed_torch(seed, device)
         seed_python(seed)
         call = form.call(source.name, source.read(rows), device)
         outputs = called(f"the module, on {source.name},", self.module, *call.inputs, **call.named)
-        return loss_in(source.name, self.loss, outputs, call)
+        with watched(divisors):
+            return loss_in(source.name, self.loss, outputs, call)
 
     def gradient(self, source: Source, form: Form, batches: Sequence[tuple[np.ndarray, int]]) -> np.ndarray:
         """The mean over batches, each of which is given by its rows and its seed."""
@@ -183,14 +186,13 @@ def _batches(model: Model, samples: Samples, source: Source) -> list[tuple[np.nd
     return [(rows, 1.0) for rows in np.array_split(shuffled, math.ceil(source.size / model.batch))]
 
 
-def _mean_loss(
-    model: Model, batches: list[tuple[np.ndarray, float]], loss_of: Callable[[np.ndarray, int], torch.Tensor]
-) -> float:
+def _mean_loss(model: Model, batches: list[tuple[np.ndarray, float]], loss_of: Callable[..., torch.Tensor]) -> float:
     total = weights = 0.0
     for seed, (rows, weight) in enumerate(batches):
         enough, divisors = model.enough(rows), Divisors()
-        with watched(divisors):
-            loss = loss_of(enough, seed).item()
+        is_inside = model.passes.is_separable and model.passes.divides_inside
+        with watched(divisors if is_inside else None):
+            loss = loss_of(enough, seed, None if is_inside else divisors).item()
         per_row = divisors.count(len(enough)) / len(enough) if model.passes.is_separable else 1
         count = len(rows) * per_row
         total += weight * count * loss if count else 0.0
@@ -217,7 +219,7 @@ def _put_back(module: nn.Module) -> Iterator[None]:
                 continue
             for key in held.keys() - content:
                 del held[key]
-            for key, value in content.items():
+            for key, value in dict(content).items():
                 held[key] = value
         for layer, mode in zip(layers, modes, strict=True):
             layer.training = mode

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import ModuleType
-from typing import ClassVar
+from typing import ClassVar, cast
 
 import numpy as np
 
@@ -35,7 +35,7 @@ from verify_rates.solvers._worker_weights import (
     weights_in_words,
     weights_of,
 )
-from verify_rates.solvers.oracle import Constants, Data
+from verify_rates.solvers.oracle import Constants, Data, Oracle
 
 USUAL_BATCH = 32
 
@@ -84,7 +84,7 @@ class TorchProblem(Problem):
         sizes = [samples.size for samples in self.clients]
         held_out = f"{self.held_out.size} held-out samples and " if self.held_out else ""
         holders = held_by(sizes, has_weights=has_weights(self))
-        return f"{held_out}{sum(sizes)} training samples, {holders}{weights_in_words(self.weights, self)}"
+        return f"{held_out}{sum(sizes)} training samples, {holders}{weights_in_words(self.weights, cast(Oracle, self))}"
 
     @property
     def tensor_shapes(self) -> Shapes:
@@ -122,14 +122,14 @@ class TorchProblem(Problem):
         with self.model.session():
             self.model.load(x)
             losses = np.array([self.model.training_loss(samples) for samples in self.clients])
-        return _nan_as_inf(float(weighted_mean(self, losses)))
+        return _nan_as_inf(float(weighted_mean(cast(Oracle, self), losses)))
 
     def held_out_value(self, x: np.ndarray) -> float:
         """The loss on all held-out samples, in evaluation mode."""
         assert self.held_out is not None
         with self.model.session():
             self.model.load(x)
-            return _nan_as_inf(self.model.held_out_loss(self.held_out, self.clients, weights_of(self)))
+            return _nan_as_inf(self.model.held_out_loss(self.held_out, self.clients, weights_of(cast(Oracle, self))))
 
     def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
         return self._sampled(x, [], xp)

@@ -17,6 +17,7 @@ from verify_rates.problems._torch.forms import Form, forms_of
 from verify_rates.problems._torch.model import Model, Passes
 from verify_rates.problems._torch.nested import tensors_in
 from verify_rates.problems._torch.watched import Divisors, Memory, watched
+from verify_rates.solvers._own import called
 
 with later():
     import torch
@@ -58,7 +59,7 @@ def agree(model: Model, one: np.ndarray | float, other: np.ndarray | float) -> b
 def nearby(model: Model, seed: int = 0) -> np.ndarray:
     """A point next to the start.  At the start itself, a zero weight or a penalty on the distance may hide a term."""
     dtype = np.float64 if model.dtype.itemsize == 8 else np.float32
-    start = model.start.astype(dtype)
+    start: np.ndarray = model.start.astype(dtype)
     moves = NUDGE * np.random.default_rng(seed).standard_normal(len(start), dtype)
     return start + moves * np.where(start == 0, NUDGE, start)
 
@@ -77,13 +78,14 @@ def try_out(model: Model, original: nn.Module, clients: Sequence[Samples], held_
     _require_unchanged(model, original, x)
     if not agree(model, gradient, again):
         raise UsageError(
-            "the module and its loss give two gradients for one batch and one seed, but a run keeps only the weights; "
-            "keep no state between calls, and draw from the global generator of torch, NumPy or Python."
+            "there are two gradients for one batch and one seed, but a run keeps only the weights; let the module, "
+            "the loss and the data keep no state, and draw from the global generator of torch, NumPy or Python."
         )
     _require_mean(model, first)
+    model.passes = Passes(divides_inside=_divides_inside(model, first))
     seeds_python = any(samples.columns is None for samples in everyone) or _draws_from_python(model, first)
     is_separable = all(_is_separable(model, samples) for samples in dict.fromkeys([first, everyone[-1]]))
-    model.passes = Passes(_room(model, first), is_separable, False, seeds_python)
+    model.passes = model.passes._replace(room=_room(model, first), is_separable=is_separable, seeds_python=seeds_python)
     if is_separable and not (model.norms or any(model.hooks)) and model.passes.room > 1:
         joins = all(_joins(model, samples) for samples in dict.fromkeys([first, clients[-1]]))
         model.passes = model.passes._replace(joins=joins)
@@ -181,7 +183,7 @@ def _require_unchanged(model: Model, original: nn.Module, x: np.ndarray) -> None
     before = dict([*original.named_parameters(), *original.named_buffers()]) | loaded
     buffers = dict(model.module.named_buffers())
     for name, tensor in (model.constants() | trained_weights(model.module)).items():
-        if name in before and is_same(tensor, before[name]):
+        if name not in before or is_same(tensor, before[name]):
             continue
         if name in buffers:
             raise UsageError(
@@ -218,6 +220,15 @@ def _require_mean(model: Model, samples: Samples) -> None:
 
 
 # --- what a pass may take ---
+
+
+def _divides_inside(model: Model, samples: Samples) -> bool:
+    call = samples.form.call(samples.name, model.take(samples, _rows(samples, model.batch), 0), model.device)
+    model.set_mode(dropout=True, batch_statistics=True)
+    divisors = Divisors()
+    with watched(divisors):
+        called(f"the module, on {samples.name},", model.module, *call.inputs, **call.named)
+    return bool(divisors.found)
 
 
 def _draws_from_python(model: Model, samples: Samples) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 
 from verify_rates._support.later import later
 from verify_rates.problems._torch.nested import tensors_in
@@ -15,9 +15,9 @@ with later():
 Listener = Callable[[object, Sequence[object], Mapping[str, object], object], None]
 
 
-def watched(listener: Listener) -> AbstractContextManager[object]:
+def watched(listener: Listener | None) -> AbstractContextManager[object]:
     """Within it, the listener hears of each call: the function, its two kinds of arguments, and its result."""
-    return _mode()(listener)
+    return nullcontext() if listener is None else _mode()(listener)
 
 
 @functools.cache
@@ -71,8 +71,10 @@ class Divisors:
         classes = targets.cpu().numpy()
         counted = classes[classes != named["ignore_index"]]
         self.is_even &= weights is None and counted.size == classes.size
-        is_weighted = isinstance(weights, torch.Tensor)
-        self.found.append(float(weights[counted.tolist()].double().sum()) if is_weighted else counted.size)  # type: ignore[index]
+        if isinstance(weights, torch.Tensor):
+            self.found.append(float(weights.detach().cpu().double().numpy()[counted].sum()))
+        else:
+            self.found.append(counted.size)
 
     def count(self, rows: int) -> float:
         """The weight of the pass in a mean over several passes."""

@@ -359,6 +359,21 @@ def test_a_causal_language_model_has_its_own_loss_per_token_and_its_own_steps(ma
     assert problem.value(end_of(problem, 10)) < own
 
 
+@pytest.mark.filterwarnings("ignore:.*nested tensors")
+def test_an_encoder_is_measured_with_its_fast_kernels_which_zero_the_padding():
+    class Encoder(nn.TransformerEncoder):
+        def forward(self, x):
+            is_padding = (torch.arange(3) == 2).repeat(len(x), 1)
+            return super().forward(x, src_key_padding_mask=is_padding).mean(1)
+
+    module = Encoder(nn.TransformerEncoderLayer(4, 2, 8, batch_first=True), 1)
+    pair = torch.randn(20, 3, 4), torch.randint(4, (20,))
+    problem = vr.torch_problem(module, cross_entropy, [pair], batch=4, held_out=pair)
+    with torch.no_grad():
+        own = cross_entropy(module.eval()(pair[0]), pair[1]).item()
+    assert problem.held_out_value(problem.start) == pytest.approx(own, rel=1e-5)
+
+
 def test_class_weights_count_over_all_rows():
     module, (inputs, labels) = network(), samples(200)
     loss = functools.partial(cross_entropy, weight=torch.tensor([1.0, 5.0, 25.0]))
