@@ -20,6 +20,17 @@ from verify_rates._pages.experiment.section import section
 from verify_rates._pages.experiment.stored import CURVE, PYTHON_OF_THE_TEXT, Stored
 
 
+def experiments() -> dict[str, ModuleType]:
+    """The files of the papers that declare one."""
+    return {slug: module for slug, module in paper_modules().items() if hasattr(module, "EXPERIMENT")}
+
+
+def needs_curve(module: ModuleType) -> bool:
+    """Whether our bound is drawn over the steps, and not in seconds."""
+    optimiser = module.PAPER.optimiser
+    return bool(optimiser and optimiser.bounded.kind and not module.EXPERIMENT.our_bound)
+
+
 def warn_of_another_text(problem: str) -> None:
     if problem.startswith("language") and platform.python_version() != PYTHON_OF_THE_TEXT:
         print(
@@ -38,15 +49,13 @@ def run(slug: str, module: ModuleType, again: bool) -> None:
             start = time.process_time()
             stored.add_comparison(asked, vr.compare(**asked, jobs=1))
             print(f"  {time.process_time() - start:.1f} CPU seconds", flush=True)
-    optimiser = module.PAPER.optimiser
-    needs_curve = optimiser and optimiser.bounded.kind and not module.EXPERIMENT.our_bound
-    if needs_curve and (again or CURVE not in stored):
-        stored.add_curve(bound_curve(optimiser))
-    stored.keep_only([*calls, CURVE] if needs_curve else calls)
+    if needs_curve(module) and (again or CURVE not in stored):
+        stored.add_curve(bound_curve(module.PAPER.optimiser))
+    stored.keep_only([*calls, CURVE] if needs_curve(module) else calls)
 
 
 if __name__ == "__main__":
-    known = {slug: module for slug, module in paper_modules().items() if hasattr(module, "EXPERIMENT")}
+    known = experiments()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("papers", nargs="*", metavar="PAPER", help="by default all")
     parser.add_argument("--again", action="store_true", help="also the calls that are stored")

@@ -1,12 +1,14 @@
 """Write the generated files again: python website/renew.py [--check] [STEP ...]
 
 The steps run in the order in which they build on each other, and an interrupted run goes on where it stopped.
-``--check`` runs them in a copy of the checkout, and compares texts and data.  It does not compare pixels or timings.
+``--check`` writes nothing, and repeats only a sample of the searches.  ``replay.py`` checks what these have stored.
+The other commands run in a copy of the checkout, whose texts and data are compared, but not its pixels or timings.
 """
 
 from __future__ import annotations
 
 import argparse
+import hashlib
 import json
 import os
 import re
@@ -16,15 +18,21 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
+
+from turns import in_turn
 
 from verify_rates._pages.compare import difference, text_difference
 
 ROOT = Path(__file__).resolve().parents[1]
 JOURNAL = Path("build", "renewed.txt")  # the finished commands of a run that has not ended
+CHECKED = Path("build", "checked.txt")  # the hash of all files, and the commands that have found them up to date
+REPLAY = "website/replay.py"
+ONE_PAPER_IN = 10  # is tuned again
+TABLES_OF_SEARCHES = ("exact_tables", "outer_map", "plan_map")
 TOOL = "-m verify_rates.cli"
 PICTURES = (".png", ".pdf")
-OF_THE_PROOF = ("pieces", "sha256")  # another processor may find another proof of the same theorem
 TIMING = re.compile(r"(?<=passed in )[\d.]+s(?: \([\d:]+\))?")
 ADDRESS = re.compile(r"(?<= at )0x[0-9a-f]+")  # of an object in memory
 REPORT = "measured/bound"  # a heading of a report's table, whose last column has the time of each check
@@ -43,12 +51,12 @@ FIGURES = (
 Steps = Mapping[str, Sequence[str]]
 
 
+def names(pattern: str) -> list[str]:
+    return sorted(path.name.removesuffix(".json") for path in ROOT.glob(pattern))
+
+
 def steps() -> Steps:
     """The commands of each step, as arguments of Python."""
-
-    def names(pattern: str) -> list[str]:
-        return sorted(path.name.removesuffix(".json") for path in ROOT.glob(pattern))
-
     return {
         "theorems": [f"website/complexities.py {name}" for name in names("theory/_lyapunov/stored/*.json")],
         "verdicts": ["website/verdicts.py"],
@@ -57,7 +65,7 @@ def steps() -> Steps:
         + ["website/comparisons.py"],  # those that are newly declared
         "complexities": ["website/complexities.py"],
         "limits": ["website/limits.py"],
-        "tables": [f"benchmarks/{name}.py" for name in ("theorems", "exact_tables", "outer_map", "plan_map")],
+        "tables": [f"benchmarks/{name}.py" for name in ("theorems", *TABLES_OF_SEARCHES)],
         "docs": [f"{TOOL} docs --out docs/papers --index docs/papers.md"],
         "gallery": ["website/gallery.py"],
         "figures": FIGURES,
@@ -67,21 +75,84 @@ def steps() -> Steps:
     }
 
 
+def checks() -> Steps:
+    """The commands that check each step."""
+    writes, papers = steps(), names("src/*/_pages/comparisons/*")
+    tables = in_turn(TABLES_OF_SEARCHES, len(TABLES_OF_SEARCHES))
+    return {
+        **writes,
+        "theorems": writes["complexities"],  # the checker accepts each certificate before its row is written
+        "proofs": [f"{REPLAY} proofs"],
+        "verdicts": ["website/verdicts.py --missing"],  # it searches only where a theorem has changed
+        "comparisons": [f"{REPLAY} tuning {paper}" for paper in in_turn(papers, ONE_PAPER_IN)]
+        + [f"{REPLAY} runs {paper}" for paper in papers],
+        # No row has this name, so the page is written from the stored rows.  The tests compute these again.
+        "tables": ["benchmarks/theorems.py no-row", *(f"benchmarks/{name}.py" for name in tables)],
+        "docs": [*writes["docs"], f"{REPLAY} witnesses"],
+        "figures": [command for command in writes["figures"] if " figures " in command],  # the others leave no data
+        # A last bit can change what a tuner chooses.  The tests run these notebooks, and look for their findings.
+        "notebooks": [command for command in writes["notebooks"] if "notebooks/compare" not in command],
+    }
+
+
 def renew(root: Path, commands: Sequence[str]) -> None:
     """Raises CalledProcessError if a command fails.  The next call then begins with that command."""
     journal = root / JOURNAL
     journal.parent.mkdir(exist_ok=True)
     finished = journal.read_text().splitlines() if journal.exists() else []
-    environment = os.environ | {"PYTHONPATH": str(root / "src")}
     for command in commands:
         if command in finished:
             print(f"Finished before, as {JOURNAL} says: python {command}", flush=True)
             continue
         print(f"python {command}", flush=True)
-        subprocess.run([sys.executable, *shlex.split(command)], cwd=root, env=environment, check=True)
+        _run(root, command)
         finished.append(command)
         journal.write_text("\n".join(finished))
     journal.write_text("\n".join(command for command in finished if command not in commands))
+
+
+def _run(root: Path, command: str) -> None:
+    environment = os.environ | {"PYTHONPATH": str(root / "src")}
+    subprocess.run([sys.executable, *shlex.split(command)], cwd=root, env=environment, check=True)
+
+
+def check(root: Path, commands: Sequence[str], jobs: int = 1) -> list[str]:
+    """One sentence for each fault.  A command that has found none is not repeated until a file changes."""
+    journal, digest = root / CHECKED, _digest(root)
+    journal.parent.mkdir(exist_ok=True)
+    lines = journal.read_text().splitlines() if journal.exists() else []
+    passed = lines[1:] if lines[:1] == [digest] else []
+    faults = []
+    pool = ThreadPoolExecutor(jobs)
+    try:
+        running = {pool.submit(_faults, root, one): one for one in dict.fromkeys(commands) if one not in passed}
+        for done in as_completed(running):
+            faults += done.result()
+            if not done.result():
+                passed.append(running[done])
+                journal.write_text("\n".join([digest, *passed]))
+    finally:
+        pool.shutdown(cancel_futures=True)
+    return sorted(faults)
+
+
+def _faults(root: Path, command: str) -> list[str]:
+    try:
+        if not command.startswith(REPLAY):
+            return stale(root, [command])
+        print(f"python {command}", flush=True)
+        _run(root, command)
+    except subprocess.CalledProcessError:
+        return [f"This command failed: python {command}"]
+    return []
+
+
+def _digest(root: Path) -> str:
+    digest = hashlib.sha256()
+    for name in sorted(_files(root)):
+        if (root / name).is_file():
+            digest.update(name.encode() + hashlib.sha256((root / name).read_bytes()).digest())
+    return digest.hexdigest()
 
 
 def stale(root: Path, commands: Sequence[str]) -> list[str]:
@@ -116,17 +187,10 @@ def _change(new: Path, old: Path) -> str:
         return ""
     now, then = new.read_text(encoding="utf-8"), old.read_text(encoding="utf-8")
     if old.suffix == ".json":
-        return difference(_data(now), _data(then))
+        return difference(json.loads(now), json.loads(then))
     if old.suffix == ".ipynb":
         return text_difference("\n".join(_outputs(now)), "\n".join(_outputs(then)))
     return text_difference(now, then)
-
-
-def _data(text: str) -> object:
-    data = json.loads(text)
-    if isinstance(data, dict) and "pieces" in data:
-        return {key: value for key, value in data.items() if key not in OF_THE_PROOF}
-    return data
 
 
 def _outputs(notebook: str) -> Iterator[str]:
@@ -149,20 +213,22 @@ def main(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("steps", nargs="*", metavar="STEP", help=f"only these: {', '.join(known)}")
     parser.add_argument("--check", action="store_true", help="write nothing, and exit with 1 if a file is stale")
+    parser.add_argument("--jobs", type=int, default=1, help="processes of a check")
     options = parser.parse_args(arguments)
     if unknown := [step for step in options.steps if step not in known]:
         parser.error(f"{unknown[0]} is no step; the steps are {', '.join(known)}.")
-    commands = [command for step in known if step in (options.steps or known) for command in known[step]]
+    of_step = checks() if options.check else known
+    commands = [command for step in known if step in (options.steps or known) for command in of_step[step]]
+    if options.check:
+        faults = check(ROOT, commands, max(options.jobs, 1))
+        print("\n".join(faults) or "The generated files are up to date.")
+        return 1 if faults else 0
     try:
-        if not options.check:
-            renew(ROOT, commands)
-            return 0
-        changes = stale(ROOT, commands)
+        renew(ROOT, commands)
     except subprocess.CalledProcessError as failure:
         print(f"This command failed: {shlex.join(failure.cmd)}", file=sys.stderr)
         return 1
-    print("\n".join(changes) or "The generated files are up to date.")
-    return 1 if changes else 0
+    return 0
 
 
 if __name__ == "__main__":

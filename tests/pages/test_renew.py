@@ -8,10 +8,11 @@ from pathlib import Path
 
 import nbformat
 import pytest
+from comparisons import experiments
 
 ROOT = Path(__file__).parents[2]
 SCRIPT = runpy.run_path(str(ROOT / "website" / "renew.py"))
-renew, stale = SCRIPT["renew"], SCRIPT["stale"]
+renew, stale, check = SCRIPT["renew"], SCRIPT["stale"], SCRIPT["check"]
 pytestmark = pytest.mark.slow
 
 
@@ -29,7 +30,8 @@ def edit(file, old, new):
 
 @pytest.mark.skipif(not (ROOT / ".git").exists(), reason="this is no git checkout")
 def test_the_cheap_files_are_up_to_date():
-    assert SCRIPT["main"](["--check", "complexities", "limits"]) == 0
+    checks = SCRIPT["checks"]()
+    assert stale(ROOT, [*checks["theorems"], *checks["limits"]]) == []
 
 
 def test_a_run_goes_on_where_it_stopped_and_the_next_begins_anew(checkout):
@@ -79,13 +81,39 @@ def test_only_the_results_of_a_stored_notebook_are_compared(checkout, name, old,
     assert bool(stale(checkout, ["write.py"])) == is_seen
 
 
-def test_a_stored_theorem_is_compared_by_its_statement(checkout):
-    source = ROOT / "theory" / "_lyapunov" / "stored" / "gd.strong.json"
-    (checkout / "write.py").write_text(f"import shutil\nshutil.copy({str(source)!r}, 'theorem.json')")
-    assert stale(checkout, ["write.py"]) == ["theorem.json: it is missing"]
-    renew(checkout, ["write.py"])
-    edit(checkout / "theorem.json", '"pieces":[', '"pieces":[{},')
+def test_stored_data_may_differ_in_their_last_bit_but_not_by_an_edit(checkout):
+    (checkout / "write.py").write_text("open('data.json', 'w').write('[0.30000000000000004]')")
+    assert stale(checkout, ["write.py"]) == ["data.json: it is missing"]
+    (checkout / "data.json").write_text("[0.3]")
     assert stale(checkout, ["write.py"]) == []
-    edit(checkout / "theorem.json", '"factor":"1 - ', '"factor":"1 - 2*')
+    (checkout / "data.json").write_text("[0.31]")
     (found,) = stale(checkout, ["write.py"])
-    assert "factor" in found
+    assert found.startswith("data.json")
+
+
+def test_a_check_repeats_only_what_has_failed_until_a_file_changes(checkout):
+    (checkout / "website").mkdir()
+    (checkout / "website" / "replay.py").write_text(
+        "import sys\nopen('build/log', 'a').write(sys.argv[1])\nopen(f'build/{sys.argv[1]}')"
+    )
+    (checkout / "build").mkdir()
+    (checkout / "build" / "a").touch()
+    commands = ["website/replay.py a", "website/replay.py b"]
+    assert check(checkout, commands) == ["This command failed: python website/replay.py b"]
+    (checkout / "build" / "b").touch()
+    assert check(checkout, commands) == check(checkout, commands) == []
+    assert (checkout / "build" / "log").read_text() == "abb"
+    (checkout / "stored.json").touch()
+    assert check(checkout, commands) == []
+    assert (checkout / "build" / "log").read_text() == "abbab"
+
+
+def test_the_check_replays_every_paper_and_tunes_a_tenth():
+    writes, checks = SCRIPT["steps"](), SCRIPT["checks"]()
+    assert checks.keys() == writes.keys() and all(checks.values())
+    papers = {command.split()[-1] for command in writes["comparisons"] if "--again" in command}
+    assert papers == experiments().keys()
+    asked = [command.split()[1:] for command in checks["comparisons"]]
+    assert {paper for what, paper in asked if what == "runs"} == papers
+    assert sum(what == "tuning" for what, _ in asked) == pytest.approx(len(papers) / 10, abs=0.9)
+    assert checks["theorems"] == ["website/complexities.py"]
