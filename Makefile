@@ -9,8 +9,12 @@ PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constr
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3 python; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 PROCESSES ?= 2
+# RECORD=build/NAME keeps the outcomes and CPU times of the tests there, with a cache of their own, so that they run cold.
+# Such a run leaves out what has passed.  Delete the folder to begin anew.
+RECORDING = $(if $(RECORD),--outcomes="$(RECORD)/outcomes.jsonl")
+OWN_CACHE = $(if $(RECORD),VERIFY_RATES_CACHE="$(abspath $(RECORD))/cache")
 # Each process takes a stretch of neighbouring tests, which share their costly fixtures.
-PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
+PYTEST = $(OWN_CACHE) $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips $(RECORDING)
 # Puts src/ on the path, where editors see it.  A checkout without symlinks needs the package mapping of pyproject.toml instead.
 EDITABLE := $(if $(wildcard src/verify_rates/solvers/__init__.py),--config-settings editable_mode=compat) --editable
 
@@ -42,16 +46,14 @@ test: $(VENV)/.installed-test
 test-slow: $(VENV)/.installed-dev
 	$(PYTEST) -m "slow and not exhaustive"
 
-# It goes on after an interrupt, and PART=1 to PART=6 run a sixth each.  Delete build/outcomes.jsonl to begin anew.
+# It goes on after an interrupt, and PART=1 to PART=6 run a sixth each.
+test-all: RECORD = build/all
 test-all: $(VENV)/.installed-dev
-	$(PYTEST) --outcomes=build/outcomes.jsonl $(if $(PART),--part=$(PART))
+	$(PYTEST) $(if $(PART),--part=$(PART))
 
-# Measures every case, and chooses those of `make test` and of CI.  It goes on after an interrupt.
-test-seconds: $(VENV)/.installed-dev
-	VERIFY_RATES_CACHE="$(abspath build/measured/cache)" \
-		$(PYTEST) -m "not exhaustive" --measure=build/measured --outcomes=build/measured/outcomes.jsonl
-	$(BIN)/python tests/support/choosing.py build/measured
-	rm -r build/measured
+# Stores the recorded times, which choose the cases of `make test` and of CI.  It runs no test.
+test-seconds: | $(VENV)/bin/python
+	$(BIN)/python tests/support/case_seconds.py $(wildcard build/*/outcomes.jsonl)
 
 lint: $(VENV)/.installed-dev types imports
 	$(BIN)/ruff check .
@@ -64,18 +66,19 @@ types: $(VENV)/.installed-dev
 imports: $(VENV)/.installed-dev
 	$(BIN)/lint-imports --no-cache
 
-# All generated files, in order; ONLY="docs gallery" picks steps.  Each step is also a target.  The check writes nothing.
+# All generated files, in order; ONLY="docs gallery" picks steps.  Each step is also a target.  The check replays what is stored.
 renew: $(VENV)/.installed-dev
 	$(BIN)/python website/renew.py $(ONLY)
 
 renew-check: $(VENV)/.installed-dev
-	$(BIN)/python website/renew.py --check $(ONLY)
+	$(BIN)/python website/renew.py --check --jobs $(PROCESSES) $(ONLY)
 
 $(STEPS): $(VENV)/.installed-dev
 	$(BIN)/python website/renew.py $@
 
-release-check: $(VENV)/.installed-dev
-	$(BIN)/python tests/package/check_release.py
+# The stored results, the archives and the tests.  It goes on after an interrupt.
+release-check: $(VENV)/.installed-dev lean lint
+	PYTHONPATH=tests/support:website $(BIN)/python tests/package/check_release.py --jobs $(PROCESSES)
 
 # The manual as a site.  It takes the stored pages and notebooks as they are, and any warning is an error.
 site: $(VENV)/.installed-docs

@@ -9,6 +9,7 @@ import case_seconds
 import listed_skips
 import measuring
 import pytest
+import releasing
 import resuming
 
 for _name in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"):
@@ -24,19 +25,20 @@ WITH_LARGE_LIBRARIES = ("test_cluster.py", "test_conformance.py", "test_real_cod
 
 
 def pytest_addoption(parser):
-    parser.addoption("--measure", metavar="FOLDER", help="ignore the stored marks, and record seconds and lines")
-    parser.addoption("--outcomes", metavar="FILE", help="record outcomes, and leave out the cases that have passed")
+    parser.addoption("--outcomes", metavar="FILE", help="record outcomes and CPU times; skip what has passed")
     parser.addoption("--part", type=int, choices=range(1, resuming.PARTS + 1), help="run one part of the cases")
+    parser.addoption("--release", action="store_true", help="run only this version's share of the dearest cases")
     parser.addoption("--listed-skips", action="store_true", help="fail a skip whose reason is not listed")
 
 
 def pytest_configure(config):
-    if folder := config.getoption("--measure"):
-        config.pluginmanager.register(measuring.Recorder(folder))
     if file := config.getoption("--outcomes"):
+        config.pluginmanager.register(measuring.Clock())
         config.pluginmanager.register(resuming.Outcomes(file, writes=not hasattr(config, "workerinput")))
     if part := config.getoption("--part"):
         config.pluginmanager.register(resuming.Part(part))
+    if config.getoption("--release"):
+        config.pluginmanager.register(releasing.Release())
     if config.getoption("--listed-skips"):
         config.pluginmanager.register(listed_skips)
 
@@ -48,13 +50,17 @@ def pytest_ignore_collect(collection_path, config):
 
 
 @pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(config, items):
-    stored = {} if config.getoption("--measure") else case_seconds.stored()
+def pytest_collection_modifyitems(items):
     for item in items:
-        if item.nodeid in stored:
-            item.add_marker(stored[item.nodeid].mark)
-        if item.get_closest_marker("exhaustive") or item.path.name in WITH_LARGE_LIBRARIES:
-            item.add_marker("slow")
+        own = {mark.name for mark in item.iter_markers()} & {"slow", "exhaustive"}
+        if item.path.name in WITH_LARGE_LIBRARIES:
+            own.add("slow")
+        item.own_markers[:] = [mark for mark in item.own_markers if mark.name != "exhaustive"]
+        seconds = case_seconds.stored().get(item.nodeid)
+        for mark in case_seconds.marks(item.nodeid, seconds, own):
+            item.add_marker(mark)
+        if releasing.search_of(item.nodeid, seconds):
+            item.add_marker("search")
 
 
 @pytest.hookimpl(wrapper=True)

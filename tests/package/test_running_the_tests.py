@@ -1,9 +1,8 @@
-"""The options with which the Makefile runs these tests: parts, resuming, and listed skips."""
+"""The options with which the Makefile runs these tests: parts, resuming, times, and listed skips."""
 
-import sys
 from pathlib import Path
 
-import choosing
+import case_seconds
 import pytest
 from resuming import PARTS
 
@@ -14,8 +13,8 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def run(pytester):
     pytester.makeconftest((TESTS / "conftest.py").read_text())
-    support = (TESTS / "support").as_posix()
-    pytester.makeini(f"[pytest]\npythonpath = {support} {support}/at_start\nmarkers =\n slow\n exhaustive")
+    folders = f"{(TESTS / 'support').as_posix()} {(TESTS.parent / 'website').as_posix()}"
+    pytester.makeini(f"[pytest]\npythonpath = {folders}\nmarkers =\n slow\n exhaustive\n search")
     return lambda *options: pytester.runpytest_subprocess("-p", "no:verify_rates", *options)
 
 
@@ -74,26 +73,45 @@ def test_an_expected_failure_fails_the_run(pytester, run):
     assert run("--listed-skips").ret == pytest.ExitCode.TESTS_FAILED
 
 
-def test_a_measured_case_has_the_lines_of_its_fixtures_and_processes(pytester, run):
+@pytest.mark.parametrize("processes", [0, 1])
+def test_a_case_pays_for_its_processes_and_for_its_part_of_a_fixture(pytester, run, processes):
     pytester.makepyfile(
+        work="""
+            import time
+
+            began = time.process_time()
+            while time.process_time() < began + 0.4: pass
+        """,
         test_cases="""
-            import subprocess, sys, pytest
-            from verify_rates.errors import whole
+            import subprocess, sys, time, pytest
 
             @pytest.fixture(scope="module")
-            def shared(): whole(1, "n")
+            def shared(): import work
 
             def test_first(shared): pass
             def test_second(shared): pass
-            def test_none(): pass
-            def test_child():
-                subprocess.check_call([sys.executable, "-c", "from verify_rates.errors import whole; whole(1, 'n')"])
-        """
+            def test_waiting(): time.sleep(0.4)
+            def test_child(): subprocess.check_call([sys.executable, "work.py"])
+            def test_wrong(): assert False
+        """,
     )
-    ran = run("--measure=measured")
-    if sys.version_info < (3, 12):
-        assert "needs Python 3.12" in ran.stderr.str()
-        return
-    first, second, none, child = (set(case.lines) for case in choosing.measured("measured", {}).values())
-    assert first == second > none
-    assert first - none <= child
+    run("--outcomes=outcomes.jsonl", f"-n={processes}")
+    first, second, waiting, child = case_seconds.recorded(pytester.path / "outcomes.jsonl").values()
+    assert min(first, second) >= 0.2 and child >= 0.35
+    assert waiting < 0.2
+
+
+def test_a_release_leaves_out_nine_tenths_of_an_unchanged_search(pytester, run):
+    pytester.makepyfile("""
+        import pytest, releasing
+
+        releasing.Changes._has_changed = lambda self, path: False
+
+        @pytest.mark.exhaustive
+        @pytest.mark.parametrize("k", range(20))
+        def test_a_true_claim_survives(k, request): assert request.node.get_closest_marker("search")
+
+        @pytest.mark.exhaustive
+        def test_new(): pass
+    """)
+    run("--release").assert_outcomes(passed=3, deselected=18)

@@ -24,7 +24,7 @@ class Part:
 
     def __init__(self, number):
         self.number = number
-        self.seconds = {name: case.seconds for name, case in case_seconds.stored().items()}
+        self.seconds = case_seconds.stored()
 
     def cost(self, item):
         guess = UNTIMED if item.get_closest_marker("exhaustive") else CHEAP
@@ -47,9 +47,7 @@ class Outcomes:
         self.commit = asked.stdout.strip()
 
     def recorded(self):
-        lines = self.file.read_text().splitlines() if self.file.exists() else []
-        whole = [json.loads(line) for line in lines if line.endswith("}")]  # an interrupt may cut a line
-        return {entry["case"]: entry["outcome"] for entry in whole}
+        return {case: entry["outcome"] for case, entry in case_seconds.entries(self.file).items()}
 
     @pytest.hookimpl(trylast=True)  # after the parts are cut, so that these stay the same
     def pytest_collection_modifyitems(self, config, items):
@@ -60,7 +58,8 @@ class Outcomes:
         if self.running.get(report.nodeid) != "failed" and (report.when == "call" or not report.passed):
             self.running[report.nodeid] = report.outcome
         if self.writes and report.when == "teardown":
-            entry = {"case": report.nodeid, "outcome": self.running.pop(report.nodeid), "commit": self.commit}
+            outcome = self.running.pop(report.nodeid)
+            entry = {"case": report.nodeid, "outcome": outcome, **report.cpu, "commit": self.commit}
             self.file.parent.mkdir(parents=True, exist_ok=True)
             with self.file.open("a") as file:
                 file.write("\n" + json.dumps(entry))
