@@ -11,10 +11,14 @@ from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.winners import summary
 from verify_rates._compare.question.axes import axes_of
 from verify_rates._compare.question.plan import Plan
+from verify_rates._compare.question.settings import Choice
+from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.measured import Measured
-from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.runs.runner import Run, Runner
 from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.runs.tuning import Ending, Tuned
+from verify_rates.problems import get_problem
+from verify_rates.solvers.method import get_method
 
 QUESTION = {"problem": "quadratic(d=2, mu=0.5, sigma2=1)", "latency": "1s", "worst_case": False, "engine": "numpy"}
 
@@ -45,14 +49,14 @@ def measured_anew(monkeypatch, times, afterwards):
         ({"A": (10, 9, 11), "B": (30, 20, 60)}, {}, ""),
         ({"A": (10, 9, 11), "B": (11, 9, 13)}, {}, ""),
         ({"A": (10, 9, 11), "B": (30, 10, 60)}, {"B": (28, 22, 35)}, "B"),
-        ({"A": (10, 9, 11), "B": (30, 10, 60)}, {"B": (14, 10, 18)}, "BA"),
-        ({"A": (10, 10, 10), "B": (30, 9, 60)}, {}, "B"),
-        ({"A": (24, 9, 58)}, {}, "A"),
-        ({"A": (24, 9, 58), "B": (24, 9, 58)}, {}, "AB"),
+        ({"A": (10, 9, 11), "B": (30, 10, 60)}, {"B": (14, 10, 18)}, "BABA"),
+        ({"A": (10, 10, 10), "B": (30, 9, 60)}, {}, "BB"),
+        ({"A": (24, 9, 58)}, {}, "AA"),
+        ({"A": (24, 9, 58), "B": (24, 9, 58)}, {}, "ABAB"),
         ({"A": (math.inf, math.nan, math.nan)}, {}, ""),
     ],
 )
-def test_seeds_are_added_while_they_can_decide_and_only_once(monkeypatch, times, afterwards, asked):
+def test_seeds_are_added_while_they_can_decide_and_at_most_twice(monkeypatch, times, afterwards, asked):
     assert measured_anew(monkeypatch, times, afterwards) == asked
 
 
@@ -80,14 +84,32 @@ def test_more_seeds_replace_the_time_and_its_trace_unless_the_user_has_fixed_the
 
 @pytest.mark.slow
 def test_a_time_that_more_seeds_do_not_reach_gets_a_warning(monkeypatch):
-    def anew(measured, choice, gamma, expected):
-        return Tuned(gamma, None, expected, Ending.CUT)
+    def anew(measured, choice, gamma, steps, length):
+        return Tuned(gamma, None, length, Ending.CUT)
 
     monkeypatch.setattr(more_seeds, "WIDE", 1)
     monkeypatch.setattr(Measured, "anew", anew)
     (result,) = vr.compare("gd", **QUESTION, accumulate=1, target=0.05).studies
     assert result.points[0].tuned_seeds == 8
     assert "misses the accuracy with more seeds" in str(result.remarks)
+
+
+def test_the_seeds_of_a_model_run_only_once(monkeypatch):
+    task = Task(get_problem(QUESTION["problem"]), True, 0.01)
+    runner = Runner(get_method("gd"), "distance", "last", options={"engine": "numpy"})
+    run = Run(Choice({}), 0.1, steps=4, every=2, seeds=4, seed=0)
+    whole = runner.new_record(task, run)
+    made = []
+
+    def counted(runner, task, run, trials, of_trials=Runner._of_trials):
+        made.extend(trials)
+        return of_trials(runner, task, run, trials)
+
+    monkeypatch.setattr(type(task.problem), "runs_on_arrays", True, raising=False)
+    monkeypatch.setattr(Runner, "_of_trials", counted)
+    runner.record(task, run._replace(seeds=2))
+    assert runner.record(task, run).values == pytest.approx(whole.values)
+    assert made == [0, 1, 2, 3]
 
 
 @pytest.mark.exhaustive

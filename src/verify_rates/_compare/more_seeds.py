@@ -1,7 +1,7 @@
 """More seeds measure the times on which an open first place depends.
 
-One run after another is measured anew, the most uncertain first, until the place is decided or no run is left.
-Nothing is tuned again, and a run gets more seeds only once, so none is repeated until it wins.
+One run after another gets twice the seeds, the most uncertain first, until the place is decided.  If that is not
+enough, they get four times the seeds.  Nothing is tuned again, and the earlier seeds stay among them.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from verify_rates._support.progress import doing
 with later():
     from verify_rates._compare.study import Studying
 
-MORE = 4  # times the seeds, which at least halves an interval
+MORE = (2, 4)  # times the seeds; the last factor at least halves an interval
 WIDE = 2  # a time whose interval spans this factor is too uncertain to lead or to tie
 
 
@@ -35,11 +35,12 @@ class _Place(NamedTuple):
 
 
 class _Piece(NamedTuple):
-    """The studies of a subject, and the networks on which they get more seeds."""
+    """The studies of a subject, and the networks on which they get so many seeds."""
 
     subject: Subject
     studies: list[Study]
     links: list[Link]
+    seeds: int
 
 
 def with_more_seeds(
@@ -47,17 +48,17 @@ def with_more_seeds(
 ) -> list[list[Study]]:
     """The studies of each subject, one for each axis."""
     results = list(by_subject)
-    done: set[_Place] = set()
-    while places := _open_places(subjects, results, done):
-        doing("more seeds, since a first place is open")
-        done.update(places)
-        numbers = sorted({place.subject for place in places})
-        pieces = [
-            _Piece(subjects[number], results[number], [place.link for place in places if place.subject == number])
-            for number in numbers
-        ]
-        for number, studies in zip(numbers, _measured(pieces, jobs, scheduler), strict=True):
-            results[number] = studies
+    for factor in MORE:
+        done: set[_Place] = set()
+        while places := _open_places(subjects, results, done):
+            doing("more seeds, since a first place is open")
+            done.update(places)
+            pieces = {}
+            for number in sorted({place.subject for place in places}):
+                links = [place.link for place in places if place.subject == number]
+                pieces[number] = _Piece(subjects[number], results[number], links, factor * subjects[number].plan.seeds)
+            for number, studies in zip(pieces, _measured(list(pieces.values()), jobs, scheduler), strict=True):
+                results[number] = studies
     return results
 
 
@@ -113,7 +114,7 @@ def _measured(pieces: Sequence[_Piece], jobs: int, scheduler: str | None) -> lis
 
 def _anew(piece: _Piece) -> list[Study]:
     plan = piece.subject.plan
-    studying = Studying(replace(piece.subject, plan=replace(plan, seeds=MORE * plan.seeds)))
+    studying = Studying(replace(piece.subject, plan=replace(plan, seeds=piece.seeds)))
     pairs = zip(piece.studies, plan.axes, strict=True)
     return [studying.measured_anew(study, axis.links, piece.links) for study, axis in pairs]
 
@@ -125,4 +126,4 @@ def _kept(piece: _Piece) -> object | None:
 
 def _key(piece: _Piece) -> list[object] | None:
     key = key_of(piece.subject)
-    return key and [*key, "more seeds", as_data(piece.studies), repr(piece.links)]
+    return key and [*key, "more seeds", piece.seeds, as_data(piece.studies), repr(piece.links)]

@@ -84,7 +84,7 @@ class Studying:
             choice = Choice(
                 point.tuned_settings | ({BATCHES: point.tuned_batches} if BATCHES in lattice.values else {})
             )
-            tuned = self.measured.anew(choice, point.tuned_gamma, point.tuned_steps)
+            tuned = self.measured.anew(choice, point.tuned_gamma, point.tuned_steps, traces[place].steps[-1])
             if tuned.ending is not Ending.REACHED:
                 remarks.append(f"Warning: {study.title} misses the accuracy with more seeds, so its time is doubtful")
                 continue

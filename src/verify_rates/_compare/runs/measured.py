@@ -67,8 +67,9 @@ class Measured:
         for choice, tuned in sgd._measured.items():
             self._keep(values | choice, tuned)
 
-    def anew(self, choice: Choice, gamma: float, expected: float) -> Tuned:
-        """What fresh seeds measure for a choice that was tuned before."""
+    def anew(self, choice: Choice, gamma: float, steps: float, length: float) -> Tuned:
+        """What fresh seeds measure for a choice that has needed so many steps, in a run of this length."""
+        expected = steps if self._tuner is tuning else scheduled.expected_in(length)
         runner, settings = self._runs_of(choice)
         tuned = self._tuner.at_or_below(runner, self._subject.task, settings, self._eps, gamma, expected)
         self._keep(choice, tuned)

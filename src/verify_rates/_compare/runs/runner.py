@@ -9,7 +9,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 from scipy import special
@@ -91,6 +91,14 @@ class Record(NamedTuple):
     steps: np.ndarray
     values: np.ndarray
     drifts: bool
+
+
+Recorded = tuple[list[int], list[list[float]], bool]  # a record as plain data
+
+
+def _as_record(recorded: Recorded) -> Record:
+    steps, values, drifts = recorded
+    return Record(np.array(steps), np.array(values), drifts)
 
 
 class Arrival(NamedTuple):
@@ -222,21 +230,28 @@ class Runner:
     def record(self, task: Task, run: Run) -> Record:
         """What the run has measured.  It is kept."""
 
-        def made() -> tuple[list[int], list[list[float]], bool]:
+        def made() -> Recorded:
             steps, values, drifts = self.new_record(task, run)
             return steps.tolist(), values.tolist(), drifts
 
-        steps, values, drifts = self.kept.get(self.key("run", task, dict(run.settings), *run[1:]), made)
-        return Record(np.array(steps), np.array(values), drifts)
+        return _as_record(self.kept.get(self._key_of_run(task, run), made))
 
     def new_record(self, task: Task, run: Run) -> Record:
-        """Compiled seeds run in threads.  Those of a PyTorch model need processes, so they cannot stop together."""
+        """Compiled seeds run in threads.  Those of a PyTorch model need processes, so they cannot stop together.
+
+        So the first half of the model's seeds can be taken from an earlier run.
+        """
         if not (getattr(task.problem, "runs_on_arrays", False) and run.until is None):
             return self._of_trials(task, run, range(run.seeds))
-        trials = [[trial] for trial in range(run.seeds)]
-        done = dict(shared_out(partial(self._of_trials, task, run), trials, self.cores if run.seeds > 1 else 1))
-        each = [done[trial] for trial in range(run.seeds)]
+        half = self.kept.find(self._key_of_run(task, run._replace(seeds=run.seeds // 2)))
+        each = [_as_record(cast(Recorded, half))] if half else []
+        trials = [[trial] for trial in range(run.seeds // 2 if half else 0, run.seeds)]
+        done = dict(shared_out(partial(self._of_trials, task, run), trials, self.cores if len(trials) > 1 else 1))
+        each += [done[place] for place in range(len(trials))]
         return Record(each[0].steps, np.vstack([one.values for one in each]), any(one.drifts for one in each))
+
+    def _key_of_run(self, task: Task, run: Run) -> list[object]:
+        return self.key("run", task, dict(run.settings), *run[1:])
 
     def _of_trials(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
         """A step size at which a proximal step cannot be solved counts as one that diverges."""

@@ -61,7 +61,7 @@ class Schedules:
         return float(self.errors(gamma, steps, fresh).mean())
 
     def best_step(self, gamma: float, steps: int, stride: float = 1) -> float:
-        """The step size with the least final error, near a guess."""
+        """The step size with the least final error, near a guess.  A negative stride tries shorter ones first."""
         first = self.runner.first_error(self.task)
 
         def error(place: float) -> float:
@@ -107,7 +107,7 @@ def searched(runner: Runner, task: Task, settings: Settings, eps: float, start: 
         if long >= HOPELESS and runs.level(error) > STALLED * runs.level(runs.error(gammas[short], short)):
             return runs.missed(gammas[long], long, Ending.STALLS)
         short, long = long, min(2 * long, longest)
-        gammas[long] = runs.best_step(gammas[short], long)
+        gammas[long] = runs.best_step(gammas[short], long, stride=-1)
     while not short and (half := runs.shorter(long, 2)):
         gammas[half] = runs.best_step(gammas[long], half)
         if runs.error(gammas[half], half) > eps:
@@ -136,6 +136,11 @@ def at_or_below(runner: Runner, task: Task, settings: Settings, eps: float, gamm
         return first
     careful = measured(runner, task, settings, eps, gamma / math.sqrt(2), expected)
     return min(first, careful, key=lambda one: one.arrival.steps)
+
+
+def expected_in(length: float) -> float:
+    """The expected steps for which :func:`measured` begins with a schedule of this length."""
+    return (length - 1 / 2) / math.sqrt(CLOSE)
 
 
 def measured(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float) -> Tuned:
