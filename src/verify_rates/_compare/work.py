@@ -38,6 +38,7 @@ with later():
 WORTH_A_WARNING = 60  # seconds
 BUDGETS = 25  # the runs that tune and measure one choice take about so many times the steps of the budget
 CHOICES = 5  # about so many further ones are tried for one setting on one network
+MOST_TIMED = 4  # batches of a gradient whose time is measured; larger ones are rare in a search
 LONG = 10  # seconds of work after which each result is shown as soon as it is ready
 ADVICE_OF_NUMPY = re.compile(r"; (use )?engine='numpy'.*")  # at the end of a refusal to compile
 
@@ -166,11 +167,15 @@ def announce(subjects: Sequence[Subject], jobs: int) -> None:
 def _seconds_of_tuning(subject: Subject) -> float:
     problem, plan = subject.task.problem, subject.plan
     generators = np.random.default_rng(0).spawn(problem.n)
-    step = min(timeit.repeat(lambda: problem.grads(subject.task.start, generators), number=1, repeat=3))
+
+    def step_with(batches: int) -> float:
+        grads = partial(subject.task.problem_at(batches).grads, subject.task.start, generators)
+        return min(timeit.repeat(grads, number=1, repeat=3))
+
     tuned = sum(setting.is_tuned for setting in subject.lattice(plan.links[0]).settings)
     choices = 1 + CHOICES * tuned**2 * math.sqrt(len(plan.links))
-    batches = statistics.harmonic_mean(plan.batches)
-    return step * batches * (plan.budget or 0) * BUDGETS * choices
+    step = statistics.harmonic_mean(map(step_with, [one for one in plan.batches if one <= MOST_TIMED] or [MOST_TIMED]))
+    return step * max(1, plan.batches[0] / MOST_TIMED) * (plan.budget or 0) * BUDGETS * choices
 
 
 def _study(subject: Subject, log: Log) -> _Studied:
