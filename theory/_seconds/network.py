@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import inspect
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -66,10 +67,11 @@ class Network:
 
     def with_batches(self, count: float) -> Network:
         """A copy whose gradients take so many times the batches.  Buckets are ready only during the last batch."""
-        other = self.replace(
-            compute=count * units.seconds(self.given["compute"], "compute"),
-            backward=self.given.get("backward", _BACKWARD) / count,
-        )
+        other = copy.copy(self)  # a search makes thousands, and their arguments need no new check
+        other.given = self.given | {
+            "compute": count * units.seconds(self.given["compute"], "compute"),
+            "backward": self.given.get("backward", _BACKWARD) / count,
+        }
         if self._random:
             other._random = self._random._replace(batches=count * self._random.batches)
         return other

@@ -47,7 +47,7 @@ class Studying:
         """One for each axis."""
         plan = self.subject.plan
         if plan.predict_only:
-            return self.prediction()
+            return [self._with_line(study, axis) for study, axis in zip(self.prediction(), plan.axes, strict=True)]
         self.predict()
         self._run()
         chosen = {link: self.measured.best_on(lattice)[0] for link, lattice in self._lattices.items()}
@@ -69,7 +69,7 @@ class Studying:
         return [band.on_axis(self._on_axis(shared, axis), axis) for axis in plan.axes]
 
     def prediction(self) -> list[Study]:
-        """One for each axis, without runs."""
+        """One for each axis, without runs, and without the line that only a figure needs."""
         self.predict()
         shared = self._shared_without_runs()
         return [self._predicted_on(shared, axis) for axis in self.subject.plan.axes]
@@ -176,20 +176,21 @@ class Studying:
             lattice, expected = self._lattices[link], self._expected[link]
             point = self._with_prediction(blank, lattice)
             points.append(self._with_remarks(point, lattice, expected[0]) if expected else point)
-        return replace(shared, points=points, predicted_line=self._predicted_line(axis))
+        return replace(shared, points=points)
 
-    def _predicted_line(self, axis: Axis) -> list[tuple[float, float]]:
-        return [] if self.predicted.why_none else self.subject.line(axis, self._predicted_steps)
+    def _with_line(self, study: Study, axis: Axis) -> Study:
+        if study.why_no_prediction:
+            return study
+        return replace(study, predicted_line=self.subject.line(axis, self._predicted_steps))
 
     def _on_axis(self, shared: Study, axis: Axis) -> Study:
         subject = self.subject
         lattices = [self._lattices[link] for link in axis.links]
         shortfalls = (shortfall_of(subject, self.measured.best_on(lattice)[1]) for lattice in lattices)
         return replace(
-            shared,
+            self._with_line(shared, axis),
             points=[self._point(value, lattice) for value, lattice in zip(axis.values, lattices, strict=True)],
             traces=[self._trace(lattice, *self.measured.best_on(lattice)) for lattice in lattices],
-            predicted_line=self._predicted_line(axis),
             shortfall=next(filter(None, shortfalls), ""),
         )
 

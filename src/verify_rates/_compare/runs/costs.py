@@ -50,17 +50,16 @@ class Costs:
         self.pieces = pieces
         self.counted: dict[Choice, float] = {}
         self.refusal: UsageError | None = None
-        self._networks: dict[tuple[Link, int], Network] = {}
+        self._networks: dict[Link, Network] = {}
         self._paces: dict[tuple[Link, Choice], float] = {}
         self._warm_ups: dict[Hyper, WarmUp] = {}
         self._early: dict[tuple[Link, Choice], np.ndarray] = {}
 
     def network(self, link: Link, batches: int = 1) -> Network:
-        if (link, batches) not in self._networks:
+        if link not in self._networks:
             bandwidth = link.bandwidth if self.pieces == 1 else link.bandwidth / self.pieces
-            on_link = self._first.replace(latency=link.latency, bandwidth=bandwidth)
-            self._networks[link, batches] = on_link.with_batches(batches)
-        return self._networks[link, batches]
+            self._networks[link] = self._first.replace(latency=link.latency, bandwidth=bandwidth)
+        return self._networks[link].with_batches(batches)
 
     def pace(self, link: Link, choice: Choice) -> float:
         """The seconds of a late step; inf for values that the method refuses, such as fewer local steps than parts."""

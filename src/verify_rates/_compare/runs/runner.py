@@ -224,7 +224,9 @@ class Runner:
             finer = self.curve(task, shorter, eps, self.record(task, shorter))
             if finer.needed() < math.inf:
                 run, curve = shorter, finer
-        drawn = curve.drawn_again() if fresh and curve.needed() < math.inf else []
+        drawn = []
+        if fresh and curve.needed() < math.inf:
+            drawn = self.kept.get(["draws", self._key_of_run(task, run), curve.eps, eps], curve.drawn_again)
         return Arrival(curve.needed(), curve.level, curve.diverged, drawn, run, curve.crossing())
 
     def record(self, task: Task, run: Run) -> Record:
