@@ -115,6 +115,17 @@ def cases_pass(folder: Path, jobs: int) -> bool:
     return _succeeds(["-m", "pytest", *options], VERIFY_RATES_CACHE=str(folder / "cache"), **REQUIRED)
 
 
+def take_from_ci(folder: Path, commit: str) -> None:
+    """The cases that CI has passed at this commit need not run again."""
+    outcomes = folder / "outcomes.jsonl"
+    known = case_seconds.entries(outcomes)
+    folder.mkdir(parents=True, exist_ok=True)
+    with outcomes.open("a") as file:
+        for case, entry in case_seconds.entries(ROOT / "build" / "ci" / "outcomes.jsonl").items():
+            if case not in known and (entry["outcome"], entry["commit"]) == ("passed", commit):
+                file.write("\n" + json.dumps(entry))
+
+
 def _succeeds(arguments: list[str], **variables: str) -> bool:
     environment = os.environ | {"PYTHONPATH": str(ROOT / "src")} | variables
     environment.pop("PYTHONDONTWRITEBYTECODE", None)  # the tests start many processes
@@ -132,6 +143,7 @@ def check(version: str, jobs: int) -> int:
         return 1
     commit, folder = _git("describe", "--always"), ROOT / "build" / f"release-{version}"
     archives = folder / f"dist-{commit.replace('/', '-')}"
+    take_from_ci(folder, commit)
     passed = {
         "the stored results": stored_results_hold(jobs),
         "the archives": archives_work(archives),

@@ -99,3 +99,13 @@ def test_a_change_needs_a_commit_and_then_new_archives(checkout, tmp_path, capsy
     assert check_release.check("1.2.0", jobs=1) == 0
     assert (tmp_path / "build" / "tried").read_text() == "xx"
     assert "1 of the 1 test cases ran at earlier commits" in capsys.readouterr().out
+
+
+def test_only_what_ci_has_passed_at_this_commit_counts(tmp_path, monkeypatch):
+    monkeypatch.setattr(check_release, "ROOT", tmp_path)
+    cases = [("counts", "passed", "new"), ("is old", "passed", "old"), ("was skipped", "skipped", "new")]
+    lines = [json.dumps({"case": case, "outcome": outcome, "commit": commit}) for case, outcome, commit in cases]
+    (tmp_path / "build" / "ci").mkdir(parents=True)
+    (tmp_path / "build" / "ci" / "outcomes.jsonl").write_text("\n".join(lines))
+    check_release.take_from_ci(tmp_path / "release", "new")
+    assert (tmp_path / "release" / "outcomes.jsonl").read_text().strip() == lines[0]
