@@ -64,7 +64,6 @@ PAIRS = {
         {"bound": "4*F0/(gamma*N) + 2*gamma*L*(sigma2 + zeta2_sup)"},
         {"bound": "4*F0/(gamma*N) + 2*gamma**2*L**2*(sigma2 + zeta2_sup)"},
     ),
-    "two values": (MOMENTUM, {"steps": SGD}, {"steps": SGD.replace("eps**2", "eps**1.5")}),
     "rounds": (
         LOCAL,
         {"steps": "R = O(L*F0*(sigma2/(n*H*eps**2) + (sqrt(zeta2_sup) + sqrt(sigma2/H))/eps**1.5 + 1/eps))"},
@@ -103,6 +102,13 @@ def test_a_damaged_theorem_is_refuted(name):
     result = checked(**common, **damaged)
     assert result.verdict is Verdict.REFUTED
     assert result.replay().reproduced
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("power", "is_true"), [(2, True), (1.5, False)])
+def test_a_step_size_and_a_momentum_are_chosen_together(power, is_true):
+    result = checked(steps=SGD.replace("eps**2", f"eps**{power}"), **MOMENTUM)
+    assert (result.verdict in PASSES) == is_true
 
 
 @pytest.mark.slow

@@ -30,7 +30,7 @@ SLOW = (0.5, 0.06, 4)  # the curvature times the sum of the step sizes, where a 
 STEEPER = 4  # one half of the workers than the other
 ROOM = 2  # a box is so many times as wide as the start or a worker's minimiser
 INSIDE = 0.999  # of the limits, against rounding
-MOST_WORK = 3000  # exact runs for one claim
+MOST_WORK = 1500  # exact runs for one claim
 
 
 class Spent(Exception):

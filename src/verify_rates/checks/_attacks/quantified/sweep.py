@@ -14,7 +14,7 @@ import numpy as np
 
 from verify_rates.checks._attacks.points.domain import last
 from verify_rates.checks._attacks.quantified.choices import is_whole
-from verify_rates.checks._attacks.quantified.opponent import Attempt, Opponent, Spent
+from verify_rates.checks._attacks.quantified.opponent import MOST_WORK, Attempt, Opponent, Spent
 from verify_rates.checks._base.records import Numbers
 from verify_rates.theory._letters.own import quantifiers_in
 from verify_rates.theory._letters.printed import LARGEST_COUNT_CONSTANT
@@ -23,7 +23,7 @@ BEYOND = 3  # decades beyond the scales of the constants
 A_DECADE, A_DECADE_OF_AN_ORDER = 3, 1  # values
 ZOOMS = (3.2, 1.8, 1.35, 1.16, 1.08, 1.04)  # factors around the best value; an order needs the first two
 SMALL_COUNTS = range(9)
-MOST_VALUES = 1000
+MOST_VALUES = 400
 DIGITS = 3
 
 
@@ -58,7 +58,7 @@ def swept(opponent: Opponent, constants: Numbers, least: float = 0.0) -> Sweep:
         return True
 
     grid = list(itertools.islice(_grid(opponent, constants, list(claim.exists)), MOST_VALUES + 1))
-    if len(grid) > MOST_VALUES:
+    if len(grid) > min(MOST_VALUES, MOST_WORK - opponent.work):
         raise Spent
     for values in _coarse_first(grid):
         is_better(values)
