@@ -64,6 +64,11 @@ PAIRS = {
         {"bound": "4*F0/(gamma*N) + 2*gamma*L*(sigma2 + zeta2_sup)"},
         {"bound": "4*F0/(gamma*N) + 2*gamma**2*L**2*(sigma2 + zeta2_sup)"},
     ),
+    "a step that is not linear": (
+        {"method": "signsgd_mv", "measure": "grad_l1", "setting": vr.Setting("smooth", n=1), "exists": {"gamma": ""}},
+        {"steps": "4*d*L*F0/eps**2"},
+        {"steps": "0.1*d*L*F0/eps**2"},
+    ),
     "rounds": (
         LOCAL,
         {"steps": "R = O(L*F0*(sigma2/(n*H*eps**2) + (sqrt(zeta2_sup) + sqrt(sigma2/H))/eps**1.5 + 1/eps))"},

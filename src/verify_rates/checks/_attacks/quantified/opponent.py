@@ -11,13 +11,14 @@ from typing import NamedTuple
 
 from verify_rates.checks._attacks.faces.face import Face, Shape, faces_of
 from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.last_resort.search import worst_run
 from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT, least_constant
 from verify_rates.checks._attacks.reading import HETEROGENEITY, NOISE, START
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.records import Numbers
-from verify_rates.checks._base.verdicts import Check
+from verify_rates.checks._base.verdicts import Check, Verdict, outcome
 from verify_rates.checks._by_runs.parabolas import KIND, check_parabolas, constants_of, values_of_witness
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
@@ -31,6 +32,7 @@ STEEPER = 4  # one half of the workers than the other
 ROOM = 2  # a box is so many times as wide as the start or a worker's minimiser
 INSIDE = 0.999  # of the limits, against rounding
 MOST_WORK = 1500  # exact runs for one claim
+SMALL_SECONDS, SMALL_WORK, MOST_SMALL_STEPS = 0.2, 25, 2048  # of one search on small problems
 
 
 class Spent(Exception):
@@ -132,16 +134,33 @@ class Opponent:
             if worst.ratio >= enough:
                 self.problems.insert(0, self.problems.pop(place))
                 break
+        if worst.check is None and not self.least_constant and letters.get("N", math.inf) <= MOST_SMALL_STEPS:
+            return self._on_small_problems(values, letters)
         return worst
 
-    def _run(self, problem: Parabolas, values: Numbers, letters: Numbers) -> Attempt:
-        self.work += 1
+    def _on_small_problems(self, values: Numbers, letters: Numbers) -> Attempt:
+        """For a step that parabolas cannot run.  Such runs are too short to show that a constant grows."""
+        self._spend(SMALL_WORK)
+        try:
+            check = worst_run(self.claim, values, self.seed, SMALL_SECONDS)
+        except Unsupported:
+            return Attempt()
+        if check is None:
+            return Attempt()
+        ratio = self._ratio(check, letters)
+        return Attempt(ratio if outcome(check) is Verdict.REFUTED else min(ratio, INSIDE), check)
+
+    def _spend(self, work: int) -> None:
+        self.work += work
         if self.work > MOST_WORK:
             raise Spent
+
+    def _run(self, problem: Parabolas, values: Numbers, letters: Numbers) -> Attempt:
         point = values | dict.fromkeys(self.claim.unknown_constants, TOO_LARGE)
         try:
             check = check_parabolas(self.claim, problem, point, trials=0)
-            return Attempt(self._ratio(check, constants_of(self.claim, problem) | letters), check)
+            self._spend(1)
+            return Attempt(self._ratio(check, constants_of(self.claim, problem, letters) | letters), check)
         except (NotApplicable, Unsupported, UsageError, ArithmeticError):
             return Attempt()
 
@@ -175,11 +194,11 @@ class Opponent:
         return problem and self._at_its_largest(problem.within(ROOM * problem.box), letters)
 
     def _at_its_largest(self, problem: Parabolas, letters: Numbers) -> Parabolas | None:
-        actual = constants_of(self.claim, problem)
+        actual = constants_of(self.claim, problem, letters)
         limits = {name: letters[name] for name in (*SQUARES, *self.claim.assume) if name in letters}
         if "sigma" in letters and "sigma2" not in letters:
             limits["sigma2"] = letters["sigma"] ** 2
-        square = min((limit / actual[name] for name, limit in limits.items() if actual.get(name)), default=1.0)
+        square = min((limit / actual[name] for name, limit in limits.items() if actual.get(name, 0) > 0), default=1.0)
         if not 0 < square < math.inf:
             return None
         square *= 1 if square == 1 else INSIDE
