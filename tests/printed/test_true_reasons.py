@@ -131,7 +131,7 @@ def test_a_false_claim_about_added_noise_does_not_pass():
 
 @pytest.mark.parametrize(("module", "bound"), [(chosen, "R2"), (orders, "O(R2)")])
 def test_a_search_without_runs_gives_its_reason(module, bound, monkeypatch):
-    monkeypatch.setattr(module, "finding_on", lambda *_, **__: untested("it cannot run this word"))
+    monkeypatch.setattr(module, "widest_finding", lambda *_, **__: untested("it cannot run this word"))
     monkeypatch.setattr(chosen, "usual_points", lambda *_: [])
     monkeypatch.setattr(orders, "_at_points", lambda *_: [])
     result = checked("gd", "distance", bound, lets={"gamma": "1/L"})

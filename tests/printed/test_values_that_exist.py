@@ -1,6 +1,7 @@
 """A claim whose values exist passes with one choice, and is refuted only if every value has a bad problem."""
 
 import json
+from typing import NamedTuple
 
 import pytest
 
@@ -10,7 +11,7 @@ from verify_rates.checks._attacks.quantified.rays import against_every_value, in
 from verify_rates.checks._base.verdicts import PASSES, Verdict
 
 NONCONVEX = vr.Setting("smooth", noise=True, per_worker=True)
-STEP = {"gamma": "gamma <= 1/L"}
+STEP, ANY_STEP = {"gamma": "gamma <= 1/L"}, {"gamma": ""}
 SGD = "O(L*F0/eps + L*sigma2*F0/(n*eps**2))"
 STRONGLY_CONVEX = {
     "measure": "distance",
@@ -22,7 +23,20 @@ STRONGLY_CONVEX = {
 ROOT_OF_N = {"lets": {"gamma": "sqrt(n/N)/L"}, "when": ("N large enough",)}
 SMALL_STEPS = {"method": "local_sgd", "when": ("gamma small enough",)}
 MOMENTUM = {"method": "sgd_momentum", "exists": {"gamma": "", "beta": "0 <= beta < 1"}}
-LOCAL = {"method": "local_sgd", "letters": {"R": "N/H"}, "exists": {"gamma": ""}}
+LOCAL = {"method": "local_sgd", "letters": {"R": "N/H"}, "exists": ANY_STEP}
+
+
+class State(NamedTuple):
+    x: vr.Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+
+
+def normalised_descent(s, w, h, t):
+    return State(x=s.x - h.gamma * vr.rescale(w, vr.mean(w, vr.grad(w, s.x)), 1, 1))
+
 
 # Each true theorem beside a damaged copy.
 PAIRS = {
@@ -65,9 +79,9 @@ PAIRS = {
         {"bound": "4*F0/(gamma*N) + 2*gamma**2*L**2*(sigma2 + zeta2_sup)"},
     ),
     "a step that is not linear": (
-        {"method": "signsgd_mv", "measure": "grad_l1", "setting": vr.Setting("smooth", n=1), "exists": {"gamma": ""}},
-        {"steps": "4*d*L*F0/eps**2"},
-        {"steps": "0.1*d*L*F0/eps**2"},
+        {"method": normalised_descent, "measure": "grad_l2", "setting": vr.Setting("smooth", n=1), "exists": ANY_STEP},
+        {"steps": "4*L*F0/eps**2"},
+        {"steps": "0.01*L*F0/eps**2"},
     ),
     "rounds": (
         LOCAL,
@@ -80,6 +94,8 @@ QUICK = ("an explicit count", "hidden logarithms")
 
 def claim_with(**fields):
     usual = {"method": "gd", "measure": "grad_norm", "take": "mean", "setting": NONCONVEX}
+    if callable(fields.get("method")):
+        fields["method"] = vr.method(state=State, hyper=Hyper)(fields["method"])
     return vr.Claim("mine.1", "A theorem.", source="derived", **usual | fields)
 
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates._support.rounded import rounded
+from verify_rates.checks._attacks.chosen import on_faces
 from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.growth.needs import SUSPECT, TOO_LARGE
 from verify_rates.checks._attacks.growth.trends import listed
@@ -42,7 +43,7 @@ def is_quantified(claim: Claim) -> bool:
 def check_quantified(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
     """The checks of one choice that passes, or a refutation.  The last one has the answer.
 
-    ``evidence`` checks an ordinary claim.
+    ``evidence`` checks an ordinary claim with unknown constants.
     """
     return _Game(claim, seed, evidence).checks()
 
@@ -61,6 +62,7 @@ def answer_of(claim: Claim, checks: list[Check], in_words: Callable[[list[Check]
 class _Game:
     def __init__(self, claim: Claim, seed: int, evidence: Evidence) -> None:
         self.claim = claim
+        self.seed = seed
         self.evidence = evidence
         self.limits = quantifiers_in(claim.letters).limits
         self.stricter = _conditions_of_limits(claim)
@@ -77,7 +79,7 @@ class _Game:
         for _ in range(MOST_SEARCHES if untried else 0):
             choice = untried[0]
             chosen = with_choice(replace(claim, when=(*claim.when, *self.conditions)), choice)
-            checks = self.evidence(chosen)
+            checks = self.evidence(chosen) if chosen.unknown_constants else on_faces(chosen, self.seed)
             if judge(chosen, checks) in PASSES:
                 return _with_remarks(checks, self._of_a_pass(choice))
             refutation = next((check for check in checks if outcome(check) is Verdict.REFUTED), None)

@@ -23,6 +23,7 @@ GROWTH = 3  # of the constant from one point of a ray to the next, at least
 FACTORS = (10**4, 10**8, 10**16, 10**24)  # of N along a ray
 POWERS = (1.5, 2.25, 3.4)  # of all constants along a ray
 FAR = (10**10, 10**20)  # the factors of a letter in a limit
+LONGER = (0, 1, 2, 4)  # the powers of that factor by which N grows meanwhile, since short steps take long
 KEPT = 0.1  # the share of its ratio that a run keeps between these; hidden logarithms take less
 MOST_DOUBLINGS = 200  # of N, until it meets the conditions
 SHARES = ("rho", "beta", "theta")  # they are hard near 1
@@ -65,7 +66,7 @@ def in_the_limit(opponent: Opponent, constants: Numbers, limits: Mapping[str, st
     for factor in FAR:
         moved = _towards(opponent, constants, limits, factor)
         is_n_free = "N" in constants and "N" not in limits
-        runs = [_with_steps(opponent, moved, factor**power) for power in range(3 if is_n_free else 1)]
+        runs = [_with_steps(opponent, moved, factor**power) for power in (LONGER if is_n_free else (0,))]
         ratio = max((swept(opponent, run, least).ratio for run in runs if run), default=0.0)
         if ratio < least:
             return False
