@@ -90,6 +90,8 @@ class _Game:
                     return answer
             else:
                 self.doubts.append(checks)
+                if not claim.exists and self._grows_with_n_alone(checks[-1]):  # a later start would change nothing
+                    break
             untried = self._next(untried, constants)
             if not untried or len(self.doubts) >= MOST_DOUBTS:
                 break
