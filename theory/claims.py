@@ -10,6 +10,7 @@ import pkgutil
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from verify_rates._support.later import later
@@ -120,6 +121,11 @@ class _ByName(Generic[Named]):
             raise UsageError(f"a claim takes a {self.field_name} or its name, not {value!r}.") from None
 
 
+@lru_cache(maxsize=64)  # a search asks at every point
+def _classes_of_text(functions: str) -> tuple[Written, ...]:
+    return tuple(classes_of(functions))
+
+
 def path_of(function: Callable[..., object]) -> str:
     """``module:name``, by which a function is found again."""
     return f"{function.__module__}:{function.__qualname__}"
@@ -177,7 +183,7 @@ class Setting:
 
     @property
     def terms(self) -> list[Written]:
-        return classes_of(self.functions)
+        return list(_classes_of_text(self.functions)) if isinstance(self.functions, str) else classes_of(self.functions)
 
     @property
     def letters(self) -> set[str]:

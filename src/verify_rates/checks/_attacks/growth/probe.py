@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import math
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -39,6 +40,7 @@ from verify_rates.theory.claims import Claim
 ROOM = 2.0  # a box is so many times as wide as the reach of a run without draws
 SPARE_DOUBLINGS = 30  # of the rounds, beyond the time that the slowest part of a run should take
 MOST_DOUBLINGS, MOST_PRECISE_DOUBLINGS = 90, 200
+STILL_RISING = 1.07  # the factor of the ratio when N doubles
 OTHER_TERMS = 30  # a climb towards one term counts the others so many times
 PRECISE_WORK = 40  # times the work in doubles
 TRIAL_WORK = 0.04  # of testing the conditions at a point
@@ -104,6 +106,7 @@ class Probe:
         self.readings: dict[tuple[object, ...], Reading] = {}
         self.work = 0.0
         self.refusals: list[str] = []
+        self.is_long = False  # every run is as long as many digits allow
         self.notices_damage = False  # some run refutes the damaged copy of the claim
 
     @property
@@ -117,6 +120,17 @@ class Probe:
         """A probe of the same problems for another claim."""
         return Probe(Face(claim, self.sources, self.face.shape), self.is_sure)
 
+    def is_cut_short(self, reading: Reading) -> bool:
+        """Whether a run has ended while its ratio still grew like a power of N, as over a tiny error floor."""
+        if self.is_long or not self.space.has_every_n or len(reading.steps) < 3:
+            return False
+        return bool(reading.ratios[-1] == reading.ratio > STILL_RISING * reading.ratios[-3] > 0)
+
+    def with_long_runs(self) -> Probe:
+        longer = copy.copy(self)
+        longer.readings, longer.is_long = {}, True
+        return longer
+
     def run_of(self, case: Case) -> Run:
         return self.face.run(*case)
 
@@ -129,6 +143,7 @@ class Probe:
 
     def read(self, place: Place, precise: bool = False) -> Reading:
         """The reading is empty if the place lies outside of the claim, or if its run cannot be computed."""
+        precise |= self.is_long
         trials = self.space.trials
         point = self.space.point(place)
         self.work += TRIAL_WORK * (1 + self.space.trials - trials)
@@ -213,6 +228,8 @@ class Probe:
 
     def _doublings(self, place: Place, case: Case, precise: bool) -> int:
         """Of the rounds.  Every parameter that lies far out may slow the run down."""
+        if self.is_long:
+            return MOST_PRECISE_DOUBLINGS
         space = self.space
         progress = abs(case.values.get("gamma", 1.0)) * case.problem.low * case.values.get("H", 1)
         decades = sum(abs(place[name]) for name in space.names if name != "H") - math.log10(min(progress, 1.0))

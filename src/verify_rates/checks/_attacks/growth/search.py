@@ -17,7 +17,7 @@ from verify_rates.checks._attacks.growth.finding import Finding, untested
 from verify_rates.checks._attacks.growth.ladder import Ladder, refutations
 from verify_rates.checks._attacks.growth.limits import limits_of
 from verify_rates.checks._attacks.growth.needs import TOO_LARGE, Need, needs_in_words, suspect_constant
-from verify_rates.checks._attacks.growth.paths import Path, followed, smallest
+from verify_rates.checks._attacks.growth.paths import Path, followed, judged_far_out, smallest
 from verify_rates.checks._attacks.growth.plane import PlaneProbe, plane_probes
 from verify_rates.checks._attacks.growth.probe import Probe, confirmed, where
 from verify_rates.checks._attacks.growth.space import LONGEST_DELAY, Place
@@ -145,6 +145,8 @@ class _Search:
         if self.is_order or reading.ratio < CLEAR:
             further = followed(probe, top, 5 * CLEAR * self.constant, self.effort)
             path = further if self.is_order or further.ratio > reading.ratio else path
+        if self.is_order and self.effort.is_thorough and not path.grows and probe.is_cut_short(reading):
+            probe, path = self._in_the_long_run(probe, top, path)
         is_above = path.ratio > VIOLATED * self.constant and (path.grows or not self.is_order)
         trouble: str | None = "the search has reached its limit" + (path.limit and f" for {path.limit}")
         if is_above and self.failures < MOST_FAILURES:
@@ -167,11 +169,18 @@ class _Search:
             self.tops.append((probe, path.places[-1]))
         return None
 
+    def _in_the_long_run(self, probe: Probe, top: Place, path: Path) -> tuple[Probe, Path]:
+        """The same place with far longer runs, if the constant keeps growing in them."""
+        longer = probe.with_long_runs()
+        far = Path([top], [longer.read(top)], grows=False)
+        far = judged_far_out(longer, far) if far.ratio > TOO_LARGE else far
+        return (longer, far) if far.grows else (probe, path)
+
     def _witness(self, probe: Probe, path: Path) -> tuple[Check | None, str | None]:
         """A small run above the bound; or why there is none, unless the full check keeps the bound."""
         least = self.constant * min(CLEAR, 1 + 0.8 * (path.ratio / self.constant - 1))
         end = path.places[-1]
-        small = smallest(probe, end, least)
+        small = end if probe.is_long else smallest(probe, end, least)
         for place in [small] if small == end else [small, end]:
             spot = probe.read_closely(place, like=place).spot(least)
             check, trouble = confirmed(probe.face, spot, self.seed, self.constant)

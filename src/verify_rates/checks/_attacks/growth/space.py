@@ -65,6 +65,7 @@ class Space:
         self.names = [name for name in free if name not in idle]
         self.ends = {name: self._ends(name) for name in self.names}
         self.trials = 0  # of the conditions
+        self.points: dict[tuple[object, ...], tuple[Numbers | None, int]] = {}  # by place, each with its trials
         self.idle: set[str] = set()  # names on which no ratio depends
         self.longest_steps: dict[tuple[float, ...], float] = {}
         of_the_limit = set().union(*(self.behind[text] for text in self.of_the_step))
@@ -136,6 +137,15 @@ class Space:
 
     def point(self, place: Place) -> Numbers | None:
         """The point of the face at a place, or near it if a condition fails there; None if none is found."""
+        key = (*place.items(), self.ends.get("N"))
+        if key not in self.points:
+            before = self.trials
+            self.points[key] = (self._point(place), self.trials - before)
+        else:  # the work is counted as if nothing were remembered
+            self.trials += self.points[key][1]
+        return self.points[key][0]
+
+    def _point(self, place: Place) -> Numbers | None:
         for _ in range(len(self.face.conditions) + 1):
             point = self._unchecked(place)
             unmet = self._unmet(point)
