@@ -22,6 +22,7 @@ from verify_rates.checks._base.verdicts import Check, Verdict, outcome
 from verify_rates.checks._by_runs.parabolas import KIND, check_parabolas, constants_of, values_of_witness
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._letters.own import asks_for_whole_rounds
 from verify_rates.theory._quadratic.parabolas import Parabolas
 from verify_rates.theory.claims import COMPRESSORS, Claim
 
@@ -64,7 +65,8 @@ class Opponent:
     def __init__(self, claim: Claim, seed: int) -> None:
         self.claim = claim
         self.seed = seed
-        self.conditions = comparisons(claim.when)
+        self.conditions = [text for text in comparisons(claim.when) if not asks_for_whole_rounds(text)]
+        self.has_whole_rounds = any(map(asks_for_whole_rounds, claim.when)) and "N" not in claim.lets
         self.least_constant = least_constant(claim) if claim.unknown_constants else None
         self.work = 0
         self.problems: list[_Form | Parabolas] = []
@@ -115,6 +117,8 @@ class Opponent:
     def allows(self, values: Numbers) -> bool:
         """Whether those conditions hold whose letters have values."""
         values = self.defined(values)
+        if self.has_whole_rounds and int(values.get("N", 0)) % max(int(values.get("H", 1)), 1):  # doubles cannot tell
+            return False
         try:
             return all(formula(text)(values) for text in self.conditions if names_in(text) <= values.keys())
         except NO_VALUE:
