@@ -134,7 +134,7 @@ def test_a_count_of_entries_is_timed_as_its_share():
 
 
 def test_the_answer_names_what_was_left_at_a_default():
-    assert "SlowMo runs with the defaults alpha = 1, beta = 0.7" in str(runs("slowmo"))
+    assert "SlowMo runs with the defaults alpha = 1, beta = 0.7" in long_text(runs("slowmo"))
 
 
 def test_a_mask_moves():

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates._compare.answer.comparison import long_text
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
@@ -111,7 +112,7 @@ def test_letters_and_a_failed_search_name_the_remedy(nonconvex):
 @pytest.mark.exhaustive
 def test_a_comparison_takes_no_promise_with_another_start():
     result = vr.compare(kicked, problem="hard(d=10, mu=0.5, sigma2=0.01)", latency="10ms,1s")
-    assert "copies of the model start at 0" in " ".join(str(result).split())
+    assert "copies of the model start at 0" in " ".join(long_text(result).split())
 
 
 class Stale(NamedTuple):
