@@ -14,7 +14,7 @@ from verify_rates.checks._attacks.growth.needs import SUSPECT, TOO_LARGE
 from verify_rates.checks._attacks.growth.trends import listed
 from verify_rates.checks._attacks.orders import at_its_strictest
 from verify_rates.checks._attacks.quantified.choices import Choice, choices, hardness, with_choice
-from verify_rates.checks._attacks.quantified.opponent import Opponent, Spent
+from verify_rates.checks._attacks.quantified.opponent import MOST_WORK, Opponent, Spent
 from verify_rates.checks._attacks.quantified.rays import against_every_value, in_the_limit
 from verify_rates.checks._attacks.quantified.sweep import Sweep
 from verify_rates.checks._attacks.reading import OrderReading
@@ -93,7 +93,7 @@ class _Game:
                 if not claim.exists and self._grows_with_n_alone(checks[-1]):  # a later start would change nothing
                     break
             untried = self._next(untried, constants)
-            if not untried or len(self.doubts) >= MOST_DOUBTS:
+            if not untried or len(self.doubts) >= MOST_DOUBTS or self.opponent.work > MOST_WORK / 2:
                 break
         return self._undecided()
 

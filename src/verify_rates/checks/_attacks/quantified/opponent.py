@@ -32,8 +32,8 @@ SLOW = (0.5, 0.06, 4)  # the curvature times the sum of the step sizes, where a 
 STEEPER = 4  # one half of the workers than the other
 ROOM = 2  # a box is so many times as wide as the start or a worker's minimiser
 INSIDE = 0.999  # of the limits, against rounding
-MOST_WORK = 1500  # exact runs for one claim
-SMALL_SECONDS, SMALL_WORK, MOST_SMALL_STEPS = 0.2, 25, 2048  # of one search on small problems
+MOST_WORK = 1200  # for one claim; an exact run counts once for each field of the state
+SMALL_SECONDS, SMALL_WORK, MOST_SMALL_STEPS = 0.2, 20, 2048  # of one search on small problems
 
 
 class Spent(Exception):
@@ -69,6 +69,7 @@ class Opponent:
         self.has_whole_rounds = any(map(asks_for_whole_rounds, claim.when)) and "N" not in claim.lets
         self.least_constant = least_constant(claim) if claim.unknown_constants else None
         self.work = 0
+        self.work_of_a_run = len(get_method(claim.method).kinds)
         self.problems: list[_Form | Parabolas] = []
         with suppress(Unsupported):
             self.problems += self._forms()
@@ -163,7 +164,7 @@ class Opponent:
         point = values | dict.fromkeys(self.claim.unknown_constants, TOO_LARGE)
         try:
             check = check_parabolas(self.claim, problem, point, trials=0)
-            self._spend(1)
+            self._spend(self.work_of_a_run)
             return Attempt(self._ratio(check, constants_of(self.claim, problem, letters) | letters), check)
         except (NotApplicable, Unsupported, UsageError, ArithmeticError):
             return Attempt()

@@ -58,7 +58,7 @@ def swept(opponent: Opponent, constants: Numbers, least: float = 0.0) -> Sweep:
         return True
 
     grid = list(itertools.islice(_grid(opponent, constants, list(claim.exists)), MOST_VALUES + 1))
-    if len(grid) > min(MOST_VALUES, MOST_WORK - opponent.work):
+    if len(grid) > min(MOST_VALUES, (MOST_WORK - opponent.work) // opponent.work_of_a_run):
         raise Spent
     for values in _coarse_first(grid):
         is_better(values)
