@@ -109,8 +109,8 @@ def _own_constants(claim: Claim, problem: Parabolas, values: Point) -> Numbers:
     for name, assumption in claim.assume.items():
         if all(names_in(text) <= values.keys() for text in assumption.keywords.values()):
             keywords = tuple((keyword, formula(text)(values)) for keyword, text in assumption.keywords.items())
-            is_sum = len(claim.setting.terms) > 1
-            constants[name] = constant_of_parabolas(assumption.function, keywords, replace(problem, x0=0.0), is_sum)
+            is_sum = not claim.setting.functions.isidentifier()
+            constants[name] = constant_of_parabolas(assumption.function, keywords, problem, is_sum)
     return constants
 
 

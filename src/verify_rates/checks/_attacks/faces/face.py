@@ -311,10 +311,12 @@ class Face:
             if name == "kappa" and not names_in(text) and defined * values["mu"] < values["L"] * (1 - RTOL_RUN):
                 return None
             values[name] = defined
-        return None if own_violation(self.claim, problem, values) else values
+        is_declared = self.claim.only_searched and not self.claim.own_constants.isdisjoint(self.claim.lets)
+        return None if is_declared and own_violation(self.claim, problem, values) else values
 
     def _admits(self, problem: Parabolas, values: Numbers) -> bool:
         is_problem = (problem.n > 1 or problem.alike) and problem.low <= problem.high and not impossible(values)
+        is_problem = is_problem and all(math.isfinite(values[name]) for name in self.claim.assume)
         is_run = values.get("gamma", 1) > 0 and values["N"] >= 1 and values["N"] % 1 == 0
         return is_problem and is_run and all(formula(text)(values) for text in self.conditions)
 

@@ -63,7 +63,14 @@ def followed(probe: Probe, top: Place, goal: float, effort: Effort) -> Path:
     if _unlimited_names(probe, top) == ["N"]:  # short steps delay the point where the constant levels off
         goal = NO_BOUND
     path = _stretched(probe, top, goal, effort)
-    if path.ratio >= NO_BOUND:
+    last = path.readings[-1].ratios
+    rises_with_n = (
+        not path.grows
+        and path.ratio >= goal
+        and len(last) > 1
+        and last[-1] == last.max() > GROWTH * last[len(last) // 2]
+    )
+    if path.ratio >= NO_BOUND or rises_with_n:
         return judged_far_out(probe, path)
     return path if _unlimited_names(probe, path.places[-1]) else replace(path, grows=False)
 
