@@ -44,7 +44,7 @@ def missing_assumption(claim: Claim, witness: Json, evidence: Callable[[Claim], 
 def _violated(claim: Claim, witness: Json) -> Iterator[Added]:
     """The mildest first.  A source whose bound has a term for something does not assume it away."""
     in_the_bound = letters_behind(claim, [claim.bound, *(text for text in claim.when if ACCURACY in names_in(text))])
-    has_heterogeneity = not in_the_bound.isdisjoint({*HETEROGENEITY, *claim.assume})
+    has_heterogeneity = bool(claim.assume) or not in_the_bound.isdisjoint(HETEROGENEITY)
     point, problem = witness["point"], _problem_of(witness)
 
     def with_condition(words: str, condition: str) -> Added:

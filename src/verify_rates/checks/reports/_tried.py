@@ -93,6 +93,8 @@ def _of_a_search(result: Result) -> Iterator[str]:
     yield from _limits(tested.get("limits", []))
     left_out = [text for text in tested["not_tried"] if not text.startswith("functions other")]
     where = " in the search" * bool(others)  # a worst case covers all functions of its class
+    if result.claim.only_searched:
+        yield f"It was only searched, since {result.claim.only_searched}."
     yield f"Not tried{where}: {_listed(['other functions', 'values outside these ranges', *left_out])}."
     if result.verdict is Verdict.CONSISTENT and not result.scope:
         yield "This is evidence, and no proof."
@@ -111,6 +113,8 @@ def blind_spots(result: Result) -> Iterator[str]:
     spots += [text for text in tested["not_tried"] if not text.startswith("functions other")]
     spots.append(f"other functions and values than those of its {tested['runs']:,} runs")
     yield f"Not tested by the search: {'; '.join(spots)}."
+    if result.claim.only_searched:
+        yield f"It was only searched, since {result.claim.only_searched}."
 
 
 def _untested_in(result: Result, term: Json) -> Iterator[str]:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from verify_rates.checks._attacks.faces.face import FAULTS, fault_in_words
 from verify_rates.checks._attacks.growth.coverage import Coverage, Term
 from verify_rates.checks._attacks.growth.finding import Finding, untested
 from verify_rates.checks._attacks.growth.needs import Need, needs_in_words, suspect_constant
 from verify_rates.checks._attacks.growth.search import finding_on
 from verify_rates.checks._attacks.last_resort.search import Searched, searched
+from verify_rates.checks._attacks.points.arenas import has_heavy_tails
+from verify_rates.errors import UsageError
 from verify_rates.solvers._inferred import possible_words
 from verify_rates.solvers._traced.tracer import WORDS
 from verify_rates.solvers.method import get_method
@@ -28,7 +31,12 @@ def widest_finding(claim: Claim, seed: int, furthest: bool = False) -> Finding:
     share = _share_of_work(claim, earlier)
     if not share:
         return earlier
-    found = searched(claim, seed, share)
+    try:
+        found = searched(claim, seed, share)
+    except UsageError:
+        raise
+    except FAULTS as fault:
+        return Finding("inconclusive", fault_in_words(fault), fault_in_words(fault), claim=claim)
     if found.refutation:
         return _contradicted(claim, found)
     if found.closest is None and earlier.outcome != "untested":
@@ -40,10 +48,11 @@ def widest_finding(claim: Claim, seed: int, furthest: bool = False) -> Finding:
 
 
 def _share_of_work(claim: Claim, earlier: Finding) -> float:
+    """A built-in claim lists its own problems.  If a claim lists heavy tails, its letters describe that noise."""
+    if earlier.outcome == "contradicted" or claims().get(claim.id) == claim or has_heavy_tails(claim):
+        return 0.0
     if earlier.outcome == "untested":
         return 1.0
-    if earlier.outcome == "contradicted" or claims().get(claim.id) == claim:
-        return 0.0
     method, setting = get_method(claim.method), claim.setting
     has_other_words = not ON_PARABOLAS.issuperset(possible_words(method).intersection(WORDS))
     is_alone = setting.n == 1 and not setting.noise

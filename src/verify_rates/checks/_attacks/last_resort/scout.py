@@ -47,6 +47,7 @@ from verify_rates.theory.claims import Claim, letters_in
 ENTRIES, SLOW_COLUMNS = 1536, 48  # of a per-worker vector; and the problems if some operation takes them one by one
 TRIALS, SINGLE_TRIALS, FIRST_SAMPLE = 12, 4, 48  # of an estimate: side by side, and one by one; of a full check
 LEAST_CANDIDATES = 4
+MOST_REFUSALS = 6  # in the same words before any run; then the parameters are not the cause
 PROBED_STEPS = 12  # in which runs side by side must agree with a single one
 # Work is counted in about seconds, so that a search is the same on every machine.
 ADMISSION_WORK, CALL_WORK, ENTRY_WORK, SINGLE_WORK = 0.03, 3e-6, 2.4e-9, 5e-5
@@ -157,6 +158,8 @@ class Scout:
             return self._estimates(crowd, sampling, is_random)
         except (Unsupported, UsageError, ArithmeticError) as reason:  # other parameters may suit the step
             self.refusals.append(str(reason).rstrip("."))
+            if not self.seen.runs and self.refusals.count(self.refusals[-1]) >= MOST_REFUSALS:
+                raise Unsupported(self.refusals[-1]) from None
             return {}
         except (TypeError, ValueError):  # a late step may need plain numbers
             if not self.pace:

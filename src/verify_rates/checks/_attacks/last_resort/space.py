@@ -16,20 +16,21 @@ from verify_rates.checks._attacks.faces.climb import STEP_SIZES
 from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.last_resort.genes import Gene, Genes, columns_of, with_digits
 from verify_rates.checks._attacks.last_resort.problems import SHARED, WEIGHT, problem_genes, problem_of
+from verify_rates.checks._attacks.points.arenas import NO_LIMIT
 from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, hides_a_constant, names_in
 from verify_rates.checks._base.arrays import on_arrays
 from verify_rates.checks._base.pieces.problem import MOST_COORDINATES, MOST_WORKERS, Small
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.stated_ranges import excludes, unit_of_curvature
 from verify_rates.checks._by_runs.parabolas import START_LETTER
-from verify_rates.checks._by_runs.small.premises import EXACT, NOISES, SPREADS, Premises
+from verify_rates.checks._by_runs.small.premises import NOISES, SPREADS, Premises
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._assumed import WEIGHT_LETTERS
 from verify_rates.theory.claims import COMPRESSORS, Claim
 
-UPPER_LIMITS = (*NOISES, *SPREADS, "zeta2_star", "R2", "F0", "G0", "E0", "G2", "M")  # a problem may stay below them
+UPPER_LIMITS = (*NOISES, *SPREADS, "zeta2_star", "G2", "M")  # a problem may stay below them
 SPARE = "spare "  # begins the gene of a limit that is declared larger than the problem needs
 COUNTS = {"n": Axis(1, 2, 32, Scale.WHOLE), "d": Axis(1, 1, 8, Scale.WHOLE), "sampled": Axis(1, 1, 16, Scale.WHOLE)}
 COUNTS |= {"tau": Axis(0, 1, 32, Scale.WHOLE), "H": Axis(1, 2, 256, Scale.WHOLE)}
@@ -98,7 +99,8 @@ class Space:
 
     def _measured_letters(self) -> set[str]:
         claim = self.claim
-        letters = {*UPPER_LIMITS, "L_max", "mu_min", "kappa", *claim.assume, *WEIGHT_LETTERS * claim.setting.weights}
+        letters = {*UPPER_LIMITS, *START_LETTER.values(), "E0", "L_max", "mu_min", "kappa", *claim.assume}
+        letters.update(WEIGHT_LETTERS * claim.setting.weights)
         letters |= {"sigma"} if claim.setting.noise and "sigma2" not in claim.lets else set()
         if (
             "V0" in letters_behind(claim, [*self.conditions, *claim.lets.values()])
@@ -145,7 +147,8 @@ class Space:
         if name not in AXES and excludes(of_it_alone, name, 1.01) and not excludes(of_it_alone, name, 0.9):
             axis = axis if axis.scale is Scale.WHOLE else AXES["beta"]
         elif axis.scale is Scale.REAL and name not in AXES and axis.low > 0:
-            axis = replace(WIDE, low=WIDE.low * (default or 1), plain=default or 1, high=WIDE.high * (default or 1))
+            plain = default if default and 0 < default < NO_LIMIT else 1
+            axis = replace(WIDE, low=WIDE.low * plain, plain=plain, high=WIDE.high * plain)
         is_limited = is_switch or name in ("p", "delta")
         return Gene(COUNTS.get(name, axis), vanishes=axis.scale is Scale.ODDS, is_limited=is_limited)
 
@@ -195,7 +198,7 @@ class Space:
     def _declared(self, actual: Mapping[str, ndarray | float], values: Genes) -> Genes:
         """The constants of the problem as the claim gets them, with few digits where they are upper limits."""
         letters = {name: np.asarray(value) for name, value in actual.items() if name in self.measured}
-        for name in letters.keys() - {*EXACT, "mu_min"}:
+        for name in letters.keys() & {*UPPER_LIMITS, *self.claim.assume}:
             letters[name] = with_digits(letters[name] * (1 - 1e-12), 4, np.ceil)
         if "sigma" in letters:
             letters["sigma"] = np.sqrt(letters.get("sigma2", np.square(letters["sigma"])))

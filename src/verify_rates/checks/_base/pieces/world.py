@@ -129,9 +129,12 @@ class SideBySide(ArrayWorld):
 
     # --- gradients ---
 
-    def full_grad(self, x: ndarray) -> ndarray:
+    def _visit(self, x: ndarray) -> None:
         if self.is_confined and not self.exact:
             np.maximum(self.reach, abs(x) if x.ndim == 1 else abs(x).max(axis=0), out=self.reach)
+
+    def full_grad(self, x: ndarray) -> ndarray:
+        self._visit(x)
         ways = x - self.anchors
         np.minimum(np.maximum(ways, self.least, out=ways), self.most, out=ways)
         return self.slopes + (self.curvatures * ways).sum(axis=0)
@@ -157,7 +160,9 @@ class SideBySide(ArrayWorld):
         rises = np.where(rises > 0, rises, math.nan)
         ways = np.clip(self.anchors[:, None] - self.anchors, self.least, self.most)
         images = gamma * self.slopes + (rises * ways).sum(axis=1)
-        return np.clip((v - images) / rises, self.least, self.most).sum(axis=0)
+        x = np.clip((v - images) / rises, self.least, self.most).sum(axis=0)
+        self._visit(x)
+        return x
 
     # --- further terms ---
 

@@ -268,6 +268,8 @@ class Premises:
         yield "the workers have weights", (problem.heavier == 1) | self.has_weights
         yield "the claim does not say by rho which graphs it covers", (problem.mixing == 0) | self.has_graphs
         is_lossless = (problem.sent == 1) & (problem.scale == 1) & (problem.bias == 0) & (problem.form is not Form.TOP)
+        if setting.compressor == "contractive":
+            yield "the compressor does not contract", problem.compressor_constants()["delta"] > 0
         yield "the claim has no compressor", is_lossless | bool(setting.compressor)
 
     @staticmethod

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from functools import partial
 
-import numpy as np
-
 from verify_rates.checks._base.letters import hyper_of
 from verify_rates.checks._base.pieces.problem import Form, Small
 from verify_rates.checks._by_runs.small.check import Case, case_at
@@ -15,8 +13,6 @@ from verify_rates.checks.reports._counterexamples.words import DRAWN, OF_RUNS, d
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.measures import get_measure
 from verify_rates.theory.claims import Claim, Point, letters_in
-
-MOST_RUNS, LEAST_RUNS, STEPS_IN_ALL = 2000, 32, 4e5  # of a script that samples
 
 FUNCTIONS = """\
 def ways(x):
@@ -84,12 +80,12 @@ def on_small(claim: Claim, witness: Point) -> Example:
     letters = {name: values[name] for name in letters_in(claim.measure)}
     measure = partial(get_measure(claim.measure), **letters) if letters else get_measure(claim.measure)
     delta = values["delta"] if claim.setting.compressor == "contractive" else 1.0
-    text = partial(_text, case, "trials" in witness)
+    text = partial(_text, case, witness.get("trials", 1))
     renamed = {"mean": "mean_of_sample"} if of_means else {}
     return Example(words, job.method, hyper, int(values["N"]), claim.take, measure, delta, text, renamed, values)
 
 
-def _text(case: Case, is_random: bool, words: set[str]) -> ProblemText:
+def _text(case: Case, runs: int, words: set[str]) -> ProblemText:
     problem, size = case.job.problem, case.job.sampling.size
     gossip = f"(v):\n    return v.mean(axis=0) + {problem.mixing.item()!r} * (v - v.mean(axis=0))"
     own = WORDS | DRAWN | OF_RUNS | {"gossip": f"def gossip{gossip}", "push": f"def push{gossip}"}
@@ -116,7 +112,6 @@ def _text(case: Case, is_random: bool, words: set[str]) -> ProblemText:
     up, down = (value.item() for value in problem.noises)
     draw = f"np.where(rng.random(SLOPE.shape) < {problem.skew.item()!r}, {up!r}, {down!r})"
     parts = ["\n".join(constants), FUNCTIONS, f"def noise():\n    return {draw if up else 0}", *defined(own, words)]
-    runs = int(np.clip(STEPS_IN_ALL // case.values["N"], LEAST_RUNS, MOST_RUNS)) if is_random else 1
     return ProblemText("\n\n\n".join(parts), runs)
 
 
