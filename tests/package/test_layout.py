@@ -56,6 +56,15 @@ def test_only_the_catalogue_has_crowded_folders():
     assert {folder for folder, size in sizes.items() if size > MOST_FILES} == CATALOGUE
 
 
+@pytest.mark.parametrize("folder", ["src/verify_rates", *FOLDERS[1:]])
+def test_a_map_names_every_subfolder_and_only_what_exists(folder):
+    here = ROOT / folder
+    named = set(re.findall(r"`([\w/]+(?:/|\.py|\.md))`", (here / "README.md").read_text(encoding="utf-8")))
+    assert [name for name in named if not (ROOT / name).exists() and not any(here.rglob(name))] == []
+    subfolders = {init.parent.name for init in here.glob("*/__init__.py")} - set(FOLDERS)
+    assert subfolders - {name.partition("/")[0] for name in named} == set()
+
+
 def test_no_old_path_hides_a_file():
     assert [name for name in modules() if importlib.import_module(name).__name__ != name] == []
 
