@@ -36,7 +36,7 @@ FINDINGS = {
         "proved for all 0 < delta <= 1",
     ),
     "check_a_theorem": (
-        r"certified at these 4 points +draft\.1 ",
+        r"CERTIFIED at these 4 points +draft\.1\b",
         "false at H = 3, L = 1, N = 3, mu = 0; with H <= 2",
         "reproduced",
         "no C works",
@@ -45,6 +45,7 @@ FINDINGS = {
         r"consistent +draft\.2\.mended",
     ),
     "plan_training": (
+        r"Exchange every \d+ batches",
         r"Use diloco with H = 4, B = 4 batches a gradient, 8 bits, overlap",
         "3 workers in Ohio, Tokyo, Frankfurt",
     ),

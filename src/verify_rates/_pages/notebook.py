@@ -13,7 +13,8 @@ from verify_rates._browse.printed import printed, printed_facts
 from verify_rates._pages.evidence import assumptions
 from verify_rates._pages.methods import code_of, rule_of
 from verify_rates._pages.words import as_typed, as_written, formula_rows
-from verify_rates.checks.reports.report import SYMBOLS, checked_by, shown, tightness
+from verify_rates._support import views
+from verify_rates.checks.reports.report import SYMBOLS, Report, checked_by, shown, tightness
 from verify_rates.checks.reports.result import Result
 from verify_rates.solvers.method import Method
 from verify_rates.theory._symbolic.assumptions.statement import Statement
@@ -42,7 +43,7 @@ def claim_markdown(claim: Claim) -> str:
 
 
 def result_markdown(result: Result) -> str:
-    """The verdict first, then the claim and the evidence."""
+    """The verdict, the claim and the short answer.  The evidence is folded."""
     claim = result.claim
     mark, _ = SYMBOLS[result.verdict]
     evidence = {
@@ -52,7 +53,8 @@ def result_markdown(result: Result) -> str:
         "witness": "replay() runs it again" if result.witness else "",
     }
     headline = f"**{mark} {_text(claim.id)}: {_text(shown(result))}**"
-    return _paragraphs(headline, _text(claim.statement), _bound(claim), _list(evidence | _about(claim)))
+    answer = _paragraphs(headline, _text(claim.statement), _bound(claim), _code(Report([result])._short(), "text"))
+    return views.with_details(answer, _list(evidence | _about(claim)))
 
 
 def instance_markdown(instance: Instance) -> str:
@@ -154,9 +156,9 @@ def _prose(docstring: str) -> str:
     return " ".join(f"`{part}`" if k % 2 else _text(part) for k, part in enumerate(parts)).strip()
 
 
-def _code(source: str) -> str:
+def _code(source: str, language: str = "python") -> str:
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", source))])
-    return f"{fence}python\n{source.rstrip()}\n{fence}"
+    return f"{fence}{language}\n{source.rstrip()}\n{fence}"
 
 
 def _list(facts: Mapping[str, str]) -> str:

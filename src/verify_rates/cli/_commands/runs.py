@@ -200,7 +200,7 @@ def _short(history: History, lines: int = ROOM) -> str:
     """What became of the measure, the task, and as many steps as fit."""
     facts = _facts(history)
     facts["method"] += f" with {facts.pop('hyper')}" if "hyper" in facts else ""
-    facts["problem"] += f", with n = {history.settings['n']} workers and the dimension {history.settings['d']}"
+    facts["problem"] += f"; workers: {history.settings['n']}, dimension: {history.settings['d']}"
     facts = {name: text for name, text in facts.items() if name not in (*IN_DETAILS, "n", "d")}
     width = max(map(len, facts)) + 2
     task = [wrapped(str(text), name.ljust(width)) for name, text in facts.items()]
