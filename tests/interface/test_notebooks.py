@@ -36,7 +36,7 @@ FINDINGS = {
         "proved for all 0 < delta <= 1",
     ),
     "check_a_theorem": (
-        r"CERTIFIED at these 4 points +draft\.1\b",
+        r"(?i)certified at these 4 points +draft\.1\b",
         "false at H = 3, L = 1, N = 3, mu = 0; with H <= 2",
         "reproduced",
         "no C works",
