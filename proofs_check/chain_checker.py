@@ -12,6 +12,12 @@ V_{k+1} - gain + sum multiplier*(smaller side - larger side)`` has no function v
 positive semidefinite Gram forms.  Summed up, all gains are at most ``V_0``.  ``confirm`` also checks that the
 coordinates belong to the named method.
 
+The *features* are vectors of the state, such as x - x*.  For example, V_k = |x_k - x*|^2 shows that N steps of size 1/L
+on a convex function lead no further from x*.  Only the last link has a gain, which is the last squared distance.
+
+``check_chain`` reads the steps and the potentials.  ``check_link`` makes the sum of one link, and tests it with
+``settle`` of ``checker.py``.
+
 Use: ``python -m verify_rates.proofs_check.chain_checker FILE [key=value ...]``;
 one sentence, exit code 0 (accepted) or 1 (refused).
 """

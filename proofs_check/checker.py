@@ -35,6 +35,12 @@ It is accepted if ``rate - measure + sum multiplier*(smaller side - larger side)
 function value left and positive semidefinite Gram forms, by exact LDL^T.  ``certificates.confirm`` also checks that the
 coordinates are the method's.
 
+For example, take a convex f with L = 1 and x* = 0, and the claim that |x - g|^2 <= 1 whenever |x|^2 <= 1.  Give
+"initial" the multiplier 1, and both pairs of x and x* the multiplier 2.  The sum is then |g|^2, which is not negative.
+
+``check`` tests the sha256, and reads a ``Statement``.  ``_proved`` begins the sum with ``rate - measure``.  ``settle``
+adds the inequalities and tests what is left, and ``told`` words the sentence.
+
 Use: ``python -m verify_rates.proofs_check.checker FILE [key=value ...]``; one line, exit code 0 (accepted) or 1
 (refused); the pairs (method, steps, measure, initial, L, mu, functions, n, mixing, rate) say what it has to state.
 """

@@ -11,7 +11,14 @@ field, ``expectation``: the draws, and the order in which things happen.  It may
     across i j r   the same between two workers with one function; their deviations meet with the factor -1/(n-1)
 
 The certificate does not state independence.  The checker follows on which draws each unknown depends, and asks for one
-positive semidefinite Gram form for each draw.
+positive semidefinite Gram form for each draw.  For example, a step x - gamma*(g + z) with the noise z has
+
+    E|x+ - x*|^2 = |x - gamma*g - x*|^2 + gamma^2*E|z|^2.
+
+The first term lies in the Gram form of the *settled* vectors, which no draw changes, and the second in that of z.
+
+``check_random`` reads an ``Expectation``, whose ``_follow_all`` finds what depends on what.  ``Blocks`` adds each
+product to the Gram forms of its vectors, and the test of the sum is that of ``checker.py``.
 
 Use: ``python -m verify_rates.proofs_check.random_checker FILE [key=value ...]``; exit code 0 (accepted) or 1 (refused).
 """

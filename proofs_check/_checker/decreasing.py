@@ -11,6 +11,10 @@ at most R^d.  Then the steps gamma_k = gamma/(1 + k P/c) have
 
 SGD has V = |x - x*|^2 and F = gamma sigma2/(mu n).  So p = 0 and d = 1, and the steps are 2/(mu (k + a)).
 This is Lemma K of ``docs/reference/soundness.md``.
+
+The *floor* is the term of a bound that does not fade, and "its functions" are the theorem's Lyapunov functions.
+``check_decreasing`` tests the form of the theorem in ``_check_statement``.  On each piece of its region, it then
+compares the functions at gamma and at gamma/R (``_check_growth``), the constants (``_check_charges``), and the floors.
 """
 
 from __future__ import annotations

@@ -22,6 +22,9 @@ b_j(k) = binom(k,j) binom(m-1-k,p-j) / binom(m-1,p), which are not negative and 
 
 So p + 1 inequalities give all links of the piece.  A single link has m = p = 1, and needs only j = 0.
 Local SGD with H = 40 has "run": {"step": 0, "count": 39}.  Two of these steps are in the closing, and 37 are links.
+
+A *place* is one vector of the state.  ``LongRate.descent`` reads the pieces, and adds the constant of ``_closing`` to
+those of each ``_link``.  Both enter S by ``_store``.  The other inequalities are those of ``rates.py``.
 """
 
 from __future__ import annotations

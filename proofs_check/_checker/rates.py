@@ -1,9 +1,9 @@
-"""The three inequalities that prove a rate, and the bound that they give at numbers.
+"""The three inequalities that prove a rate, and the bound that they give for given numbers.
 
-V is a quadratic form in the "features" of the state, plus function values.  It has the factor q.  A second function U
-with a smaller factor r is optional.  The checker runs the scripts on unknown random vectors, and sees that a round
-keeps the state inside the stated "spans".  Then it adds multipliers of conditions (``conditions/``) to each of
-these, and accepts if nothing negative is left:
+V is a quadratic form in the "features", which are vectors of the state and gradients, plus function values.  It has
+the factor q.  A second function U with a smaller factor r is optional.  The checker runs the steps on unknown random
+vectors, and sees that a round moves the state only along the stated directions, the "spans".  Then it adds multiples
+of conditions (``conditions/``) to each of these, and accepts if nothing negative is left:
 
     above      V + U - measure(lag rounds later) + C  (for a mean: V + C)
     start      A*D + B - V at the first state, and the same for U
@@ -19,7 +19,9 @@ rounds is
 For SGD with gamma <= 1/L, take V = |x - x*|^2 and q = 1 - gamma*mu.  The descent has 2*gamma times two inequalities
 between x and x*, and gamma^2/n times that of the noise.  So C = gamma^2 sigma2/n, and the floor is C/(1 - q).
 
-``docs/reference/soundness.md`` gives the whole argument.
+``Rate.settled`` checks ``above``, ``at_start`` and ``descent`` in turn.  ``proved`` sums their constants over the
+rounds, and ``check_at_numbers`` compares the result with the stated bound.  ``docs/reference/soundness.md`` gives the
+whole argument.
 """
 
 from __future__ import annotations

@@ -17,6 +17,9 @@ adds up these inequalities as ``rates.py`` does, and shows them for all u0 (``in
 
 By induction every E V_i stays below B_i.  The spans and the features are the same in all rounds.
 For example, the step size 20/(t + 40) has the shift 40, and is u0/2.
+
+``check_schedule`` builds a ``RateOfSchedule``, which makes the sums in ``_above``, ``_start`` and ``_descent``.
+``_check_bound`` compares the last level with the stated bound, and ``check_remainders`` tests the matrices.
 """
 
 from __future__ import annotations

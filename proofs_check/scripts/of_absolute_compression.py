@@ -1,7 +1,16 @@
-"""Error compensation with an absolute compressor: the residual, EC-SGD and EC-LSVRG.
+"""Error compensation with an absolute compressor, E||C(v) - v||^2 <= Delta2: bounds for EC-SGD and EC-LSVRG.
 
-The proof is our own.  Names in capitals are expectations; ``virtual = x - ebar``, R its squared distance to x*, and
-gap is ``f(x) - f*``.
+A worker with the gradient g and the error e sends gamma*C(e/gamma + g), and keeps the rest as its next error.  For
+example, rounding d entries to whole numbers has Delta2 = d/4.  Let f be L-smooth and mu-strongly convex, and let the
+averaged gradient have E||gbar||^2 <= 2*A*(f(x) - f*) + D1.  For gamma <= 1/(4*A), a weighted mean of N iterates has
+
+    E f(mean) - f* <= 2*(1 - gamma*mu/2)^N*R2/gamma + 2*gamma*D1 + 2*(2*L + mu)*gamma^2*Delta2,
+
+where R2 = ||x_0 - x*||^2.  EC-LSVRG reduces the variance, and has no term D1.
+
+``_residual`` shows E||e||^2 <= gamma^2*Delta2.  The *virtual iterate* x - mean e takes plain gradient steps, and
+``_step`` bounds its squared distance R to x*.  ``_weighted`` sums over the steps, and ``_mean`` divides by the weights.
+Names in capitals are expectations, and gap is f(x) - f*.  The proof is our own; ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

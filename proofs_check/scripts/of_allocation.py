@@ -1,6 +1,17 @@
-"""Poplar: shares of a batch over unequal workers.
+"""Poplar: how to share a batch among workers of unequal speed, so that the last one finishes soonest.
 
-The proof is our own.  A batch is not empty, so some worker works.
+Let worker i take the time a_i + b/v_i for b samples.  The best shares make all workers finish together, at the *level*
+
+    (batch + sum v_i*a_i)/(sum v_i),
+
+where the sums leave out the workers whose start-up a_i reaches the level.  For example, the speeds 1 and 3 without a
+start-up share 8 samples as 2 and 6, and finish at the time 2.  Equal shares take twice as long.
+
+``_balanced`` shows that no plan ends before the level.  ``proportional`` uses it with a_i = 0, and ``affine`` with any
+a_i.  ``sweep`` is about any increasing times, where a batch of gbs samples is done in equal micro-steps that each cost
+the further time Cm.  It suffices to try each of the workers' times as the length of a micro-step.
+
+The proof is our own; ``proof.py`` says how to read a step.  A batch is not empty, so some worker works.
 """
 
 from __future__ import annotations

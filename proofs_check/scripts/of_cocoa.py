@@ -1,7 +1,17 @@
 """CoCoA with bounded supports: how many rounds bring the duality gap of the averaged iterate below eps.
 
-The proof is our own.  h is the expected suboptimality of a round, G the expected gap; c = gamma*(1-Theta) and
-b = 4*L^2*sigma*sigma'/tau.
+Let h be the expected suboptimality of a round, and G >= h its expected duality gap.  The proof assumes that
+
+    h_next <= h - c*(s*G - s^2*b/2)    for every s in [0, 1],
+
+where c = gamma*(1-Theta) and b = 4*L^2*sigma*sigma'/tau in the letters of the paper.  It has three phases:
+
+    s = 1                     log(2*h_0/b)/c rounds bring h below b
+    s = 1/(1 + c*t/2)         t further rounds give h <= b*s, which is eps/2 at t = (2/c)*(2*b/eps - 1)
+    s = 1/(c*N)               the mean of G over N >= max(1, b/eps)/c further rounds is at most eps
+
+For b = 1, c = 1/2 and eps = 0.1, the second phase takes 76 rounds and the third 20.  ``_round`` is the assumption, and
+``cocoa`` goes through the phases.  The proof is our own; ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

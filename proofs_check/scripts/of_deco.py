@@ -1,14 +1,19 @@
-"""The theorem deco.5 on error feedback with delayed aggregation, step by step.
+"""The theorem deco.5: SGD with error feedback, whose averaged gradients arrive tau steps late.
 
     avg E||grad f(theta)||^2 <= 4*F0/(gamma*T) + 2*L*gamma*sigma2/n
                                 + 4*L^2*gamma^2*(4*(1-delta)*zeta2/delta^2 + 2*(1-delta)*sigma2/delta + 2*tau*sigma2/n)
     for gamma <= 1/(4*L*Max(1, K)), K^2 = tau^2 + 2*(1-delta)/delta^2
 
-Source: derived, steps (a) to (d) as in the paper's file, and the sum that combines them.
+The average is over T steps of the model theta, and F0 = f(theta_0) - inf f.  Each of n workers has noise of variance
+sigma2, zeta2 bounds how their gradients differ, and ||C(v) - v||^2 <= (1-delta)*||v||^2 in expectation.  For example,
+tau = 1 and delta = 1/4 give K = 5, and so gamma <= 1/(20*L).
 
-Expectations are linear: a polynomial in one step's noise keeps its constant term, and the noise squared becomes its
-variance, which is at most the stated one.  Names in capitals are those expectations.  ``delta = 1/(1+u)`` with u > 0
-(at delta = 1 no error arises).
+The *virtual iterate* is theta after all errors and all gradients under way have been applied.  ``_virtual`` shows that
+it takes plain SGD steps.  ``_descent`` (a) is the descent lemma there, ``_distance`` (b) splits its distance to theta
+into two parts, ``_error`` (c) and ``_delay`` (d) bound these, and ``_combination`` sums over the steps.
+
+Source: derived, steps (a) to (d) as in the paper's file.  ``proof.py`` says how to read a step.  Names in capitals are
+expectations.  ``delta = 1/(1+u)`` with u > 0 (at delta = 1 no error arises).
 """
 
 from __future__ import annotations

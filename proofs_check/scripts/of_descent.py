@@ -1,10 +1,16 @@
-"""One step of gradient descent and of compressed gradient descent, at every step size up to the optimal one,
-and beyond it for gd.
+"""The exact factor of one step of gradient descent, plain and compressed, on an L-smooth, mu-strongly convex f.
 
-Source: de Klerk, Glineur, Taylor (2017, 2020),
-whose relative error of the gradient is ``s = sqrt(eps)`` of a compressor.
+    gd     ||x+ - x*||^2 <= max((1 - gamma*mu)^2, (1 - gamma*L)^2)*||x - x*||^2      for 0 < gamma < 2/L
+    cgd    f(x+) - f* <= (1 - gamma*mu*(1-s))^2*(f(x) - f*)                 for 0 < gamma <= 2/((1-s)*mu + (1+s)*L)
 
-Ranges are parametrised by nonnegative symbols, such as ``gamma = top/(1 + u)``, ``L = mu + e``, ``s = 1/(1 + k)``.
+Compressed descent steps along m = C(g), with ||m - g|| <= s*||g|| and s = sqrt(eps).  For L = gamma = 1 and mu = 0.1,
+the first factor is 0.81.  With s = 1/2 the second is 0.9025.
+
+``_above`` is the interpolation inequality of two points.  Each proof adds multiples of it to the claim, writes what is
+left as a sum of squares, and then gives a quadratic that attains the factor.  The minimiser x* is 0.
+
+Source: de Klerk, Glineur, Taylor (2017, 2020), whose relative error of the gradient is s.  ``proof.py`` says how to
+read a step.  Ranges are written in nonnegative symbols: ``gamma = top/(1 + u)``, ``L = mu + e``, ``s = 1/(1 + k)``.
 """
 
 from __future__ import annotations

@@ -1,13 +1,21 @@
-"""EF and EF21 contract their Lyapunov functions by exactly rho, for every number of workers.
+"""Error feedback (EF) and EF21 contract their Lyapunov functions by rho a step, for every number n of workers.
+
+The functions are L-smooth and mu-strongly convex, and ||C(v) - v|| <= s*||v|| with s = sqrt(eps).  Let S = L + mu and
+q = (L - mu)/S.  At the step size gamma = (2/S)*(1-s)/(1+s),
+
+    V+ <= rho*V,    where rho = w^2, and w is the positive root of  w^2 = (1-s)*q*w + s.
+
+    EF      V = ||sum e_i||^2/(n*s) + sum ||x - x* - e_i||^2      e_i is an error memory; all f_i are least at x*
+    EF21    V = (s/n)*||sum g_i||^2 + sum ||g_i - v_i||^2         g_i is a worker's gradient, and v_i its estimate
+
+For L = 3*mu and s = 1/4, rho is about 0.52.  Without compression it is q^2 = 0.25.
+
+``_constants`` writes everything in S, s and w; r is the root of (1-s)^2*q^2 + 4*s, and sqrt(s) < w < 1.
+``_common_steps`` splits each average over the workers:  mean ||v_i||^2 = ||mean v||^2 + mean ||v_i - mean v||^2.
+``error_feedback`` and ``ef21`` then write the slack of the means, and that of the deviations, as sums of squares.
+In the first, D is x - x*.  ``de``, ``dg`` and ``dv`` are deviations.  ``proof.py`` says how to read a step.
 
 Source: Berg Thomsen, Taylor, Dieuleveut (2025, Theorems 1 and 2 for one worker; 2026 for n workers).
-
-Letters: ``s = sqrt(eps)``, ``S = L + mu``, ``q = (L - mu)/(L + mu)``, ``w = sqrt(rho)``.  The inner square root of rho
-is a symbol ``r`` with ``r**2 = (1-s)**2*q**2 + 4*s``, so that w solves ``w**2 = (1-s)*q*w + s``; afterwards q is
-written in s and w.  Range: ``0 < s < 1`` and ``0 < q < 1``, that is ``sqrt(s) < w < 1``, which positive symbols u,
-y parametrise.
-
-Averages over workers split into means and deviations: ``mean_i ||v_i||^2 = ||mean v||^2 + mean_i ||v_i - mean v||^2``.
 """
 
 from __future__ import annotations

@@ -1,6 +1,19 @@
-"""Gossip with random matrices: MATCHA's bound from one contraction constant rho.
+"""MATCHA's bound for decentralised SGD, in which every step mixes the models with a new random matrix W.
 
-Source: recalled and derived again, as in the paper's file.  Letters as in ``of_local_steps``; r is the root of rho.
+Let J average over the n workers, and let E||(W - J)*v||^2 <= r^2*||v||^2, so that r^2 is the paper's rho.  If
+gamma*L <= 1 and D = 6*gamma^2*L^2*r^2/(1-r)^2 < 1/2, the mean model has, on average over T steps,
+
+    (1 - 2*D)*E||grad f||^2 <= 2*F0/(gamma*T) + gamma*L*sigma2/n
+                               + 2*gamma^2*L^2*r^2/(1-r)*(sigma2/(1+r) + 3*zeta2/(1-r)).
+
+F0 is f(x_0) - inf f, sigma2 the variance of the noise, and zeta2 bounds how the workers' gradients differ.  For r = 1/2
+the condition is 12*gamma^2*L^2 < 1.
+
+``matcha`` begins with the descent of the mean model, from ``of_local_steps``.  That leaves the *disagreement* V, the
+mean squared distance of the models to their mean.  It is split into what the noises cause and what the true gradients
+cause (the "bias").  Each part contracts, and the sum over the steps gives the theorem.
+
+Source: recalled and derived again, as in the paper's file.  ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

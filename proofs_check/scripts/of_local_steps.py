@@ -1,7 +1,22 @@
-"""Local steps: LUPA's bound for identical workers, and OLDSGD's for gossip on stale models.
+"""Two bounds for SGD with H local steps a round: LUPA's for identical workers, and OLDSGD's for gossip on stale models.
 
-The proof is our own.  Names in capitals are expectations; V is the mean squared distance of the n models to their
-mean, G the gradient of f at that mean, and M the mean of the workers' gradients at their own models.
+Let V be the mean squared distance of the n models to their mean, and G the gradient of f at that mean.  Both proofs
+begin with ``descent``: for gamma*L <= 1 and noise of variance sigma2, the value at the mean model has
+
+    E f+ <= f - gamma/2*||G||^2 + gamma*L^2/2*V + L*gamma^2*sigma2/(2*n).
+
+It remains to bound V.  If all workers share one convex f, ``_identical_drift`` shows that a step adds at most
+gamma^2*(1 - 1/n)*sigma2 to it.  For example, two workers have V <= 2*gamma^2*sigma2 four steps after an average.
+``lupa`` takes the step sizes 4/(mu*(t+a)), and sums with cubic weights.  ``LUPA_BOUND`` then bounds E f - f* at step T.
+
+In OLDSGD the workers' gradients differ by at most zeta2 in the mean square, and gossip multiplies the deviations by at
+most lam.  ``_within`` bounds V inside a round, and ``_between`` from one round to the next.  ``oldsgd`` solves the two:
+
+    mean V <= 24*gamma^2*(H*sigma2 + 2*H^2*zeta2)/(1-lam)^2       for 32*(gamma*H*L)^2 <= (1-lam)^2,
+    mean E||G||^2 <= 2*F0/(gamma*T) + L*gamma*sigma2/n + L^2*(mean V).
+
+F0 is the first gap, and M the mean of the workers' gradients at their own models.  Names in capitals are expectations.
+The proof is our own; ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

@@ -1,10 +1,18 @@
 """LOSCAR: workers take unequal numbers of overlapped local steps, and average a random part of the coordinates.
 
-The proof is our own. It gives a smaller bound, which implies the stated one.
+All n workers share an L-smooth f, with noise of variance sigma2.  A coordinate is averaged with the probability p.  Hm
+and Hb are the largest and the mean number of steps in a round, and Qb is the mean number of steps after sending.  Let
+CQ = 4*(1-p)/p^2 and F0 = f(x_0) - inf f.  If (gamma*L*Hm)^2*(64*CQ + 150) <= 1, then on average over R rounds
+
+    E||grad f||^2 <= 4*(F0/(gamma*Hb*R) + L*gamma*sigma2/n) + 16*L^2*gamma^2*sigma2*Hm*(2*CQ + 4*Qb/Hb + 1).
+
+For p = 1/2, CQ is 8 and the condition is (gamma*L*Hm)^2 <= 1/662.
 
 At the start of a round, E is the mean squared distance of the models to their mean, and A is the squared gradient at
-that mean. W sums the workers' mean squared gradients over the round. Hm and Hb are the largest and the mean number of
-steps. Qb is the mean number of steps after sending.
+that mean.  W sums the workers' mean squared gradients over the round.  ``_drift`` bounds how far a model moves within
+a round, and ``_disagreement`` bounds E, both through W.  In ``loscar`` the descent of the mean model pays for W.
+
+The proof is our own.  It gives 2 and 2 in the places of 4 and 16.  ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

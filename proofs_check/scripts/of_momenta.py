@@ -1,7 +1,17 @@
-"""Several momenta that are averaged at different times: MT-DAO's bound.
+"""MT-DAO's bound for local SGD with several momenta, where models and momenta are averaged at different random times.
 
-The proof is our own.  omega are the weights of the momenta, ``spread`` their sum of omega*beta/(1-beta), psi the
-factor of the disagreement; V, G, M as in ``of_local_steps``, and z is the virtual model.
+Each momentum is u+ = beta*u + (1-beta)*g, and enters the step with a weight omega.  On average over T steps,
+
+    E||grad f||^2 <= 2*F0/(gamma*T) + gamma*L*sigma2/n + 2*L^2*gamma^2*(spread^2*sigma2/n + psi*(sigma2 + 2*zeta2))
+
+at the mean model, for gamma*L*max(1, spread) <= 1/4 and gamma^2*L^2*psi <= 1/4.  Here spread = sum omega*beta/(1-beta),
+and psi grows as averages become rare; ``mt_dao`` states its formula.  For example, one momentum with omega = 1 and
+beta = 0.9 has spread = 9, and needs gamma <= 1/(36*L).  The other letters are those of ``of_local_steps``.
+
+``_virtual`` shows that the *virtual model* z = x - gamma*sum omega*beta/(1-beta)*u takes plain SGD steps.
+``_disagreement`` bounds how far the workers' momenta and models differ, through how far their gradients do.
+``_spread_of_gradients`` closes this loop, and ``mt_dao`` sums the descent of z over the steps.
+The proof is our own; ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

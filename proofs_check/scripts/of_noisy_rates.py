@@ -1,7 +1,22 @@
 """Proofs of our results on error feedback with delay, and on local SGD with noise (docs/findings/results.md).
 
-The minimiser x* is 0. Products are expectations and means over the workers. A name that ends in ``_dev`` is the
-deviation of a worker's vector from the mean.
+The compressor has ||C(v) - v||^2 <= (1-delta)*||v||^2, tau is the delay, and sigma2 the variance of the noise.
+
+``noisy_error_feedback``: on a nonconvex f, the mean of E||grad f||^2 over N steps is at most ``ERROR_FEEDBACK_BOUND``,
+for 0 < theta < ``GAIN``.  Delay and compression add up in the limit of the step size:
+
+    gamma*L*(tau + (1 + sqrt(1-delta))^2/(2*delta)) < 1.
+
+``largest_step``: with tau = 1 and exact gradients of convex functions with a common minimiser, the method converges
+exactly when gamma*L < delta/w^2.  Here w is the root of w^3 - (2+delta)*w + 2*delta between 1 and sqrt(2), so the limit
+is about 0.287 for delta = 1/2.  A Lyapunov function shows one direction, and a quadratic the other.
+
+``noisy_local_sgd``: n workers share a strongly convex f, and average every H steps.  After t steps in whole rounds,
+
+    E||x - x*||^2 <= (1 - gamma*mu)^(2*t)*||x_0 - x*||^2 + LOCAL_FLOOR       for gamma <= 2/(L + mu).
+
+The minimiser x* is 0.  Products are expectations and means over the workers.  A name that ends in ``_dev`` is the
+deviation of a worker's vector from the mean.  ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

@@ -1,7 +1,19 @@
-"""The inequalities of the built-in nonlinear words, with the constants of the independent checker.
+"""Proofs of the inequalities that the checker uses for nonlinear operators: signs, clipping, Muon's and Adam's steps.
+
+A proof of a rate knows the result u of such an operator at v only through quadratic inequalities.  For example,
+u = sign(v) has <v, u - u'> >= 0 for every u' with entries in [-1, 1].  ``_checker/steps/known.py`` lists them, and
+the constants here are read from there.
+
+    maximisers, rescale, vote          u maximises a concave function on a ball
+    clipping, bias_of_any_noise        a lower bound on E<c, u>, if u is the projection of c + noise
+    orthogonalise, newton_schulz       <v, u> is not far below the nuclear norm of the matrix v, or a share of it
+    share                              <u, v - u> >= 0, if each entry is multiplied by a number in [0, 1]
+    adam, adam_in_the_long_run         u = m/(sqrt(a^2 + z^2) + eps) is bounded, and u m >= |m| up to z, a - m and eps
+
+In Adam, m is the momentum, and a and z are the running mean and standard deviation of the gradients.
 
 Inequalities of single entries or singular values add up to those of vectors and matrices.  The noise of ``add_noise``
-and the error of ``robust_mean`` are bounded by their definitions.
+and the error of ``robust_mean`` are bounded by their definitions.  ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

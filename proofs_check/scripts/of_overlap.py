@@ -1,6 +1,22 @@
 """Overlapped communication: the bounds of ACCO and of CO2, and when CO2 and SlowMo are stable on a quadratic.
 
-The proof is our own.  Letters as in ``of_deco``: names in capitals are expectations.
+ACCO steps along the mean of two gradients, each with noise of variance s2: one at the model, and one at an estimate of
+it.  For gamma*L <= 1, ``acco_mismatch`` bounds their squared distance by (2/3)*gamma^2*s2.  ``acco`` concludes that
+
+    mean E||grad f||^2 <= 2*F0/(gamma*T) + L*gamma*s2/2 + L^2*gamma^2*s2/6      over T steps, F0 = f(x_0) - inf f.
+
+CO2 takes H local steps a round, and applies their average one round late, with the outer step size alpha.
+``_co2_drift`` bounds how far the local models move, and ``co2`` bounds the mean of E||grad f||^2 by ``CO2_BOUND``.
+
+On an eigenvector of a quadratic, a round with the outer momentum beta is a linear recursion of order 2 (``_round``).
+Let c be the share of the point that a round takes off without momentum.  Jury's conditions (``_jury``) give
+
+    slowmo_stability    z^2 - (1 + beta - c)*z + beta     is stable exactly for 0 < c < 2*(1 + beta),
+    co2_stability       z^2 - (1 + beta)*z + beta + c     is stable exactly for 0 < c < 1 - beta.
+
+So at beta = 0.9, one round of delay lowers the limit of c from 3.8 to 0.1.
+
+The proof is our own; ``proof.py`` says how to read a step.  Names in capitals are expectations.
 """
 
 from __future__ import annotations

@@ -1,6 +1,18 @@
-"""The lemma by which the checker of rates takes a queue as one sum.  ``_checker/steps/queues.py`` states it.
+"""The algebra of the lemma by which the checker of rates covers every delay tau with one proof.
 
-The proof is our own.  Round t has the weight r^-t.
+A queue holds the last tau messages, and the proof keeps only their sum.  That sum is not bounded by the message of the
+present round.  But it is bounded in the sum over all rounds t with the weights r^-t, where r is the factor of the rate.
+If tau (1 - r) <= 1/4, a shift by at most tau rounds changes a weight by at most kappa = 4/3.  So, in that sum,
+
+    |sum of the last tau of u|^2 <= kappa tau^2 |u|^2        for any vectors u,
+    |sum of the last tau of xi|^2 <= kappa tau |xi|^2        in expectation, for noises xi of the mean 0.
+
+For example, tau = 10 allows r = 0.975, and 0.975^-10 is about 1.29.  In delayed SGD, u is a gradient and xi its noise.
+
+``in_flight`` first shows that a *potential* p, such as an error memory, cancels along the queue.  It then proves the
+bound kappa and the two inequalities.  Last, what they leave over is a *storage* Z >= 0, which may be added to the
+Lyapunov function V.  ``_checker/steps/queues.py`` states the lemma in full, and ``proof.py`` says how to read a step.
+The proof is our own.
 """
 
 from __future__ import annotations

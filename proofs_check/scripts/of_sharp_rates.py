@@ -1,7 +1,21 @@
-"""Proofs of our own results (docs/findings/results.md) for all parameters.
+"""Proofs of our own results (docs/findings/results.md) for all parameters.  Each function is one proof.
+
+The objectives are L-smooth.  Each proof states its further assumptions, and its range of the step size gamma.
+
+    scaffold           a round of H steps contracts by max(1/(1 + h*mu), h*L/(1 + h*L)), where h = gamma*H
+    diging             a step contracts by max(1 - gamma*mu, r)^2, where (r - s)^2 = gamma*L*(1 + r) and r > s
+    exact_diffusion    a step contracts by max(1 - gamma*mu, 2*(1 + s)/(3 + s))^2
+    stale_step         a local step of the mean model loses only gamma*L times the workers' squared drift
+    delayed_gd         with the delay 1, the squared gradients have a finite sum for every gamma < 1/L
+    local_sector       H steps of size 1/L move against a vector in the ball whose diameter runs from g/L to H*g/L
+    ef_nonconvex       the bound of error feedback on the mean squared gradient, for a bounded second moment
+
+What contracts is a Lyapunov function.  With gossip, s bounds the mixing matrix on the deviations from the mean.  For
+example, SCAFFOLD with L/mu = 100 and h = 10/L has the factor 10/11 a round, for every H >= 10.
 
 The minimiser x* is 0. A worker's gradients are measured from its gradient at x*. A product of per-worker vectors is the
 mean over the workers. It splits into the product of the means and the product of the deviations.
+``_convex`` is the inequality of two points of a smooth convex function, and ``proof.py`` says how to read a step.
 """
 
 from __future__ import annotations

@@ -1,6 +1,22 @@
-"""The three lemmas by which the checker of rates takes H local steps as one.  ``_checker/steps/summed.py`` states them.
+"""How far a worker drifts in H local steps.  With these three lemmas, the checker of rates takes the steps as one.
 
-The proofs are our own.  Names in capitals are mean squares, or their roots in the third lemma.
+A worker gets the gradients G_j = g(x_j) + noise at x_0, ..., x_(H-1), and the noise has the variance sigma2.  Let each
+step add (v + b G_j)/H to x, where the vector v stays the same during the round.  For a uniformly random step J, put
+
+    T = E|v + b g(x_J)|^2 + b^2 sigma2/H.
+
+    drift       E|x_J - x_0|^2 <= (1 - 1/H) T.
+    momentum    If they move a momentum instead, m+ = r m + (v + b G_j)/H, then E|m_H|^2 <= r |m_0|^2 + 2 T/(1 - r).
+                The drift of a model that follows m has three parts: two sums as above, and a multiple of m_0.
+    proximal    If a step keeps only the share r of x, as a proximal term does, step j gets the weight r^(H-1-j).  J
+                follows these weights, and their sum replaces H.  Then (1 - 8 b^2 L^2) E|x_J - x_0|^2 <= 2 T.
+
+Local SGD has v = 0 and b = -gamma H, so E|x_J - x_0|^2 <= gamma^2 (H - 1) (H E|g(x_J)|^2 + sigma2).
+
+``_partial_sums`` bounds the sum of the first j steps by 2 (j/H) T.  ``drift`` averages this over j, and ``momentum``
+uses it with the weights r^k.  ``proximal`` stands alone.  Names in capitals are mean squares, or their roots in
+``proximal``.  ``proof.py`` says how to read a step, and ``_checker/steps/summed.py`` applies the lemmas to a method.
+The proofs are our own.
 """
 
 from __future__ import annotations

@@ -3,6 +3,16 @@
 A step is an identity (an expression that expands to 0), a sign (an expression that is nonnegative where the symbols may
 lie), or an implication ``slack = sum weight*inequality + sum weight*square`` with nonnegative weights.  Vectors are
 written as scalars: an identity of quadratic forms in scalars is one of Gram matrices, and so holds in every dimension.
+
+The *slack* of an inequality is its larger side minus its smaller side.  So (a + b)^2 <= 2 a^2 + 2 b^2 is the step
+
+    p.implied("two terms", 2*a**2 + 2*b**2 - (a + b)**2, squares=[(1, a - b)]),
+
+and ``by=[(weight, slack), ...]`` adds inequalities that are assumed, or were shown before.  A range is written in
+positive symbols: ``p.region[gamma] = 1/(L*(1 + u))`` means 0 < gamma < 1/L.  SymPy checks the algebra of each step.
+That the inequalities in ``by`` follow from what ``p.assume`` states is left to the reader.
+
+``@proof`` registers a script, ``proofs`` collects those of the files ``of_*.py``, and ``run_proofs`` runs them.
 """
 
 from __future__ import annotations

@@ -12,6 +12,10 @@ semidefinite.  A certificate may say how to get there, and nothing that it says 
 
 The matrix [[1, a], [a, a^2]] has a coefficient that is not semidefinite.  The move [0, [[0, "1"], [1, "-a"]]] turns it
 into [[1, 0], [0, 0]].
+
+The *box* is the range of the variables, each between 0 and 1 (``region.py``).  ``is_shown_semidefinite`` orders the
+rows (``_arranged``), multiplies and expands (``_coefficients``), changes the basis (``_move``), and makes the test of
+``polynomials.py`` (``_has_semidefinite_coefficients``).  If it fails, the matrix may still be semidefinite.
 """
 
 from __future__ import annotations

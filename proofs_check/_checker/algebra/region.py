@@ -1,5 +1,9 @@
 """The region of a theorem, and the boxes that cover it.
 
+The *region* is the set of parameters for which a theorem holds, such as 0 < gamma <= 1/L.  Signs of polynomials are
+tested on a *box*, where each variable lies between 0 and 1.  So the region is cut into *pieces*, each the image of a
+box, and each with its own proof.  Here gamma = v/L gives a single piece.
+
 A piece of the proof is reached by steps.  The first four give a parameter p a variable v between 0 and 1:
 
     from below p v top    p = low + v (top - low); the formula top must be at least one of p's upper limits
@@ -16,6 +20,9 @@ The others replace a variable.  Of those in one line each covers a part, so the 
 
 So 0 < gamma <= min(delta, 1/tau) has two pieces, one for each smaller limit.  With delta = v and tau = 1/w, they are
 reached by "smaller v w" and "smaller w v".  And gamma <= p^2/mu allows "from limit", with mu = v p^2/gamma.
+
+``parameters_of`` and ``steps_of`` read the certificate.  ``covers`` sees that no part is left out, and ``piece_of``
+writes the parameters as functions on the box of one piece.
 """
 
 from __future__ import annotations

@@ -1,5 +1,17 @@
 """The conditions of what is drawn: the noise of gradients, compressors, masks, and samples of workers.
 
+A *condition* is an inequality or an equation that a proof may add with a multiplier.  In expectation, and in the mean
+over the workers, the main ones are
+
+    noise            |noise|^2 <= sigma2
+    smooth sample    |G_i - G_j|^2 <= L_sample^2 |x_i - x_j|^2       G is one sampled gradient, at two points
+    compressor       |C(v) - v|^2 <= (1 - delta) |v|^2,  or omega |v|^2
+    absolute         |C(v) - v|^2 <= Delta2
+    sample mean      |mean Z v|^2 = p (1 - p)/(n - 1) |v - mean v|^2      p n of n workers, without replacement
+
+Here Z v = (b_i - p) v_i, where b_i is 1 if worker i is drawn, and else 0.  For example, draw one of two workers that
+hold 1 and -1.  Then mean Z v is 1/2 or -1/2, and both sides of "sample mean" are 1/4.
+
 That a draw has the mean 0, and that workers draw independently, are no conditions.  ``steps/running.py`` builds both
 into the blocks, and the sentence states them whenever a script has a call that draws.
 """

@@ -1,7 +1,17 @@
 """The conditions that follow from the class of the functions, and from the bounds on their gradients.
 
-For two points i and j, let dx = x_i - x_j and dg = g_i - g_j.  An inequality of two points holds for each worker.  If
-all workers have one function, it also holds *across* two of them: with point i of one worker and point j of another.
+A *condition* is an inequality or an equation that a proof may add with a multiplier.  For two points i and j, let
+dx = x_i - x_j and dg = g_i - g_j.  The main one is "pair", the interpolation inequality for curvatures from mu to L:
+
+    f_j - f_i + <g_j, dx> + (|dg|^2 + mu L |dx|^2 - 2 mu <dg, dx>)/(2 (L - mu)) <= 0.
+
+For mu = 0, with x* as point i and one worker, it says  f(x) - f* + |g|^2/(2 L) <= <g, x - x*>.
+
+An inequality of two points holds for each worker.  If all workers have one function, it also holds *across* two of
+them: with point i of one worker and point j of another.
+
+The file has the hypotheses first.  Then come the conditions of two points (``interpolation``, and ``_relation`` for the
+other classes), those of linear maps, and the bounds on the size and the heterogeneity of gradients.
 """
 
 from __future__ import annotations

@@ -1,5 +1,12 @@
 """The conditions that the lemmas on local steps and on delays give, and the definition of D.
 
+    local noise    the mean of the noises of H local steps has |e|^2 <= sigma2/H
+    drift          a bound on x_J - x_0, for a random local step J
+    in flight      a bound on delayed messages, in a weighted sum over the rounds
+    initial        |x_0 - x*|^2 <= D, or whichever form the certificate calls D
+
+For local SGD, "drift" is  |x_J - x_0|^2 <= (1 - 1/H) gamma^2 H^2 (|g(x_J)|^2 + sigma2/H),  in expectation.
+
 ``steps/summed.py`` and ``steps/queues.py`` test the hypotheses of their lemmas on the scripts.  Only then does a run
 have the calls and the records that these conditions read.  ``docs/reference/soundness.md`` proves the lemmas.
 """

@@ -1,7 +1,17 @@
 """The conditions of gossip.  Calls k and l apply a mixing matrix W to the deviations u and v of their arguments.
 
+A *deviation* is a worker's vector less the mean over the workers, which W keeps.  A proof may add multiples of
+
+    gossip      <W v - low v, W v - high v> <= 0       W is symmetric, with eigenvalues in [low, high]
+    symmetry    <W u, v> = <u, W v>                    both calls have one matrix
+    norm        |W v|^2 <= |v|^2                       for matrices that change
+    window      |P v|^2 <= (1 - p) |v|^2               P is the product of a round's matrices
+
+For low = -1/2 and high = 1/2, "gossip" says |W v| <= |v|/2.  With one matrix it holds for all combinations of the
+arguments; that is "sector", whose multipliers form a semidefinite matrix.  So do those of "norm" and "window".
+
 W does not depend on the draws of its round.  So it maps the part of a vector that belongs to one draw to the same part
-of the result, and each condition holds in every single block b.
+of the result.  These parts form a *block*, and each condition holds in every single block b.
 """
 
 from __future__ import annotations

@@ -1,7 +1,15 @@
 """The conditions of nonlinear operators (``steps/operators.py``), and those that a step states (``steps/stated.py``).
 
-``steps/known.py`` lists the inequalities of each operator.  Their constants are charged to the letter "1", or to "d"
-in a theorem for every dimension.
+The result u of an operator at v is an unknown vector.  A proof knows only these *conditions* of it:
+
+    one call            an inequality in v and u, such as |sign(v)|^2 <= d
+    two calls           one between two uses of an operator, such as <v, sign(w)> <= <v, sign(v)>
+    noisy call, bias    how much noise in its argument can turn a projection, such as clipping
+    value in norm, gradient in norm       smoothness in the max or spectral norm, along a step of bounded length
+    stated, stated equal                  what the step itself requires, such as an exact line search
+
+``steps/known.py`` lists the inequalities of each operator.  Their constants enter the bound as multiples of 1, or of
+the dimension d in a theorem for every d.  The code says that they are *charged* to the *letter* "1" or "d".
 """
 
 from __future__ import annotations

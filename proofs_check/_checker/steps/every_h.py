@@ -1,5 +1,8 @@
 """A proof about a summed round at H = 1 is one for every H, if H can be scaled away.
 
+A *summed round* is H local steps, written as one step with their mean gradient local_grad (``summed.py``).  Its
+*registers* are x*, the vectors of the state, and the results of its calls.
+
 With the step size gamma/H, the summed round must be that of H = 1, once each register is divided by a power of H.
 Points and gradients keep their size.  The noise of the summed gradient has the variance sigma2/H.  Where the steps have
 weights, their sum W takes the place of H.
@@ -9,7 +12,9 @@ power 1, so it must move x with the factor gamma/H.
 
 Compressors, matrices, samples and queues commute with such a factor.  A compressor with Delta2 does not.
 
-This is Lemma H5 of ``docs/reference/soundness.md``.
+This is Lemma H5 of ``docs/reference/soundness.md``.  ``scaling_of`` builds the round for H = 1 and for any H.
+``_links`` pairs their vectors, ``_equations`` reads a power of H from each coefficient, and ``_solved`` finds the
+powers of the registers.
 """
 
 from __future__ import annotations

@@ -14,6 +14,10 @@ numbered as they first occur, and calls as they are made.
 
 An unknown is named by what made it: "point 2" is the gradient there, and "call 0" the noise or error of that call.
 The others are "origin" and "state".  A second unknown of one maker is "call 0 #1".
+
+A *script* is a step in linear form (``scripts.py``), and *settled* is the part of a vector that no draw changes.
+``Running.run`` goes through the calls of a script, and ``_result`` answers each.  ``unknown`` and ``draw`` make the new
+vectors, and ``past`` says on which draws a vector depends.  ``conditions/sums.py`` builds the blocks from this record.
 """
 
 from __future__ import annotations

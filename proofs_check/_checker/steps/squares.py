@@ -43,6 +43,9 @@ holds more than R does not run out.  Its sum over the entries is ``R |p|^2`` for
 free vector and two requirements, which are thus proved and not assumed.
 
 A place starts at 0, so those of the clock and of the reserve hold ``1 - k`` and ``1 - p``.
+
+``read_squares`` reads the field, and ``check_squares`` gives each step to ``SquaringStep``.  That tests the quotients
+(``_quotient``), the next a, z, momenta and clock (``_check_next_state``), and the reserve (``_check_reserve``).
 """
 
 from __future__ import annotations

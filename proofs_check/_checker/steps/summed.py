@@ -40,6 +40,9 @@ Lemma H4, "inside" (a mean over all steps, with Lemma H1 or H2).  The mean of th
 is its expectation at x_0 + u, where u meets the drift condition.  It has a hypothesis of its own:
 
     one model      The gradient is taken at one field x that moves, the measure reads no other field, and the lag is 0.
+
+``summed_round`` tests the hypotheses on the problem, and ``Summed`` those on the two steps.  It then applies ``_plain``
+(H1), ``_with_momentum`` (H2) or ``_with_weights`` (H3), and ``_rewritten`` joins the last step.  ``inside`` is H4.
 """
 
 from __future__ import annotations

@@ -2,6 +2,12 @@
 
 If the divisor lies in [low, high], the quotient multiplies each entry by a number in [1/high, 1/low].  This holds
 however the squares were made, if none is negative.  So the method that a proof reads has no field of squares.
+
+For example, ``divide(w, m, clip(w, sqrt(w, v), 1) + 0.1)`` has a divisor in [0.1, 1.1].  All that the proof knows of
+it is that each entry of m is multiplied by some number from 1/1.1 to 10.
+
+``clips_squares`` recognises such a step, and ``without_squares`` returns the method for the proof.  Its step runs in
+``_WorldWithRanges``, where all that is made of squares is a ``_Range``, an interval that holds its entries.
 """
 
 from __future__ import annotations

@@ -1,4 +1,17 @@
-"""Find the factors ``1 - beta^t`` of a bias correction in the graph of a step, and take them out."""
+"""Find the factors ``1 - beta^t`` of a bias correction in the graph of a step, and take them out.
+
+A proof needs equal rounds, but these factors change with t.  However a step writes them, they can only scale a quotient
+and what is added to its root.  After s steps, Adam has B = 1 - beta^s and T = 1 - theta^s, and
+
+    (m/B)/(sqrt(v/T) + eps) = B^-1 T^(1/2) * m/(sqrt(v) + T^(1/2) eps).
+
+Its ``Correction`` has the powers -1 and 1/2 in ``of_quotient``, and the power 1/2 of T in ``of_eps``.
+
+A *path* is the graph of a step's operations, with its branches decided.  ``uncorrected`` gives one to ``_Reader``.
+There ``_factor`` recognises a factor, and ``_read`` follows its powers through products and roots, as one follows
+physical units.  ``_settle`` refuses a factor that is left on anything but a quotient.  The factors are then set to 1,
+and ``moments.py`` accounts for them in the inequalities of the quotient.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""The running means of a method: the first two rounds show their laws, and every step is held to them."""
+"""The running means of a method like Adam: the first two rounds show their laws, and every step is held to them.
+
+The *law* of a field of squares v is its *memory* theta, together with the *momenta* m that average the same vector g:
+
+    v+ = theta v + (1 - theta) g^2,        m+ = beta m + weight g,        beta^2 < theta.
+
+Only then is m/sqrt(v) known to be bounded.  Adam at its usual values has theta = 0.999, beta = 0.9 and weight = 0.1.
+The *numerator* of a quotient may be any combination of one such m and the newest g, as with Nesterov's momentum.
+
+``Laws.run`` runs the user's step on unknown vectors, without its bias correction (``corrections.py``), and with
+``squares.py`` for squares and roots.  ``of`` reads the laws from the first two rounds.  ``numerator`` writes a
+numerator in m and g, and ``check`` refuses a step that breaks a law.
+"""
 
 from __future__ import annotations
 

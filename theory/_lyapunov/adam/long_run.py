@@ -10,6 +10,11 @@ R, pays these terms and never holds more than R does not run out. It is ``R p^2`
 
 The checker's ``steps/squares.py`` proves both facts, and tests that a certificate uses them rightly.
 A field starts at 0, so the two fields hold ``1 - k`` and ``1 - p``.
+
+Here ``u = m/(sqrt(v) + eps)``, entry by entry.  The momentum m has the memory beta, and the squares v have theta.  a is
+the running mean of the gradients with the weights of v.  The constants are ``K = 10^6`` and ``e = 10^-16``, the least
+eps that is covered.  For beta = 0.9 and theta = 0.999, C is about 1.01.  ``clock_after_a_square`` moves k, and
+``Reserve.after_paying`` moves p.
 """
 
 from __future__ import annotations

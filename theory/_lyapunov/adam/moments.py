@@ -1,4 +1,22 @@
-"""The method that a proof reads: running means and standard deviations stand in the place of squares."""
+"""Adam as a proof reads it: running means and standard deviations stand in the place of the squares.
+
+Entry by entry, ``v+ = theta v + (1 - theta) g^2`` is ``a^2 + z^2``, if all three start at 0 and
+
+    a+ = theta a + (1 - theta) g,        z+^2 = theta z^2 + theta (1 - theta) (g - a)^2.
+
+For theta = 1/2 and a first gradient 2, v = 2 and a = z = 1.  The code calls a and z the *halves* of v, and z the
+*spread*.  Their recursions are linear and quadratic, so a semidefinite program can use them.
+
+The quotient ``u = m/(sqrt(v) + eps)`` becomes an operator of m, a and z, which is known by inequalities.  One of them
+bounds its entries by ``most``.  For ``m+ = beta m + (1 - beta) g`` and ``beta^2 < theta``, Cauchy and Schwarz give
+
+    u^2 <= (1 - beta)^2/((1 - theta) (1 - beta^2/theta)),        so |u| < 7.3 for beta = 0.9 and theta = 0.999.
+
+``with_moments`` finds the fields of squares, and returns the new method.  In each step, ``_StepOfMoments.fields`` runs
+the user's step through ``laws.py``.  ``_halves`` moves a and z, and ``_new_quotient`` makes the operator, with the
+bound from ``_largest_square``.  ``kept_squares`` lists the new fields for a certificate, which the checker's
+``steps/squares.py`` tests again.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Entrywise squares of unknown vectors, and their roots, as far as a running mean needs them."""
+"""Entrywise squares of unknown vectors, and their roots, as far as a running mean needs them.
+
+A proof cannot multiply the entries of unknown vectors.  So while a step is read, these two records stand for them:
+
+    Squares    kept * field + weight * g^2 + constant        field is the stored v, and g is one unknown vector
+    Root       scale * (sqrt(squares) + eps)
+
+For example, ``0.999 * v + 0.001 * times(w, g, g)`` has kept = 0.999 and weight = 0.001.  ``Squares.theta`` sees that
+the two add up to 1, and gives the *memory* 0.999 of this running mean.  Sums and multiples that keep these forms are
+computed.  Anything else, such as the squares of two vectors in one sum, is refused.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""The bounds of a long round, and the choice between the two ways to a rate."""
+"""The bounds  E measure(round k) <= start * q^k + floor  of a long round, and the choice of the proof that gives them.
+
+A short round is solved as a whole, with an unknown gradient for every step (``proof/rate_program.py``).  A long one is
+solved by a chain of inequalities for one local step each (``long_program.py``).  ``long_bounds`` chooses:
+
+    up to 8 steps     the whole round
+    9 to 32 steps     the chain where it applies, and else the whole round
+    more              the chain, or a refusal
+
+``LongBounds`` searches over q as ``proof/rate_choice.py`` does, with the programs and the quadratics of a long round.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +41,7 @@ class LongBounds(Bounds):
 
     @cached_property
     def quadratics(self) -> LongQuadratics:
-        """They give the lower ends."""
+        """The quadratics of the class.  No bound beats their factor or their floor."""
         return LongQuadratics(self.round)
 
     @cached_property

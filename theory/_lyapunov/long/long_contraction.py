@@ -1,4 +1,16 @@
-"""The contraction of a long round: the least factor for which the program of its rate has a solution."""
+"""The contraction of a long round: the least q that is found with  V(next round) <= q V  and  V >= |x - x*|^2.
+
+Nothing is drawn here, so the inequality holds for every run, and has no floor.  For a fixed q, the search for V is the
+semidefinite program of ``long_program.py``.  Its matrices are affine in q, and so form a *pencil*.  The *margin* says
+how far inside the cones a solution can lie, and the least q is where the margin is 0.
+
+The workers' minimisers may differ, if the method can rest at x*.  For example, a control variate then holds the
+worker's gradient at x*.  From that state the method moves as it does with a common minimiser, which is the case solved.
+
+``long_contraction`` decides whether the round counts as long.  ``LongContraction.rest`` finds the state of rest.
+``proof`` starts at the factor that quadratics attain, lets ``_towards_least_factor`` move q by Newton's method, and
+checks the best point in fractions.  ``lyapunov`` writes V in the form that a short round gives.
+"""
 
 from __future__ import annotations
 
@@ -89,7 +101,7 @@ class LongContraction:
 
     @cached_property
     def quadratics(self) -> LongQuadratics:
-        """They give the lower end."""
+        """The quadratics of the class.  The search starts at their factor."""
         return LongQuadratics(self.round)
 
     @cached_property

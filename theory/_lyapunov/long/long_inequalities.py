@@ -1,13 +1,20 @@
-"""The two inequalities that replace the descent of a long round.
+"""The two inequalities that replace the descent  E V+ <= q V + C  of a round with a long *run* of equal local steps.
 
-A *storage* S is quadratic in one worker's moving places, its gradient, and vectors that the run does not change: the
-state at the run's start, the gradient at x*, and the gradients at *pinned* points.  It is linear in function values.
+    link       E S_(k+1) <= E S_k + C_k                    for a local step of one worker, from any state
+    closing    E V+ - q V <= E (S_last - S_first) + C'     for the steps around the run, which may end anywhere
 
-    link     E S_(k+1) <= E S_k + C_k         for a local step of one worker, from any state
-    round    E V+ - q V <= S_last - S_first + C     for the head and the tail, where the run may end anywhere
+Summed over the run, the links bound S_last - S_first, and the closing becomes the descent.  The *storage* S is like a
+Lyapunov function of one worker inside the round.  For example, gradient steps of size 1/L on a convex function meet
+the link with S = |x - x*|^2 and C_k = 0, if x* minimises that function.
 
-With noise, S has a second part, which reads only what the start of the round has settled.  All draws of the run count
-as one draw, since no worker sees those of another before the tail.
+S is quadratic in the worker's *places* (the vectors of its state) that move, in its gradient, and in vectors that the
+run does not change: the state at the run's start, the gradient at x*, and the *pins* with their gradients.  The first
+pin is the point of the run's first gradient.  Without noise, the same point of the next round is a second pin.  S is
+linear in function values.  With noise it has a second, *settled* part, which reads only expectations given the start
+of the round.  All draws of the run count as one draw, since no worker sees those of another before the run ends.
+
+``Storage.forms`` lists the terms of S at a *cut*, which is a state between two local steps.  ``Storage.link`` and
+``Storage.closing`` build the two inequalities.  ``long_program.py`` chooses their weights.
 """
 
 from __future__ import annotations

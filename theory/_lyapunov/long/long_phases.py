@@ -1,6 +1,15 @@
-"""A long round: a head of a few steps, a run of equal local steps, and a tail of a few steps.
+"""A long round, split into a *head* of a few steps, a *run* of equal local steps, and a *tail* of a few steps.
 
-A search treats the head and the tail step by step.  Of the run it knows one step of one worker.
+A proof treats the head and the tail step by step.  Of the run it knows one step of one worker, so that step must take
+exactly one gradient, and must not communicate.  Local SGD with H = 40 has no head, a run of 39 steps
+``x - gamma*grad(x)``, and a tail of one step that also averages.
+
+A *place* is one vector of the method's state, and a ``Script`` is a step written as linear combinations of places and
+gradients.  A place is *moving* if a local step changes it, as it does the model.  It is *still* if the step only reads
+it, as it does a control variate.
+
+``PhasedRound.runs`` groups equal steps, and ``phases`` picks the longest group and tests that it is local.  ``check``
+refuses what the proof of ``long_program.py`` does not cover.  ``moving`` and ``still`` sort the places.
 """
 
 from __future__ import annotations

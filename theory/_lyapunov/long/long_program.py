@@ -1,8 +1,23 @@
-"""The program that proves the rate of a long round.  It grows like the logarithm of the round's length.
+"""The semidefinite program that proves  E V(next round) <= q V + C  for a round of very many local steps.
 
-The storage and the multipliers are polynomials in the step's number, on pieces that grow from both ends of the run.
-In the discrete Bernstein basis, a few inequalities imply all links of a piece.  Neighbouring links share their storage
-exactly, so no error adds up.
+V is a Lyapunov function, q the factor of the rate, and C a multiple of the constants of noise and heterogeneity.  One
+inequality for the whole round would grow with its length.  So a second function S_k, the *storage*, is carried through
+the *run* of equal local steps, and these inequalities of ``long_inequalities.py`` add up to the descent:
+
+    link k     E S_(k+1) <= E S_k + C_k                    one local step of one worker
+    closing    E V+ - q V <= E (S_last - S_first) + C'     the other steps of the round
+
+The run is cut into *pieces*, which grow from both of its ends.  On a piece, the weights of S_k and the multipliers are
+polynomials of degree p in k.  In the discrete Bernstein basis, p + 1 inequalities imply all links of the piece
+(``_checker/long_rounds.py`` has the formulas).  Neighbouring pieces share their storage exactly, so no error adds up.
+
+Local SGD with H = 40 has 39 equal steps, of which the closing takes two.  With ``Mesh(2, 2)``, the other 37 form pieces
+of the lengths 1, 1, 6, 21, 6, 1, 1, and need 13 inequalities.  H = 10,000 needs 43.
+
+``Tables`` builds each kind of inequality once, as a ``Table`` of doubles.  ``Mesh.pieces`` cuts the run.
+``LongProgram.posed`` lists the inequalities: V is above the measure, V is bounded at the start, and the descent.  Each
+is a ``Posed``: a table, with the unknown numbers that weigh its rows.  ``search`` hands them to the solver,
+``proof_at`` turns its answer into fractions, and ``LongProof.holds`` checks these exactly.
 """
 
 from __future__ import annotations
@@ -114,12 +129,12 @@ class Table:
 
     @cached_property
     def units(self) -> np.ndarray:
-        """Of the free multipliers."""
+        """For each multiplier that the solver chooses, the power of two that scales its row to about 1."""
         return np.array([1 / float(power_of_two(size)) for size in np.abs(self.rows[self.free]).max(axis=1)])
 
     @cached_property
     def conic(self) -> Conic:
-        """The instances."""
+        """The conditions and the sizes of the Gram matrices, in the form that the solver takes."""
         whole, width = self.inequality.arrays.conic, self.rows.shape[1]
         signed = sum(condition.signed for condition in self.conditions)
         of_signed, of_equations = np.split(self.units[:, None] * self.rows[self.free], [signed])
@@ -148,7 +163,7 @@ class Posed(NamedTuple):
     in_floor: Fraction = ZERO
 
     def arrays(self, units: np.ndarray) -> Inequality:
-        """For the search, whose numbers have these units."""
+        """The inequality as a linear function of the solver's unknowns, which count in these units."""
         first = min(min(term.numbers) for term in self.terms)
         last = max(max(term.numbers) for term in self.terms)
         rows = np.zeros((last + 1 - first, self.table.rows.shape[1]))
@@ -264,7 +279,7 @@ class LongProgram(RateProgram):
 
     @cached_property
     def pieces(self) -> list[Piece]:
-        """They cover the run after its lead."""
+        """The pieces of the run, without its first ``LEAD_STEPS`` steps, which belong to the closing."""
         lengths = self.mesh.pieces(self.tables.round.phases.repeats - LEAD_STEPS)
         return [Piece(length, 1 if length == 1 else self.mesh.degree) for length in lengths]
 
@@ -281,7 +296,7 @@ class LongProgram(RateProgram):
 
     @cached_property
     def _storages(self) -> np.ndarray:
-        """(descents, coefficients, weights)."""
+        """The index of each weight of a storage among the unknowns: (descents, Bernstein coefficients, weights)."""
         shape = (len(self.shape.factors), 1 + sum(piece.degree for piece in self.pieces), self.tables.storage.size)
         return self._of_measure + 1 + np.arange(math.prod(shape)).reshape(shape)
 
@@ -316,7 +331,7 @@ class LongProgram(RateProgram):
 
     @cached_property
     def posed(self) -> list[Posed]:
-        """Above, the start of each function, and the closing and the links of each descent."""
+        """All inequalities: V above the measure, each function at the start, and each descent's closing and links."""
         functions = self._functions
         above = [*(Term(0, V, 1) for V in functions), Term(len(functions[0]), [self._of_measure], 1)]
         posed = [Posed(self.tables.above, above, in_floor=ONE)]

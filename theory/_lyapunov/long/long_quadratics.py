@@ -1,7 +1,16 @@
-"""A long round on quadratics, by powers of matrices in doubles: lower ends, and the sizes of the places.
+"""What a long round does on quadratics.  No bound can be better, so this gives *lower ends* of its factor and floor.
 
-Half of the workers have one curvature and the others another, around a common minimiser.  A state holds the means of
-the places, and then half their differences between the two kinds.
+On c/2 |x - x*|^2 a step is a matrix, and a run of equal steps is a power of it, here in doubles.  Half of the workers
+have one curvature and the others another, around a common minimiser.  A state holds the means of its vectors (the
+*places*) over the workers, and then half their differences between the two kinds.
+
+For example, local gradient descent with the curvatures a and b multiplies the squared distance in a round by
+
+    (((1 - gamma a)^H + (1 - gamma b)^H)/2)^2.
+
+``PairedRound._step`` builds the matrix of a step and the covariance of its noise, and ``matrices`` those of a round.
+``factor`` reads the slowest mode, and ``squared_distance`` sums the noise over the rounds.  ``LongQuadratics`` tries
+several curvatures from mu to L, and keeps the slowest.  ``place_sizes`` gives ``long_round.py`` its units.
 """
 
 from __future__ import annotations

@@ -1,4 +1,15 @@
-"""The states of a long round, and the units of their places."""
+"""The states that a long round can reach, and the units in which a solver sees their vectors.
+
+The proof does not follow the *run* of equal local steps.  It lets the run end anywhere: each *place* (a vector of the
+state) that a local step changes gets a new unknown vector (``ChainedRound.freed``).  In local SGD, each worker's model
+is then arbitrary just before the last step averages.  ``_after_a_round`` finds the linear relations that still hold
+between the rounds, such as that all models are equal.
+
+A solver in doubles needs unknowns of about the size 1.  At the distance 1 from x*, a gradient has about the size L, and
+a place has the size that it gets on quadratics (``units``).  The noise gets the unit at which that of a whole round
+moves the model by about 1 (``world``).  Units are powers of two, so they cost no digits: L = 100 gives 128.  They
+change no inequality.  ``ScaledRound`` applies them when it makes an unknown gradient or noise.
+"""
 
 from __future__ import annotations
 

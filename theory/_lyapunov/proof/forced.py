@@ -1,8 +1,12 @@
-"""Flat directions that show only in the equations of a whole program.
+"""Find the squares that have the factor 0 in every proof, so that the search can leave them out.
+
+A positive semidefinite matrix with a 0 on its diagonal has only zeros in that row.  So b <x, g> + c |g|^2 can be
+semidefinite only if b = 0 exactly, which a solver in doubles does not achieve.  Such an unknown x is *flat*.
 
 At a step size on the border, such as 1/L for functions of quadratic growth, every proof has a square with the factor 0.
 No point then lies strictly inside the cones, and rounding breaks the proof.  A linear program over the multipliers and
-the diagonals finds such squares (Permenter and Parrilo 2018).  Their unknowns are flat.
+the diagonals finds such squares (facial reduction; Permenter and Parrilo 2018).  ``with_forced_flats`` solves it, and
+marks their unknowns as flat.  ``rate_program.py`` then searches again, with exact equations for their products.
 """
 
 from __future__ import annotations

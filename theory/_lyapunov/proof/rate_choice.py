@@ -1,4 +1,16 @@
-"""Choose among the bounds of a method: the factor, the shape of the proof, and the step size.
+"""Choose among the bounds  start * q^k + floor  of a method: the factor q, the shape of the proof, and the step size.
+
+``rate_program.py`` finds the best bound for one q.  A faster q may cost a larger start or floor, so a ``Goal`` says
+which bound is best: the least after k rounds, the first to reach a target, or else one with a small floor.
+
+The *progress* of a factor is 1 - q.  No bound makes more than the slowest quadratic does, so factors are tried as
+*shares* of that progress.  If that quadratic has the factor 0.9, the share 0.75 stands for q = 0.925, up to rounding.
+A factor or a floor that a quadratic attains is a *lower end*.  A *hasty* search gives the solver no second try.
+
+``Bounds.candidates`` is the entrance.  ``_walk`` goes down ``PROGRESS_SHARES`` until the bounds get worse, and then
+bisects towards the least factor that has a proof.  For each factor, ``at`` takes the ``shapes`` and calls
+``Goal.solve``.  Where the factor is all that counts, ``fastest`` only bisects.  ``best_step_size`` moves the step size
+and the share together.
 
 All searches here are local.  They propose; the exact check of the proof decides.
 """
@@ -139,7 +151,7 @@ class Bounds:
 
     @cached_property
     def quadratics(self) -> Quadratics:
-        """They give the lower ends."""
+        """The quadratics of the class.  No bound beats their factor or their floor."""
         return Quadratics(self.round)
 
     @cached_property
@@ -166,7 +178,7 @@ class Bounds:
 
     @property
     def _lag(self) -> int:
-        """A lag suits a delay."""
+        """How many rounds later V bounds the measure: the delay, if the goal lasts so long."""
         least_lag = int(self.round.measure_needs_a_step)
         if self.take is not Take.LAST:
             return least_lag
@@ -175,7 +187,7 @@ class Bounds:
         return min(lag, 1) if self.round.setting.consensus else lag  # later matrices may depend on the first draws
 
     def shape(self, factor: Fraction) -> Shape:
-        """A second function is never worse than none."""
+        """The usual shape for a factor.  It has a second, faster function where one may help, as that never hurts."""
         if self.take is not Take.LAST:
             return Shape(self.take, (factor,), self._lag, self._band)
         faster = self._settling_before(min(factor, Fraction(min(1.0, self.likely_factor))))

@@ -1,4 +1,21 @@
-"""One inequality of the proof of a rate: in doubles for the search, and in fractions for the check."""
+"""One inequality of the proof of a rate: in doubles for the search, and in fractions for the check.
+
+A *form* is a sum of inner products of unknown vectors, and of function values.  A *condition* says that a form is at
+most 0, or at most a constant such as sigma2; the interpolation inequalities are conditions.  If all values cancel in
+
+    sum_k u_k form_k + sum_j multiplier_j condition_j,      multiplier_j >= 0 unless the condition is an equation,
+
+and its Gram matrices are positive semidefinite, then sum_k u_k form_k is at least minus the weighted constants.  For
+example, let x* = 0 and L = 1.  A convex function has |g|^2 - <g, x> <= 0.  Twice this, added to |x|^2 - |x - g|^2,
+leaves |g|^2.  So a gradient step does not lead away from x*.
+
+A vector has two *sides*: its mean over the workers, and the deviations from that mean.  There is one Gram *block* for
+each side of what is *settled* before the round draws, and one for each draw.  A direction is *flat* if its square
+cancels for all u.  Its products must then cancel too, which is imposed by equations and not left to the solver.
+
+``RateInequality.rows`` lists the forms and the conditions.  ``arrays`` and ``equations`` give them to the search.
+``holds`` tests the signs, the equations and the matrices exactly.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,17 @@
 """Lower ends of a rate: what the mean model does if all workers have the function ``c/2 ||x - x*||^2``.
 
+A bound  start * q^k + floor  holds for these functions too.  So their factor and their floor are *lower ends*: they
+show how much a proved bound can be off, and where its search should begin.  On a quadratic, with a compressor that
+multiplies by a number, a round is a linear map of the state plus noise.  For example, SGD on n workers has
+
+    factor = (1 - gamma c)^2,        floor of the squared distance = gamma^2 sigma2/(n (1 - factor)).
+
+``QuadraticRound`` is one such instance.  ``rows`` is its exact matrix over the *places*, the vectors of the state.
+``factor`` is the squared modulus of the slowest mode that a run from the start shows in the model.
+``squared_distance`` sums the noise over the rounds, and ``deviation_factor`` says how fast the workers agree.
+``Quadratics`` tries a few c from mu to L, and keeps the ``slowest`` instance and the largest ``floor``.  They count as
+lower ends only if ``give_lower_ends`` says so.  Otherwise they only guide the search.
+
 With coins, the ends are those of the model's expectation over the coins.  By Jensen's inequality they hold for the
 model too.
 """

@@ -1,8 +1,17 @@
-"""The program that finds the proof of a rate with a floor.
+"""The semidefinite program that finds a Lyapunov function V, and so proves  E measure(round k) <= start * q^k + floor.
 
-Three inequalities make the proof.  *Above*: V is at least the measure.  *Start*: V is at most ``A D + B`` at the start.
-*Descent*: ``E V+ <= q V + C`` in every round.  For a mean over the rounds, V is at least 0 and
-``E V+ + measure <= V + C``.  B and C are linear in the constants of noise and heterogeneity.
+    above      V >= measure
+    start      V <= A D + B  in the first state, where D is |x_0 - x*|^2, or the first gap of a nonconvex function
+    descent    E V+ <= q V + C  in every round
+
+B and C are linear in the constants of noise and heterogeneity, which the code calls *letters*.  The descents leave the
+floor C/(1 - q).  For a mean over the rounds, V >= 0 and  E V+ + measure <= V + C  give  start/k + floor.  For example,
+SGD on one worker with gamma <= 2/(L + mu) has V = |x - x*|^2, q = (1 - gamma mu)^2 and C = gamma^2 sigma2.
+
+V is a weighted sum of function values and of products of *features*, which are vectors of the state and gradients.  A
+``Shape`` fixes q, so all inequalities are linear in these weights.  ``RateProgram`` builds them in ``_above``,
+``_starts``, ``_trace`` and ``_descents``, by running the round on unknown vectors in a *world*.  ``least``,
+``least_start``, ``soonest`` and ``furthest_below`` set a cost and call ``_solved``.  ``Proof.holds`` checks the answer.
 
 All outcomes of a coin run side by side, each with its own draws, and count with their probabilities.  Where an
 adversary picks the outcome, each has its own descent, with the same V and C.  First rounds that differ are part of
@@ -104,7 +113,7 @@ class Proof:
 
     @property
     def factor(self) -> Fraction:
-        """q."""
+        """The factor q with which the bound is stated."""
         return self.slower or self.program.shape.factors[0]
 
     @property
@@ -386,7 +395,10 @@ class RateProgram:
 
     @cached_property
     def equal_constants(self) -> list[dict[int, Fraction]]:
-        """The equations that say so, over the entries of a row.  The multipliers of a queue are weights of V."""
+        """The equations by which the descents of all choices have one C.
+
+        They also tie the multipliers of a queue across the descents, since these are weights of V.
+        """
         if not (self._tied_letters or self.round.keeps_sums):
             return []
         entries = itertools.count(self._count)

@@ -1,7 +1,15 @@
 """The floor with sampled workers on the quadratics ``c/2 ||x - x*||^2 + <b_i, x>``, where the b_i add up to 0.
 
+The *floor* is the limit of E||x_k - x*||^2.  No bound can have a smaller one.  The b_i are the workers' gradients at
+x*, and zeta2 is their mean square.  For example, gradient descent on s of n workers, drawn without replacement, has
+
+    floor = gamma^2 zeta2 (n - s)/(s (n - 1)) / (1 - (1 - gamma c)^2).
+
 The workers are exchangeable, so the second moments of the means and those of the deviations follow a linear recursion,
 whatever n is.  Compressors and gossip are left out here: the first may be the identity, and the second is not read.
+
+``SampledQuadratic._step`` takes these moments through one step, and ``_add_sample`` adds the variance of a sample.
+``_map`` gives the matrix of a round, and ``_limit`` squares it until the distance settles.
 """
 
 from __future__ import annotations

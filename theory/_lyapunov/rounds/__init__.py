@@ -1,1 +1,13 @@
-"""One round of a method, as a straight-line program on unknown vectors."""
+"""One round of a method, as a straight-line program on unknown vectors.
+
+``round_question.py`` reads the arguments.  Each of these classes then extends the one above it:
+
+    written.py           WrittenRound     the steps and the measure as scripts; begin here, for the vocabulary
+    states.py            ReachedRound     the virtual model, and what a state holds of the gradients
+    queues.py            QueuedRound      a long delay, with one square for each item
+    in_flight.py         SummedRound      any delay, as the sum of the items
+    scripted_round.py    ScriptedRound    the vectors and values that a Lyapunov function may read
+    fixed_point.py       CentredRound     the same around a fixed point that holds gradients at x*
+
+``summed.py`` and ``local_steps.py`` turn H local steps into one.  ``combinations.py`` lists what is refused.
+"""

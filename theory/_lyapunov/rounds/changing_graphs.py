@@ -1,4 +1,16 @@
-"""A topology that changes from step to step, as the class of matrices that a rate assumes."""
+"""A topology that changes from step to step, as the class of matrices that a rate assumes.
+
+A proof knows two things of the mixing matrices, both on *deviations*, the vectors whose mean over the workers is 0.
+Their eigenvalues lie in a range.  And the product W of the matrices in a *window* of some rounds has
+
+    E||W v||^2 <= (1 - p) ||v||^2,
+
+where p is the constant of *consensus*.  For example, let workers 1 and 2 average in one step, and workers 2 and 3 in
+the next.  Neither matrix alone contracts all deviations, but the window of both steps has p = 3/4.
+
+``changing_topology`` recognises such a topology.  ``spectrum_of_all`` gives the range, and ``consensus_of`` gives p and
+the window.  Both compute in doubles, and round outwards.
+"""
 
 from __future__ import annotations
 

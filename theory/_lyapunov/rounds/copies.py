@@ -1,6 +1,13 @@
 """Which fields are copies of the model, so that a round does the same wherever the origin is.
 
+A bound in ``||x_0 - x*||`` needs this: shift the functions, the model and its copies by one vector, and the whole run
+is shifted by it.  For example, x+ = x - gamma g + beta (x - y) with y+ = x *moves along* only if y is shifted too, so y
+is a copy.  With a weight decay, x+ = (1 - wd) x - gamma g, no choice of copies helps.
+
 A copy that starts at 0 begins ``||x_0||`` away from the model.  Only the start of a rate has to pay for that.
+
+``_misses`` runs a round on such a shift, and lists what else changes.  ``copies_in`` finds the fewest fields with which
+nothing does.  ``about_the_origin`` words the refusal, with its remedy.
 """
 
 from __future__ import annotations

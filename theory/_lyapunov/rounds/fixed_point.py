@@ -1,9 +1,17 @@
 """A round around its fixed point: the state that it keeps, in which every function is asked at x* and nothing is sent.
 
-That state is x* plus multiples of the *slopes*, the gradients at x*.  From there the method moves as it would on the
-functions less their tangents at x*, which share their minimiser.  So the slopes must cancel in V and in its descent,
-however large they are.  The search imposes this by equations.  Neither the check in fractions nor the checker knows of
-it: they see a V that reads the slopes, and inequalities in which these happen to cancel.
+That state is x* plus multiples of the *slopes*, the gradients at x*.  For example, a local step along
+g_i - c_i + mean c rests at x = x* and c_i = grad f_i(x*).  The *offset* of c_i is then that slope, and x has none.  A
+Lyapunov function V reads c_i - grad f_i(x*).
+
+From there the method moves as it would on the functions less their tangents at x*, which share their minimiser.  So
+the slopes must cancel in V and in its descent, however large they are.  The search imposes this by equations, and
+calls such directions *flat*.  Neither the check in fractions nor the checker knows of it: they see a V that reads the
+slopes, and inequalities in which these happen to cancel.
+
+``CentredRound._vanishing`` lists what must be 0 at a fixed point, and ``_fixed_point`` solves for the offsets.
+``any_state`` adds them to the state, ``_fields`` takes them out of what V reads, and ``flats`` names what must cancel.
+If nothing bounds an offset (``starts_beside``), ``initial`` takes the first distance D from the fixed point, not x*.
 """
 
 from __future__ import annotations

@@ -1,4 +1,18 @@
-"""A queue of any length as one vector, the sum of its items.  ``_checker/steps/queues.py`` has the lemmas."""
+"""A queue of any length as one vector, the sum of its items.  So one proof covers every delay tau.
+
+In each round an *item* is sent, and the one of tau rounds before *arrives*.  The state keeps only the sum S of the
+items *in flight*, with S+ = S + item - arrival, and the arrival is an unknown vector.  Inequalities such as
+
+    |arrival|^2 <= kappa |item|^2,        |S|^2 <= kappa tau^2 |item|^2
+
+are false in a single round.  They hold in the sum over the rounds t with the weights q^-t, where q is the factor of
+the rate, and that is enough for a descent.  Here kappa = 4/3 needs tau (1 - q) <= 1/4; for tau = 100, q >= 0.9975.
+For a mean over the rounds, q and kappa are 1.  ``_checker/steps/queues.py`` has all five inequalities, as lemmas.
+
+``SummedRound._require_plain_queues`` tests their hypotheses.  ``potentials`` finds a vector p of the state, such as
+the error memory, with which item + next p - p holds only gradients.  ``in_flight`` splits S + p into gradients, noises
+and an old p, and states the inequalities.  ``drained`` gives the model once all items have arrived.
+"""
 
 from __future__ import annotations
 

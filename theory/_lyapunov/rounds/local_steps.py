@@ -11,6 +11,11 @@ The gradients are taken along the way, at a drift u from the first point.  Each 
 ``c (|v + b g|^2 + b^2 sigma2/H)``, where g is the gradient at the point of a random local step.
 
 For example, ``x' = x - gamma G`` ends at ``x - gamma H G``, and its drift has c = 1 - 1/H, b = -gamma H and v = 0.
+So the point x_J of a random step has  E|x_J - x_0|^2 <= (1 - 1/H) gamma^2 H^2 (E|g|^2 + sigma2/H).
+
+A *field* is a vector of the state, and a *call* asks for a new vector, such as a gradient.  ``LocalSteps`` sorts the
+fields (``_fading``).  ``_added_up`` treats the first two cases above, and ``_weighted`` the third.  ``after`` then
+rewrites the last step of the round, so that it reads the fields after H steps.
 """
 
 from __future__ import annotations

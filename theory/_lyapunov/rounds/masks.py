@@ -3,6 +3,12 @@
 M is linear and the same on all workers, so M v is M mean(v) plus M of the deviations e.  The second part has the mean 0
 and ``E||M e - e||^2 <= (1 - p) ||e||^2``, like a contractive compressor.  Nothing bounds the first part, and a
 proof leaves it out.  That is right only if it cancels, as it does in ``mean(M v) - M v``.
+
+For example, rand-k with one seed for all workers is such a mask, with p = k/d.  The step x + mean(M x) - M x averages
+the models on the chosen entries.  It equals x - M e, so on average it leaves at most 1 - p of the squared deviations.
+
+``require_means_cancel`` runs the method in ``_MaskedMeans``, where a vector only records how much it holds of each
+M mean(v).  It is *clean* if it holds none.  The model and all points at which gradients are taken must stay clean.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""What a method holds of the workers' own gradients, when each f_i gains a linear term and their sum stays."""
+"""What a method holds of the workers' own gradients, when each f_i gains a linear term and their sum stays.
+
+Add <b_i, x> to each f_i, with sum b_i = 0.  Some methods run exactly as before, if their state is shifted by multiples
+of b_i.  For example, a local step along g_i - c_i + mean c does not change if the control variate c_i gains b_i too.
+So c has the *offset* 1, and the model has 0.  A bound for such a method need not depend on the heterogeneity.
+
+``held_offsets`` shifts the *places* (the vectors of the state) by unknown multiples of b_i, and runs one round.  It
+then solves for the multiples with which no place moves, and the argument of no call changes.
+"""
 
 from __future__ import annotations
 

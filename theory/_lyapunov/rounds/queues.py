@@ -1,4 +1,16 @@
-"""Long queues, of which V reads one square for each item and a few weighted sums."""
+"""Long queues, of which the Lyapunov function V reads one square for each item and a few weighted sums.
+
+With the delay tau, the state holds a *queue* of tau messages y_j.  All their products would give V about tau^2/2
+weights.  From tau = 9 on, V has instead the form of Lyapunov and Krasovskii,
+
+    V = (a form in the other vectors) + sum_j w_j |y_j|^2 + (products of the other vectors with a few sums of the y_j).
+
+The w_j are piecewise affine in j, with bends at the *knots*.  Each sum has the weights of a hat function around one
+knot.  For example, tau = 17 has the knots 0, 7, 12, 15 and 16, so five numbers give all w_j.
+
+``QueuedRound._items`` picks the y_j, which may be partial sums of the messages.  ``_directions`` gives each an unknown
+of its own, so that the matrices stay sparse.  ``knots`` and ``sums`` follow.  Beyond tau = 64, see ``in_flight.py``.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,16 @@
-"""One round of a method, and the features that a Lyapunov function V may use.
+"""One round of a method, and the *features*: the vectors and values that a Lyapunov function V may use.
 
-V is quadratic in the state and in gradients, and linear in function values.  It reads them at the model and at the
-virtual model.  That point gives the speed-up with the number of workers.
+    V = sum_ij w_ij <feature_i, feature_j> + sum_k c_k value_k
+
+Each feature is a mean over the workers, or a deviation from that mean.  Features come from the state, and from the
+gradients at x*, at the model and at the *virtual model*, which only gradients move (``states.py``).  That point gives
+the speed-up with the number of workers.  For gradient descent on one worker, the features are x - x* and grad f(x),
+and the value is f(x) - f*.  ``proof/rate_program.py`` chooses the weights.
+
+``ScriptedRound.beginning`` is the first state, and ``any_state`` is one with an unknown vector for each direction in
+which runs can move it.  ``_candidate_features`` collects the vectors of the state (``_fields``), the gradients and
+values at ``_points``, and results of nonlinear operators (``_probes``).  ``features`` keeps the independent ones.
+``written.py`` explains places, scripts, writers and worlds.
 """
 
 from __future__ import annotations

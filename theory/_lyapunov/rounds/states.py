@@ -1,6 +1,18 @@
 """The *virtual model* in the states that runs of a round reach, and what these states hold of the gradients.
 
-The virtual model is the combination of the fields that only gradients move, such as ``x - mean e`` for error feedback.
+The virtual model is the combination of the fields that only gradients move.  Error feedback sends m = C(e + gamma g),
+and sets x+ = x - mean m and e+ = e + gamma g - m.  The messages cancel in z = x - mean e, so z+ = z - gamma mean g.
+A Lyapunov function that measures z in the place of x can follow the proof of plain SGD.
+
+Each property of ``ReachedRound`` runs the round with simple answers for its calls, and solves a linear system.  A
+*place* is one vector of the state, and a *slope* is a gradient that is the same everywhere.
+
+    virtual    with all gradients 0: the weights of the places in a position that does not move
+    speed      on a slope of length 1: how far a round moves, once momenta have settled; it is gamma for SGD
+    steady     on a slope so steep that a sign or a clipped vector is negligible: the multiple of it in each place
+    offsets    when each worker's gradient gains a constant: the multiple of it in each place (``offsets.py``)
+
+They only guide the search.  The independent checker knows nothing of them.
 """
 
 from __future__ import annotations

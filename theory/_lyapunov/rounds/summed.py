@@ -1,4 +1,16 @@
-"""The two graphs of a step that reads t only to end a round, and the one script that stands for H of them."""
+"""The one script that stands for a round of H steps, so that a proof does not grow with H.
+
+The method's step must read t only in the test (t + 1) % H == 0.  It then has two *paths*, whatever H is: that of a
+local step, and that of the last step.  A path is a graph of the operations, with that test decided.  For local SGD,
+
+    local step  x - gamma G,      last step  mean(x - gamma G),      whole round  mean(x - gamma H local_grad),
+
+where local_grad is the mean of the H gradients.  ``local_steps.py`` bounds how far from x these are taken.
+
+``summed_question`` makes the round count as one step.  ``two_paths`` traces both paths at H = 2, and refuses any other
+use of t.  ``summed_script`` joins their *scripts* (``written.py``) into one.  ``inside_script`` gives the state at a
+random step of the round, for a bound on the mean over all steps.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,19 @@
-"""One round of a method as scripts: its steps for every way in which the coins fall, and its measure."""
+"""One round of a method as scripts: its steps for every way in which the coins fall, and its measure.
+
+A *round* is the steps after which the method repeats, such as H local steps.  A *place* is one vector of the state.  A
+*script* is a step in linear form: a list of *calls*, such as gradients and compressions, and then the next places.  The
+kind of a call is its *word*.  All vectors are combinations of *registers*, which are x*, the places, and the results of
+earlier calls.  SGD on one worker has one place, and the script
+
+    register 2 = grad(register 1),        next place = register 1 - gamma * register 2.
+
+A *writer* records a script while the method's step runs.  A *world* later runs it on unknown vectors, and collects the
+inequalities that the results satisfy.  An *outcome* is one way in which the shared coins fall, with its probability.
+
+``WrittenRound._branches`` writes one step for each outcome.  ``_first_regular`` finds the step from which all rounds
+are equal; ``first_outcomes`` are the rounds before it, and ``outcomes`` the later ones.  ``measure`` writes the measure
+as a script.  ``heard`` finds the places that can influence the model, a call or the measure.
+"""
 
 from __future__ import annotations
 
