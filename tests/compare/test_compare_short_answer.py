@@ -88,6 +88,10 @@ def test_the_table_marks_the_first_place():
     assert "A 10 5= B 5* 5= * fastest; = tied for first" in said(of_times(A=[10, 5], B=[5, 5]))
 
 
+def test_a_single_method_shows_its_interval():
+    assert "A, measured 10 95 % interval from 5 to 20" in said(comparison(study("A", [10], spread=2)))
+
+
 def test_a_method_without_a_gain_is_named_unless_its_time_is_unknown():
     assert "B is never clearly faster than A." in said(of_times(A=[10], B=[10], C=[5]))
     assert "never clearly" not in said(of_times(A=[10], B=[CUT], C=[5]))

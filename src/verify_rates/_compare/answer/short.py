@@ -104,13 +104,13 @@ def _table(races: Sequence[Race], shown: int) -> list[str]:
         rows = aligned([*_networks(races[0], places), *(row for race in races[:shown] for row in _rows(race, places))])
         if max(map(len, rows)) <= COLUMNS:
             break
-    methods = len(races[0].studies)
-    top = len(rows) - shown * methods
-    lines = rows[:top]
-    for number, race in enumerate(races[:shown]):
+    remaining = iter(rows)
+    lines = [next(remaining) for _ in _networks(races[0], places)]
+    for race in races[:shown]:
         seconds = "seconds" if race.studies[0].is_measured else "predicted seconds"
         lines.append(wrapped(f"{race.name}: {seconds} until {race.studies[0].accuracy}"))
-        lines += rows[top + number * methods : top + (number + 1) * methods]
+        lines += [next(remaining) for _ in _rows(race, places)]
+    methods = len(races[0].studies)
     used = {_mark(race.cases[place], method) for race in races[:shown] for place in places for method in range(methods)}
     legend = [f"{mark} {meaning}" for mark, meaning in MARKS.items() if mark in used]
     for left_out, what in ((count - len(places), "more network"), (len(races) - shown, "more problem")):
@@ -127,7 +127,13 @@ def _networks(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
 
 
 def _rows(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
+    """A method that has no rivals leaves room for its interval."""
     cases = [race.cases[place] for place in places]
+    if len(race.studies) == 1 and any(point.tuned_low < point.tuned_high for (point,) in cases):
+        yield [f"{_label(race.studies[0])}, measured", *(f"{short(point.tuned)} " for (point,) in cases)]
+        yield ["  95 % interval from", *(f"{short(point.tuned_low)} " for (point,) in cases)]
+        yield ["  to", *(f"{short(point.tuned_high)} " for (point,) in cases)]
+        return
     for method, study in enumerate(race.studies):
         yield [_label(study), *(short(points[method].tuned) + _mark(points, method) for points in cases)]
 
