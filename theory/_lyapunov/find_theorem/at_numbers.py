@@ -1,9 +1,14 @@
-"""A theorem beside the rate at numbers, where shares are small: is its floor or its limit of a worse order?
+"""Does a theorem lose an order?  It is compared with the best rate for fixed, extreme values of its parameters.
 
-Only a gap that grows counts.  It must be wide at an extreme point, by a proof that was checked in fractions, and much
-narrower where all parameters are moderate.  A solve that fails shows no gap.
+A *gap* is a point where that rate has a much lower floor than the theorem, or allows a much longer step.  Only a gap
+that grows counts.  It must be wide at an extreme point, by a proof that was checked in fractions, and much narrower
+where all parameters are moderate.  A solve that fails shows no gap.
 
 For example, a floor ``gamma sigma2`` that lacks its 1/n is 64 times the least one at n = 64, and 4 times at n = 4.
+
+``_place`` chooses a point, by the parameters' shares in (0, 1] and the step size over its limit.  ``_compared`` solves
+for the rate there.  ``gap_of_floor`` asks for a term that is 32 times lower, and ``gap_of_step`` for a step that is 64
+times the limit.
 """
 
 from __future__ import annotations

@@ -5,6 +5,10 @@ are large.  Another theorem takes its place if it promises fewer rounds, and no 
 
 Error feedback has no proof of ``1 - gamma mu`` for ``gamma <= delta/8``, but has one for ``gamma <= delta/16``.  That
 gives as many rounds as before without noise, and a quarter of them with much noise.
+
+The *progress* is 1 - q for the factor q of a linear rate, and the *limit* is the largest step size.
+``with_better_numbers`` chooses the multiples to try, by ``_of_linear_rate`` or ``_of_mean``.  ``_better`` proves the
+theorem for one choice, and compares the rounds as ``../prove_theorem/complexity.py`` counts them.
 """
 
 from __future__ import annotations

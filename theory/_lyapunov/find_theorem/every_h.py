@@ -4,6 +4,9 @@ H local steps with the step size gamma and the variance sigma2 are one step with
 taken at a drifted point.  So the search sees such a summed round at H = 1, and H returns in the printed theorem:
 ``gamma <= 1/(4 L)`` becomes ``gamma <= 1/(4 L H)``.  The square of the drift has the factor 1 - 1/H, which is first
 rounded up to 1.
+
+``summed_sketch`` poses the search for that one step.  Once it has a theorem, ``with_drift`` tries to prove it again
+with 1 - 1/H as a further parameter, so that the terms of the drift vanish at H = 1.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A round is then written out step by step, and a queue item by item.  The theorem at H = 4 is followed by those at H = 2
 and 8.  If their limits are 1/16, 1/8 and 1/32, the answer may conjecture ``gamma <= c/H``.
+
+``within_reach`` replaces a value that is too large for a proof.  ``integer_of`` names the one that is varied, and
+``at_several`` proves the theorem at its other values.
 """
 
 from __future__ import annotations

@@ -1,11 +1,17 @@
-"""How the least floor depends on the step size and the parameters: sums of monomials, fitted to solves.
+"""How the least floor depends on the step size and the parameters: sums of monomials, fitted to numerical solutions.
 
-The floor is ``sum_l (A_l (1 - 1/n) + B_l/n) l`` over the letters l, such as sigma2.  Each A and B is a part.  On a tour
-along the edges of the region, a solve at each point gives the parts with about the least product.  A beam search then
-finds the shortest sum of monomials that stays within a small factor of each part.
+The floor is the part of a bound that does not fall with k.  It is ``sum_l (A_l (1 - 1/n) + B_l/n) l`` over the
+*letters* l: the constants of noise and heterogeneity, such as sigma2.  Each A and B is a *part*, and so is the multiple
+of a letter in the term that does fall.  On a *tour* along the edges of the parameters' box, a semidefinite program at
+each point gives the parts with about the least product.  A beam search then finds the shortest sum of monomials that
+stays within a small factor of each part.
 
 For error feedback, sigma2 has ``A = gamma^2/delta`` and ``B = gamma + gamma^2/delta``.  The last term is left to A, so
 the floor has ``gamma sigma2/n + gamma^2 sigma2/delta``.
+
+``floor_terms`` poses the program without the parts that can be 0 (``_family``), solves it along the ``_tour``
+(``_least``), fits each part (``fitted``), and drops the terms that others bound (``_merged``).  ``conjecture`` gives
+each term an unknown constant.  Nothing is proved here.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ The crude theorem fits nothing.  Its V is the simplest, and every error has the 
 much room, so its proof is quick.
 
 A theorem holds for all steps below a limit.  A method that needs long steps to damp an instability has none.
+
+``crude_theorem`` measures the largest step size, and tries to prove the floor with gamma and then without.  If nothing
+is proved, ``require_short_steps`` looks for a quadratic that diverges at gamma = 1e-6/L, and gives that as the reason.
 """
 
 from __future__ import annotations

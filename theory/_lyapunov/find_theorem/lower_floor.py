@@ -5,6 +5,10 @@ floor.  So the floor is fitted again, for short steps alone, and then the longes
 
 For example, a server that remembers each worker's last gradient avoids the sampling's ``gamma zeta2/(p n)``.  That
 needs a term in zeta2 beside F0, and ``gamma <= p^1.5`` in place of p.
+
+Here p is the share of the workers that take part.  The *start* is the part of the bound that falls with k, and the
+*floor* is the rest.  ``lowered`` takes each richer Lyapunov function V that ``_richer`` proposes.  ``_refitted`` fits
+its floor and its largest step, and refuses them unless the floor is lower.  The first that is proved is kept.
 """
 
 from __future__ import annotations

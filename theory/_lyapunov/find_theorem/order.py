@@ -7,6 +7,10 @@
 5. A server step becomes a letter (``server_step.py``).
 6. Then come the full progress of a linear rate, and a better constant in the limit (``constants.py``).
 7. Last, terms get factors such as 1 - delta, so that they vanish with their cause (``vanishing.py``).
+
+A number "becomes a letter" if the theorem holds for a whole range of it: delta = 0.1 becomes any delta in (0, 1].
+``search`` is the entry, and ``first_sketch`` scales the question to L = 1.  ``_best`` does step 1, and calls
+``_improved`` for steps 2 to 4.  Then ``search`` does the rest.
 """
 
 from __future__ import annotations

@@ -5,6 +5,10 @@ A parameter is a function of a share u in (0, 1], whose end near 0 is the hard o
 
 For example, a momentum fails as ``beta = u``, since the step tends to 0 at u = 1.  So it becomes ``1 - u``.  DIANA's
 beta must shrink as omega grows, so it is tied to that: ``beta = 1/(1 + omega)``.
+
+``with_parameters`` goes through the constants of the compressor and the network (``_constants``), then those such as a
+delay or a sample's size (``_further_constants``), and last the method's hyper-parameters (``free_hypers``).  For each,
+``Viability.first`` takes the first range or tie that is viable.  If none is, the number keeps its value.
 """
 
 from __future__ import annotations

@@ -1,8 +1,12 @@
 """Conjecture a theorem, prove it, and let the independent checker decide.
 
-A sketch gets a limit, such as ``gamma <= delta/4``, and then a bound with unknown constants, such as
-``C0 D/(gamma k) + C1 gamma sigma2/n``.  The prover seeks the constants for that limit, or for a half, a quarter or an
-eighth of it.  Only what the checker accepts has a certificate; all else stays a conjecture.
+A *sketch* is a method with a choice of the parameters that stay symbols.  It gets a limit of the step size, such as
+``gamma <= delta/4``, and then a bound with unknown constants, such as ``C0 D/(gamma k) + C1 gamma sigma2/n``.  The
+prover seeks the constants for that limit, or for a half, a quarter or an eighth of it.  Only what the checker accepts
+has a certificate; all else stays a conjecture.
+
+``finding_for`` does all of it.  ``conjecture_for`` measures the limit (``step_law.py``), and ``with_floor`` fits the
+bound (``floor_law.py``).  ``decided`` calls the prover, and ``certified`` the checker.
 """
 
 from __future__ import annotations

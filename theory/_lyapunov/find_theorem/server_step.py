@@ -1,10 +1,14 @@
-"""A server's or outer step size becomes a letter for all values from 1 on, once a theorem stands.
+"""Extend a theorem to every step size alpha >= 1 of the server, or of an outer loop.
 
-It is a hyper-parameter alpha to which the pace is proportional.  With gamma/alpha in place of gamma, a round goes as
-far as before, but its local steps are shorter.  So the limits are divided by alpha, and only the floor is fitted again.
+The *pace* is how far a constant gradient of 1 moves the model in a round, and alpha is a hyper-parameter to which it is
+proportional.  With gamma/alpha in place of gamma, a round goes as far as before, but its local steps are shorter.  So
+the limits of gamma are divided by alpha, and only the floor is fitted again.
 
 For SCAFFOLD, ``gamma sigma2/n + gamma^2 sigma2`` becomes ``gamma alpha sigma2/n + gamma^2 sigma2``.  At a given pace,
 the second term falls like 1/alpha^2.
+
+``with_server_step`` finds alpha (``_server_steps``).  ``_widened`` fits the floor, sees that it has no worse order at
+alpha = 1 (``_is_no_weaker``), and proves it.
 """
 
 from __future__ import annotations

@@ -5,6 +5,13 @@ largest slope of any m_j.  So the slopes along all such rays show the monomials.
 
 Delayed error feedback has the slope 1 in delta, in 1/tau, and also in both at once.  The product ``delta/tau`` would
 have 2 there, so the limit is ``min(delta, 1/tau)``.
+
+A *share* is the variable in (0, 1] behind a parameter, such as delta or 1/tau, and a slope is that of log(1/gamma) in
+log(1/share).  Exponents are multiples of 1/2, and are stored doubled, as *halves*.  The *helpers* are mu and 1/n, which
+may allow a longer step as they fall.
+
+``sharper`` measures the slopes (``_limits``), and finds the fewest monomials that have them (``covering``).  ``_proved``
+then tries to prove the theorem up to their minimum.
 """
 
 from __future__ import annotations

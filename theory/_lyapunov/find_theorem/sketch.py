@@ -1,10 +1,13 @@
-"""A theorem before its limit and its bound are known: the parameters, and what follows from the step alone.
+"""A theorem before its largest step size and its bound are known: the parameters, and what follows from the step alone.
 
-The pace is how far a constant gradient of 1 moves the model in a round: gamma for SGD, and ``gamma/(1 - beta)`` with a
-momentum.  The bound begins with ``D/(pace k)``, or with ``(1 - pace mu/2)^k D``.
+The *pace* is how far a constant gradient of 1 moves the model in a round: gamma for SGD, and ``gamma/(1 - beta)`` with
+a momentum.  With the initial error D, the bound begins with ``D/(pace k)``, or with ``(1 - pace mu/2)^k D``.
 
 The search has L = 1.  Units bring L back: gamma has the unit 1/L and sigma2 has L^2, so a term ``gamma sigma2`` of a
 squared gradient is ``gamma L sigma2``.  A threshold or a free weight is 1 too (``scale.py``).
+
+A ``Sketch`` begins with the parameters mu and n at most, and ``with_parameter`` adds the others.  ``round`` runs the
+step on them, which gives ``pace`` and ``units``.  ``statement`` adds limits and a bound, for the prover.
 """
 
 from __future__ import annotations

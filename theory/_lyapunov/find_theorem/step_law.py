@@ -1,9 +1,15 @@
-"""How the longest step with a proof depends on the parameters, from solves at a few points.
+"""How the longest step with a proof depends on the parameters, from numerical solutions at a few points.
 
-The law is ``gamma <= c prod u^e`` over the parameters' shares u.  A bisection finds the longest step at u = 2^-4 and
-at u = 2^-8, and e is the slope of its logarithm, rounded to a half.
+The *law* is ``gamma <= c prod u^e``.  Each u in (0, 1] is the *share* of a parameter, such as delta or 1 - beta, and
+its *depth* is -log2(u).  A bisection finds the longest step at u = 2^-4 and at u = 2^-8, and e is the slope of its
+logarithm, rounded to a half.
 
 If the steps at these two values of delta are 2^-6 and 2^-10, the slope is 1 and the law is ``gamma <= c delta``.
+
+``Steps`` first chooses the simplest Lyapunov function that proves a generous bound (``_family``).  ``works`` tests one
+step size at one point, ``longest`` bisects, and ``slope`` compares two points on a *ray*, along which some shares fall
+together.  ``law`` collects the exponents, and takes for c a power of 2 that leaves a margin at all measured points.
+The law is only a guess, until the prover confirms it.
 """
 
 from __future__ import annotations

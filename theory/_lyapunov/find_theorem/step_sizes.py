@@ -3,6 +3,9 @@
 Such hyper-parameters are found by their units: the step scales with L only once they follow gamma.  Each keeps the
 ratio that it has in the question.  So ``gamma = 0.1, eta = 0.4`` becomes ``eta = 4 gamma``, and a penalty
 ``rho = 5`` becomes ``rho = 1/(2 gamma)``.  In a method without a gamma, the first of them is gamma or its inverse.
+
+Such a relation is a *tie*.  ``with_step_sizes`` tries none, and then those of ``_ties``, with the fewest
+hyper-parameters first.  It keeps the first with which the step scales with L.
 """
 
 from __future__ import annotations

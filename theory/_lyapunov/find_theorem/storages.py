@@ -6,6 +6,9 @@ storage has its own limit of the step size.  Where the weights are free of gamma
 For EF21 with momentum, the storages are ``|v - m|^2/delta`` and ``|m - grad f|^2/eta``.  One monomial would give the
 limit ``delta^2 eta``, under which the weights have so much room that no monomials describe them.  This file finds
 ``min(eta, delta^2/eta)``, and the floor ``eta/n + eta^2/delta + eta^3/delta^2`` that holds at that limit.
+
+Here m is the momentum with the weight eta, and v is its compressed estimate.  ``with_storages`` measures the longest
+step on a grid and fits the minimum (``_minimum``), fits the floor (``_terms``), and tries to prove the result.
 """
 
 from __future__ import annotations

@@ -9,6 +9,9 @@ steps, or by one more parameter.
 
 For example, the conjecture ``gamma <= delta/tau`` may have no proof.  A theorem in delta at tau = 2 follows, and then
 perhaps one in both letters for ``gamma <= delta^2/tau``.
+
+A *sketch* is one choice of the parameters.  ``Attempts.best`` goes through these until one has a theorem,
+and ``Attempts.wider`` uses the time that is left.  ``Attempts.kept`` says why each other number has kept its value.
 """
 
 from __future__ import annotations

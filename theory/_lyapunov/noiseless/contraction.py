@@ -1,10 +1,14 @@
-"""The search for the V that contracts fastest, and its answer.
+"""The search for the Lyapunov function V with the least q in ``V(after a round) <= q V(before)``, and its answer.
 
-A candidate is ``V = sum_ij P_ij <phi_i, phi_j> + sum_k p_k (f(x_k) - f*)``.  The features phi are the fields of the
-state, the mixed fields, and the gradients at the iterates, each less its value at rest.  In a sum, the gradients and
-values are those that the next step asks for.  Means and deviations over the workers have their own P.
+A candidate is ``V = sum_ij P_ij <phi_i, phi_j> + sum_k p_k (f(x_k) - f*)``.  The *features* phi are the fields of the
+state, the mixed fields, and the gradients at the iterates, each less its value at the fixed point.  In a sum of
+functions, the gradients and values are those that the next step asks for.  Means and deviations over the workers have
+their own P.  For gradient descent with gamma = 1/L, ``V = |x - x*|^2`` gives ``q = (1 - mu/L)^2``.
 
-The answer is a view of a :class:`Rate` where the prover of rates proves the factor.  Otherwise it is numerical.
+``best_contraction`` hands a round of many local steps to ``../long/``, which proves a *chain* of one inequality for
+each step.  Any other round must leave the fixed point in place (``_searched``).  ``_narrowest`` takes a lower bound
+from quadratics, and an upper bound from ``proved_factor.py``.  The answer carries a :class:`Rate` where the prover of
+rates proves the factor in fractions.  Otherwise a worst case in doubles has verified it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,11 @@
-"""The prover of rates, with a V over the named features of a contraction.
+"""The prover of rates, with a Lyapunov function V over the named features of a contraction.
 
-A contraction and a neighbourhood are views of its answer.
+The *features* are the vectors whose inner products make up V, such as x - x* and grad f(x).  The prover of rates would
+choose its own.  Here it gets those of ``../numerical/programs.py``, so that its proof in fractions gives a V that users
+can read and evaluate.  A contraction and a neighbourhood take their numbers from its answer.
+
+``named_bounds`` builds a ``NamedRound``, which keeps a linearly independent set of the features.  ``NamedBounds``
+searches for proofs over them, and ``NamedRound.lyapunov`` turns a proof's weights into the matrices of V.
 """
 
 from __future__ import annotations

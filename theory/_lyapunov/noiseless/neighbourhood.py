@@ -1,8 +1,15 @@
-"""The search for the smallest neighbourhood of x*, and its answer.
+"""The search for the smallest neighbourhood of x* that a method reaches where the workers' minimisers differ.
 
-A search finds a V with ``V >= ||x - x*||^2`` and ``V(after) <= q V(before) + C zeta2_star``, for the q with the
-least ``C/(1 - q)``.  That is the prover of rates, and the answer is a view of its :class:`Rate`.  Where it gives none,
-as for groups, a search in doubles proposes V, and worst cases verify both inequalities and bound V at the start.
+With ``zeta2_star >= mean_i |grad f_i(x*) - grad f(x*)|^2``, it finds a Lyapunov function with ``V >= |x - x*|^2`` and
+
+    V(after a round) <= q V(before) + C zeta2_star,   so that   |x_k - x*|^2 <= q^k V_0 + C zeta2_star/(1 - q).
+
+The *progress* 1 - q is tried at five shares of its value for a shared minimiser, and the least ``C/(1 - q)`` is kept.
+If that value is 0.1, the factors are about 0.91, 0.93, 0.95, 0.97 and 0.99.  A method that stays at x* has C = 0.
+
+``in_fractions`` asks the prover of rates.  Where it gives no bound, as for groups of workers, ``neighbourhood_of``
+works in doubles: ``_proposals`` finds V, and worst cases verify its descent (``_proved``), scale it above the distance
+(``_above_distance``), and bound it at the start (``_at_start``).
 """
 
 from __future__ import annotations

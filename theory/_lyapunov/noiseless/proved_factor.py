@@ -1,7 +1,11 @@
-"""The factor of a contraction, proved in fractions by the prover of rates.
+"""The factor q in ``V(after a round) <= q V(before)``, proved in fractions by the prover of rates.
 
-The slowest quadratic proposes it.  If that fails, the search in doubles does, and its answer stands where the prover
-fails again.  So the proof costs no more than the room below.
+No Lyapunov function V beats the slowest quadratic, and often some V attains its factor.  So ``proved_factor`` tries
+that first.  If it fails, the search in doubles proposes a factor (``../numerical/verified.py``), and its answer stands
+where the prover fails again.
+
+A proof in fractions needs a little room.  ``_Prover.proved`` raises q by about ``min(1e-9 q, 1e-6 (1 - q))``, which is
+all that the proof costs: 0.81 becomes about 0.81 + 8e-10.
 """
 
 from __future__ import annotations

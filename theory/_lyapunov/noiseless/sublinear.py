@@ -1,9 +1,14 @@
 """The search for the least constant of a rate of order 1/N, and its answer.
 
 The proof has three parts: ``V(after) + measure <= growth V(before)`` in every round, ``V >= 0``, and ``V <= C D`` at
-the start.  The search asks for a growth of 1 and the smallest C.  A worst case then verifies each part.
+the start.  V is a Lyapunov function, and D the initial squared distance.  So the measure adds up to at most
+``C growth^N D`` over N rounds.  For gradient descent with gamma = 1/L on convex functions, ``V = L |x - x*|^2/2`` falls
+by at least f - f* at the new point, which gives C = L/2.
 
-This is no view of the prover of rates.  The growth that rounding leaves, about 1e-9, can lower C in its fourth digit,
+``sublinear_of`` sees that a round leaves the fixed point in place.  ``_Sum.proved`` asks for a growth of 1 and the
+smallest C.  A worst case then verifies each part (``_checks``).
+
+The prover of rates is not used here.  The growth that rounding leaves, about 1e-9, can lower C in its fourth digit,
 below the least constant of any bound without growth.
 """
 

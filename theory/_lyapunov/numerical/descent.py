@@ -3,6 +3,13 @@
 Two programs alternate (Dinkelbach's method).  For a fixed V, one finds the smallest rho with
 ``V(after) <= rho V(before)``.  For a fixed rho, the other finds the V with the largest margin t in
 ``rho V(before) - V(after) >= t W(before)``, where W is the previous V.
+
+Both inequalities must hold on every function of the class, which makes each a semidefinite program
+(``programs.py``).  For gradient descent, ``V = |x - x*|^2`` has ``rho = max(|1 - gamma mu|, |1 - gamma L|)^2``.
+
+``best_candidate`` finds a first V (``_first``), and then alternates (``_improved``) between ``margin`` and ``rate_of``.
+A round of many steps begins with ``rough_candidate``, which uses fewer inequalities.  ``controls`` keeps V above a
+small multiple of the *controlled measure*, a squared distance to the fixed point, so that V says something about it.
 """
 
 from __future__ import annotations

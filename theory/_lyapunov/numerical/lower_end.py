@@ -1,4 +1,16 @@
-"""Factors that no Lyapunov function beats.  An instance of one round shows them, or a quadratic does."""
+"""Lower bounds on the factor rho in ``V(after a round) <= rho V(before)``.  There are two sources.
+
+1. Quadratics.  On ``f(x) = c |x - x*|^2/2``, with a compressor that only scales, a round is a matrix.  No Lyapunov
+   function V beats the square of an eigenvalue that shows in the iterates.  For gradient descent with gamma = 1/L and
+   c = mu, that is ``(1 - mu/L)^2``.  With coins, the matrix is that of the second moments.
+2. An *instance*: vectors and function values of one round that satisfy all assumptions.  V is linear in the inner
+   products of some vectors and in some values, its *features*.  If these are rho times as large after the round, plus
+   those of another possible state, then no V over these features has a smaller factor.
+
+``on_quadratics`` tries a few curvatures, compressors and mixing eigenvalues (``_linear_worlds``), and takes the largest
+``_factor``.  ``from_instance`` takes an instance from the dual of the search for V (``_instance``), and bisects for the
+largest rho that it shows (``_largest_shown``).
+"""
 
 from __future__ import annotations
 

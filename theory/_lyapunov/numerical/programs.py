@@ -1,4 +1,16 @@
-"""One round of a method: the checked question (:class:`Round`), and its arrays (:class:`Posed`)."""
+"""One round of a method without noise, as the arrays of a semidefinite program.
+
+An *instance* z holds the inner products of all vectors of a round, and the function values.  The assumptions are linear
+inequalities in z, as in performance estimation.  A Lyapunov function V is a vector P of weights, for the inner products
+of some vectors of the state (its *features*) and for function values.  So V is linear in each of P and z:
+
+    V(before) = P @ before @ z,    V(after) = P @ after @ z.
+
+For gradient descent, the features are x - x* and grad f(x), and P weighs their three products and f(x) - f*.
+
+``Round`` checks the question, and finds the states that runs can reach.  ``named_features`` chooses the features.
+``pose`` runs the round on symbols, and returns the arrays as ``Posed``.  ``Posed.lyapunov`` turns a P into a V.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
 """The contraction in doubles: searches propose V, a worst case verifies its factor, and instances give the lower bound.
 
-It answers where the slowest quadratic's factor has no proof in fractions.
+The result is an interval for the least rho with ``V(after a round) <= rho V(before)``, over the Lyapunov functions V of
+one form.  It answers where the slowest quadratic's factor has no proof in fractions.
+
+``narrowest`` takes each V of ``_candidates`` (``descent.py``).  They differ in their *control*: the multiple of the
+squared distance that V must exceed.  ``_verified`` maximises V after a round subject to V <= 1 before it, which is the
+upper end, and gets the lower end from ``lower_end.py``.  The search stops once the ends agree to a relative 1e-5.
 """
 
 from __future__ import annotations

@@ -11,6 +11,11 @@ It is solved in doubles.  Then c is rounded to fractions, and tested in those.
 For example, ``[[1, u], [u, y]]`` has y of the size u^2.  With ``y = c u^2`` and the second row and column divided by u,
 it is ``[[1, 1], [1, c]]``, so any c >= 1 proves it.  Without the division, its second Bernstein coefficient would be
 ``[[1, 1/2], [1/2, 0]]``, which is indefinite for every c.
+
+The monomials come from the slopes that ``family.py`` has measured; ``settled`` and the three functions after it are
+four ways to round them.  ``Ansatz`` writes the polynomials and divides the matrices.  Its ``solve`` first turns the
+rows that vanish in every solution into equations (``_interior``), then minimises, and then rounds and tests
+(``_is_semidefinite``).  ``functions`` returns y(u).
 """
 
 from __future__ import annotations

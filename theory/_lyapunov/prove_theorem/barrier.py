@@ -5,6 +5,10 @@ analytic centre is the y with the largest product of their determinants.  For th
 
 The solvers of a rate at numbers return an optimum.  Here the centre itself is wanted, with the scaling of every slack,
 and each solve starts from the one before.  The directions are those of Nesterov and Todd, with Mehrotra's corrector.
+
+The *slack* of a block is its value S_b(y), and its *dual* is the matrix that multiplies it in the Lagrangian.
+``Blocks`` holds the program.  ``interior_point`` takes a starting point (``_first``) and iterates (``_walk``), with one
+linear system in each step (``_Newton``).  The inner loops are in ``blocks.py``.
 """
 
 from __future__ import annotations

@@ -5,6 +5,10 @@ diagonal are multiplied by sqrt(2), so that a dot product is a trace.  For examp
 (a, sqrt(2) b, c).
 
 A block depends on about a tenth of the unknowns.  The loops visit only these, its active ones.
+
+``barrier.py`` states the program, and calls ``find_active`` once.  Each Newton step then calls ``scale`` for the scaled
+matrices, ``add_gram`` and ``add_product`` for the normal equations, ``subtract_second_order`` for the corrector,
+``longest`` for the step length, and ``rescale`` to move.
 """
 
 from __future__ import annotations

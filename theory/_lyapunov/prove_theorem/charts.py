@@ -1,13 +1,20 @@
-"""A statement on the box (0, 1]^m, and the reading of its step there.
+"""The region of a theorem as boxes (0, 1]^m, and one round of the method with rational functions on such a box.
 
-The first variable is t, with ``gamma = t * limit``.  Each parameter has one more.  A cut (i, j) keeps the part of the
-box where variable i is at most variable j, and stretches it to a whole box again.  There a minimum or a sum of
-monomials is one monomial times a function that stays away from 0.
+The first variable is t, with ``gamma = t * limit``, where the limit is the theorem's largest step size.  Each parameter
+has one more.  A *cut* (i, j) keeps the part of the box where variable i is at most variable j, and stretches it to a
+whole box again.  A *chart* is the box after some cuts.  There a minimum or a sum of monomials is one monomial times a
+function that stays away from 0.
 
 For example, the limit ``min(u, v)`` needs two charts.  In the first, ``u = u' v``, and the limit is ``u' v``.
 
-A limit such as ``p^2/mu`` may be read as one of mu instead.  Then the cuts compare gamma with p^2.  Where gamma is the
-larger, ``mu = w p^2/gamma``, and elsewhere ``mu = w``.  On both sides a proof is often affine in w, which needs no cut.
+The parameters mu and n are *plain* if nothing else depends on them.  The proof is then a polynomial of low degree in mu
+and 1/n.  A limit such as ``p^2/mu`` may be read as one of mu, to keep mu plain.  Then the cuts compare gamma with p^2.
+Where gamma is the larger, ``mu = w p^2/gamma``, and elsewhere ``mu = w``.  On both sides a proof is often affine in w.
+
+``Chart.needed_cut`` and ``Chart.cut`` divide the region, and ``Chart.values`` gives gamma and the parameters on a part.
+``Chart.round`` runs the step with them, on unknown vectors whose assumptions ``WorldInLetters`` lists.
+``Chart.program`` poses the inequalities for V.  ``Chart.tested`` finds the values at which the step may take another
+branch, which the theorem must exclude.
 """
 
 from __future__ import annotations

@@ -2,6 +2,11 @@
 
 Nonconvex SGD has the bound ``C0 D/(gamma k) + C1 gamma sigma2`` for ``gamma <= limit``.  It needs ``C0/limit + C0 C1``
 rounds, up to factors without such numbers.  In the geometric mean of these terms, C0 has the power 1 and C1 has 1/2.
+
+In general the bound starts with ``C0 D``, where D is the initial error.  A term ``C gamma^p`` of its floor asks for a
+step of the order ``C^(-1/p)``, and so adds ``C0 C^(1/p)`` rounds.  In a linear rate C0 stands inside a logarithm, which
+counts as a small power.  ``terms_of_rounds`` lists the powers in each term, and ``worth`` averages them.
+``ansatz.py`` uses these averages as the weights of the constants that it minimises.
 """
 
 from __future__ import annotations

@@ -12,6 +12,12 @@ Its solution, the analytic centre, lies as far inside as the inequalities allow.
 
 For example, ``[[1, u], [u, y]] >= 0`` and ``y <= 3 u^2`` have the centre ``y = 2 u^2``.  It falls to a quarter as u is
 halved, so y has the monomial u^2.
+
+A *slack* is a matrix M_p at the centre.  Each M_p is a *piece*: one Bernstein coefficient in mu and 1/n
+(``pieces.py``).  A variable at the *depth* k is 2^-k, and to *straighten* is to change the basis as in 2.
+
+``Family`` splits a system into pieces and drops the rows of 1 (``_reduce``).  ``centre`` solves at one point, and
+``walk`` reaches a point near 0 by a chain of such solves.  ``scales`` straightens there, and measures the slopes of 3.
 """
 
 from __future__ import annotations

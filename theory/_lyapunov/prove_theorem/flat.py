@@ -1,10 +1,14 @@
-"""The direction along which a proof without heterogeneity in its floor has no slack.
+"""A vector that the matrices of a proof must map to 0, if the bound's floor is free of heterogeneity.
 
-Add a linear term to each f_i, so that their sum stays.  A method that corrects the drift holds these slopes in its
-state, and then runs as before.  No condition notices them, so V does not either: each matrix M has ``M v = 0`` for
-that direction v.  Solves in doubles often fail to find v, so it is taken out beforehand.
+Add a linear term ``<b_i, x>`` to each worker's f_i, with ``sum_i b_i = 0``.  A method that corrects the drift holds
+these slopes b_i in its state, and then runs as before.  No assumption of the proof notices them, so the Lyapunov
+function V does not either: each matrix M has ``M v = 0`` for that direction v.  So no M is positive definite, as the
+solver needs.  Solves in doubles often fail to find v, so it is taken out beforehand.
 
-For gradient tracking, v moves all gradients and the field of last gradients by the same vector.
+For gradient tracking, v moves a worker's gradients and its stored last gradient by the same vector.
+
+``take_out_slopes`` finds how the state holds the slopes (``_of_state``), and writes v for each matrix (``_direction``).
+It adds the equations ``M v = 0``, unless some assumption does change along v (``_is_noticed``).
 """
 
 from __future__ import annotations
@@ -55,7 +59,7 @@ def _is_noticed(matrix: Matrix) -> bool:
 
 
 def take_out_slopes(reading: ProgramInLetters) -> None:
-    """Give the matrices of *above* and of the descents their flat direction, and add its equations."""
+    """Give v to the matrices of ``V >= measure`` and of the descents, and add the equations ``M v = 0``."""
     program = reading.program
     of_state = _of_state(program.round)
     if not of_state or common_denominator(of_state.values()) != 1:

@@ -3,6 +3,10 @@
 Such a form is ``sum c y u^e`` over unknowns y and exponents e, which may be negative.  It is stored as the dictionary
 ``{(y, e): c}``: in one variable, ``3 y/u + 1`` is ``{(y, (-1,)): 3, (UNIT, (0,)): 1}``.  Equations are solved in
 fractions, so that they hold exactly whatever the free unknowns are rounded to.
+
+The unknowns are the weights of the Lyapunov function, the multipliers of the assumptions, and the constants of the
+bound (``Role``).  UNIT stands for the number 1.  ``add_product`` builds forms.  ``solutions`` eliminates some unknowns
+from linear equations, and ``Solutions.completed`` computes them from the values of the free ones.
 """
 
 from __future__ import annotations

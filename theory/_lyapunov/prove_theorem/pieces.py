@@ -4,6 +4,12 @@ A proof is often affine in mu and 1/n, the plain variables.  ``M = (1 - v) M_0 +
 [0, 1] if its pieces M_0 and M_1 are.  For v = 1/n, these are the proofs for very many workers and for one.
 
 Each piece may have a basis of its own, since C'MC is semidefinite exactly if M is, for any invertible C.
+
+A *functional* is a linear combination of the matrix's columns that may serve as a new column, such as x - x*.
+
+``pieces_of`` splits a matrix, removes a known vector of its kernel (``leave_out``), and divides rows by factors such as
+1 - u (``strip``).  Later ``family.py`` changes the basis (``exchange``), and removes rows that must vanish (``drop``).
+A piece records its changes of basis in ``moves``, which the checker repeats.
 """
 
 from __future__ import annotations

@@ -1,8 +1,12 @@
 """The proof of a rate for all parameters, as the search hands it over.  The independent checker decides.
 
-On each chart it has the weights of V and the multipliers, as rational functions.  For each matrix it also has the
-changes of basis after which the Bernstein coefficients are semidefinite.  These are hints, such as "divide column 2 by
-u".  The checker builds the matrices itself, and only follows the hints.
+On each chart (a part of the region, ``charts.py``) it has the weights of the Lyapunov function V and the multipliers of
+the assumptions, as rational functions.  For each matrix it also has the changes of basis after which the Bernstein
+coefficients are semidefinite.  These are hints, such as "divide column 2 by u".  The checker builds the matrices
+itself, and only follows the hints.
+
+``chart_proof`` makes the proof of one chart from the solver's coefficients.  ``joined`` unites the charts: each
+constant of the bound gets its largest value, rounded up to two digits.  Charts that need 2.31 and 1.7 give 2.4.
 """
 
 from __future__ import annotations

@@ -1,12 +1,20 @@
 """Prove a statement for all values of its parameters.  A fixed ladder tries richer and richer forms of the proof.
 
-    for each form: V reads the fields or gradients too; its weights depend on n or not; one function or two
-        for the limit of the step, and then a half, a quarter and an eighth of it
+The statement is a bound whose constants may be unknown (``statement.py``).  A *form* says what the Lyapunov function V
+may depend on.  The *scales* are the monomials that give the sizes of V's weights and of the multipliers.
+
+    for each form: V reads the state or gradients too; its weights depend on n or not; one function or two
+        for the largest step size, and then a half, a quarter and an eighth of it
             solve at the corners, learn the scales, and seek polynomials
             if there are none, try other scales, and vectors of V that vanish nowhere
             if there are still none, cut the box along a diagonal, and do the same on both halves
 
-For example, error feedback is proved on the first rung, with ``V = a (f(z) - inf f) + b |e|^2`` at its virtual model z.
+For example, error feedback is proved on the first rung, with ``V = a (f(z) - inf f) + b |e|^2``.  Here e is the error
+memory, and z is the virtual model, which x would be if all errors had been applied.
+
+``prove`` sets the time limit for ``ladder``, which runs through ``_forms``.  ``_cover`` divides the region into boxes,
+``_attempt`` is the loop over the step sizes, and ``_proofs`` does the last two lines.  ``proved_like`` skips the
+ladder, and reuses the boxes and forms of an earlier proof.
 """
 
 from __future__ import annotations

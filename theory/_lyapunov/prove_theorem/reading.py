@@ -1,10 +1,17 @@
 """The inequalities of :class:`RateProgram` on rational functions, as matrices that are linear in its unknowns.
 
-An inequality, such as the descent ``V' - q V - sum_k lambda_k condition_k <= 0``, is linear in function values and
-quadratic in unknown vectors.  The values must cancel, which gives equations.  The quadratic part gives a matrix for
-each block of vectors that may be correlated, and that must be semidefinite.
+The unknowns are the weights of the Lyapunov function V, and a multiplier lambda_k for each *condition*: an inequality
+that the assumptions give, such as smoothness between two points.
+
+An inequality, such as the descent ``V' - q V - sum_k lambda_k condition_k <= 0`` with V' after the round, is linear in
+function values and quadratic in unknown vectors.  The values must cancel, which gives equations.  The quadratic part
+gives a matrix for each block of vectors that may be correlated, and that must be semidefinite.
 
 For example, ``w |x|^2 - 2 lambda <x, g> + lambda |g|^2 >= 0`` is the matrix ``[[w, -lambda], [-lambda, lambda]]``.
+
+A ``Form`` says which *features* V may read: the fields of the state, and gradients and values at some points.
+``_weights`` makes an unknown for each product of such vectors, and for each value.  ``_read`` adds the equations of one
+inequality, and its matrices by ``_gram``.  The subclasses in ``system.py`` and ``../schedules/system.py`` call them.
 """
 
 from __future__ import annotations

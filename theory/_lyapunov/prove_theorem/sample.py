@@ -1,4 +1,14 @@
-"""A sample of exactly m of n workers, where n is a parameter."""
+"""A sample of exactly m of n workers, where n is a parameter.
+
+Let p = m/n, and let S keep the vector v_i of a sampled worker and set the others to 0.  The mean of S v over all n
+workers has the expectation ``p mean(v)``, and the variance
+
+    p (1 - p)/(n - 1) * mean_i |v_i - mean(v)|^2.
+
+That factor is no polynomial in 1/n, as the search needs.  So an upper bound stands for it: ``p/n`` in
+``SampleInLetters``, or ``2 p (1 - p)/n`` in ``SampleWithAbsentWorkers``.  For 8 of 10 workers the factor is 0.018, and
+the bounds are 0.08 and 0.032.  ``conditions`` states the resulting inequalities for the proof.
+"""
 
 from __future__ import annotations
 

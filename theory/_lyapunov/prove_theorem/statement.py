@@ -1,7 +1,16 @@
 """A rate for all values of the parameters, as it is stated: the method, the region and the bound.  Here L = 1.
 
+For ``0 < gamma <= min(limits)``, the expected measure (such as ``|grad f|^2``) is at most
+
+    factor^k * start + floor   after k rounds,    or    start/k + floor   in the mean over k rounds.
+
+The start and the floor are linear in the *letters*: the initial error D, and constants such as the variance sigma2.
+
 For example, SGD on nonconvex functions has the parameter n, the limits ``(1,)``, the start ``{D: C0/gamma}`` and the
 floor ``{sigma2: C1 gamma/n}``.  That says: for gamma <= 1, the mean is at most ``C0 D/(gamma k) + C1 gamma sigma2/n``.
+
+A ``Parameter`` is a function of its *share* u in (0, 1], as in ``delta = u`` or ``n = 1/u``.  A ``RateStatement`` may
+have unknown constants, such as C0 and C1.  The prover finds them, and ``with_constants`` puts them in.
 """
 
 from __future__ import annotations

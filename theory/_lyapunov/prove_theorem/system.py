@@ -1,8 +1,15 @@
 """The inequalities of :class:`RateProgram` on a chart, and those that compare its bound with the statement's.
 
-A condition such as ``E|noise|^2 <= sigma2`` with the multiplier lambda adds ``lambda sigma2`` to its inequality.  In a
-descent with the factor q, that adds up to ``lambda sigma2/(1 - q)`` in the floor.  So a stated floor ``C gamma
-sigma2/mu`` gives the further inequality ``(1 - q) C gamma/mu - lambda >= 0``.
+The first say that the Lyapunov function V lies above the measure, is bounded at the start, and descends in each round.
+A chart is a part of the parameters' region (``charts.py``).
+
+An assumption such as ``E|noise|^2 <= sigma2`` with the multiplier lambda adds ``lambda sigma2`` to its inequality: it
+*charges* lambda to the *letter* sigma2.  In a descent with the factor q, that adds up to ``lambda sigma2/(1 - q)`` in
+the floor.  So a stated floor ``C gamma sigma2/mu`` gives the further inequality ``(1 - q) C gamma/mu - lambda >= 0``.
+
+``System`` makes the unknown weights of V, then the multipliers of each inequality (``_multipliers``), and its matrices
+(``reading.py``).  It removes a direction in which they must vanish (``flat.py``).  Last, ``_compare`` adds one such
+further inequality for each letter of the start and of the floor.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Each wish is a set of linear equations on the coefficients.  It is granted if the program still has a solution, with
 constants that are not much larger.  So a weight ``(2.6931 - 0.0412 delta)/gamma`` may become ``2.7/gamma``.
+
+``tidied`` asks in this order: constants that are nearly 0 become 0 (``needless``), each weight of the Lyapunov function
+V becomes one monomial (``monomials``), the constants get some room (``roomier``), and the weights get two or three
+digits (``rounded``).  Only a small V on an uncut region gets the last three.  ``impose`` tries one wish.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
-"""The proof of a rate for its page.
+"""The proof of a rate in LaTeX, for a reader.
 
-``_lyapunov`` writes V, ``_weights`` its weights, ``_lemmas`` the lemmas for every H and every tau, and ``_numbers`` the
-constants of a proof at numbers.
+``lyapunov`` writes the Lyapunov function V, ``weights`` its weights where they are polynomials, ``lemmas`` the lemmas
+that the proof cites, and ``numbers`` the proof for fixed parameter values.
 """

@@ -1,7 +1,12 @@
-"""The lemmas by which a proof covers every number H of local steps, or every delay tau, as a page states them.
+"""The lemmas that the proof of a rate cites, as its page states them in LaTeX.
 
-The checker tests their hypotheses.
-``docs/reference/soundness.md`` proves them, and a page cites them by their names there.
+One lets a proof cover every number H of local steps: a round is one step along the mean of its H gradients, whose noise
+has the variance sigma2/H at most.  Another covers every delay tau, by bounding the sum of the messages in flight.
+Others treat masks, entrywise factors, Adam, and decreasing steps.
+
+``lemmas_of`` chooses those that a round uses, and fills the gaps in their texts, which are marked by @.
+``of_decreasing_steps`` writes the last one.  Nothing is proved here: the checker tests their hypotheses, and
+``docs/reference/soundness.md`` proves them.  A page cites them by their names there.
 """
 
 from __future__ import annotations

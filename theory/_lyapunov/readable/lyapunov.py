@@ -1,4 +1,13 @@
-"""A Lyapunov function in LaTeX, over the vectors of the update rule."""
+"""A Lyapunov function in LaTeX, over the vectors of the update rule.
+
+A proof has ``V = sum_ij w_ij <phi_i, phi_j> + sum_k w_k (f(z_k) - f*)``.  It stores each *feature* phi as a combination
+of numbered *registers*: 0 is x*, then come the *places* (the vectors of the state), and then the results of calls such
+as gradients.  If x is the first place, then register 1 less register 0 is written as x^t - x*.
+
+``Features`` gives each register its name in the rule, and a letter to each point that is a sum.  ``Lyapunov.whole``
+writes V term by term.  If that is too long, ``Lyapunov.outline`` lists the features and leaves the weights to the
+certificate.  If some vector has no name, it describes V in words.
+"""
 
 from __future__ import annotations
 

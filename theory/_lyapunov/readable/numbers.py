@@ -1,6 +1,15 @@
-"""The proof of a rate at numbers, as the page has it: V, and constants that give the theorem.
+"""The proof of a rate for fixed parameter values, as the page has it: V, and constants that give the theorem.
 
-V has the fewest digits with which its inequalities still hold in fractions.
+The page states that the Lyapunov function has ``V_0 <= A D + B`` for the initial error D, that ``E V+ <= q V + C`` in
+each round, and that the measure is at most ``V + S``.  These right sides are the *costs*.  They give
+
+    E measure after k rounds <= q^k (A D + B) + C/(1 - q) + S.
+
+So q = 0.9, C = 0.02 and S = 0 give the floor 0.2.  ``bound_from`` also treats a mean, a lag and a second function.
+
+``proof_at_numbers`` adds up the costs from the multipliers (``costs_of``), and rounds them up to the fewest digits from
+which the printed theorem still follows (``printed_costs``).  ``with_short_weights`` gives V the fewest digits with which
+its inequalities still hold in fractions.
 """
 
 from __future__ import annotations

@@ -11,6 +11,10 @@ cannot be positive.
 
 For example, the diagonal of ``[[1, a + u], [a + u, c u^2]]`` allows no constant beside it, so a = 0.  With the second
 row and column divided by u, it is ``[[1, 1], [1, c]]``, and the least c is 1.
+
+``PolynomialProgram`` adds such equations until no more are forced (``_reduced``), and changes the basis where the
+leading coefficients are singular (``straighten``).  The *order* of an entry is its lowest power of u.  ``least`` then
+solves the program in doubles, and tests the result in fractions (``is_semidefinite``).
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""A schedule that diverges: on a quadratic of the class, the matrix of its late rounds is unstable."""
+"""A schedule that diverges: on a quadratic of the class, the matrix of its late rounds is unstable.
+
+On ``f(x) = c x^2/2``, round k multiplies the state by a matrix A_k.  The squared distance can grow by the square of its
+spectral radius.  For gradient descent with steps that tend to 3, and c = 1, that is ``(1 - 3)^2 = 4``.
+
+``late_growth`` takes the largest such factor over some curvatures c, in a very late round.  An unstable matrix alone
+does not show divergence, so ``_runs_far`` also runs the method from its start, and sees whether the model goes far.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""The numbers of a round as functions of its number k.  They must exist for all k >= 0, and have low degrees."""
+"""The numbers of a round as functions of its number k.  They must exist for all k >= 0, and have low degrees.
+
+A polynomial has no root at k >= 0 if it has a constant term, and all its coefficients have one sign.  So a step may
+divide by ``t + 40``, but not by ``t`` or ``t - 3``.  The test is only sufficient: it refuses ``t^2 - t + 1`` too.
+
+``require_numbers`` recomputes the scalars of each step with k as a variable.  It tests each divisor
+(``require_divisor``) and the sign of each proximal step size, and adds up the degrees over the round.
+"""
 
 from __future__ import annotations
 

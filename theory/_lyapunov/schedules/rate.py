@@ -1,4 +1,10 @@
-"""From a question whose step changes with t to its answer."""
+"""From a question whose step changes with t to its answer.
+
+``scheduled_rate`` writes the round in ``u = shift/(k + shift)`` (``round.py``), and searches for a proof
+(``search.py``).  Its bound is a polynomial in u, which ``_parts`` rewrites in 1/(k + shift): with the shift 40,
+``0.5 sigma2 u`` is ``20 sigma2/(k + 40)``.  The answer then goes to the independent checker.  If there is no proof,
+``growth.py`` looks for a quadratic that diverges.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Round k of a method, for all k at once.  Its numbers are functions of ``u = shift/(k + shift)`` in (0, 1]."""
+"""Round k of a method, for all k at once.  Its numbers are functions of ``u = shift/(k + shift)`` in (0, 1].
+
+The first round has u = 1, late rounds have u near 0, and the round after u has ``u/(1 + u/shift)``.  For SGD with
+``gamma = 2/(t + 40)``, the shift is 40 and ``gamma = u/20``.
+
+``scheduled_round`` first runs the step with k itself as the variable, and takes the shift from its denominators.
+``ScheduledRound`` is then the round in u.  Its *speed* is how far a constant gradient of 1 moves the model in a round,
+and ``slowing`` is the power of 1/k with which that falls: 1 in the example.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,17 @@
-"""The search for the bound of a step that changes with t.  How fast the steps shrink decides its form."""
+"""The search for the bound of a step that changes with t.  How fast the steps shrink decides its form.
+
+With steps like c/t on strongly convex functions, the squared distance on the flattest quadratic falls like
+``k^(-2 c mu)``.  The Lyapunov function V is asked to forget its past like ``k^-decay``, for a *decay* between 1 and
+2 c mu.  Noise then adds terms in 1/k and 1/k^2.  For c = 2/mu the first decay that is tried is 3.7, and the term of the
+initial error D falls like 1/k^3.
+
+Steps that do not shrink get the bound ``A D/k + floor``, or ``A D/k^2`` where that can be proved without noise.  Steps
+that fall like 1/t^2 or faster get none, since their sum is finite.
+
+``ScheduleSearch.proof`` refuses hopeless steps (``_check_speed``), and tries the forms of ``_with_falling_noise`` or of
+``_with_a_floor``.  ``_solved`` poses one form (``system.py``), and minimises a weighted sum of the bound's coefficients.
+Then ``_tidied`` drops negligible terms, and ``with_short_weights`` rounds V.
+"""
 
 from __future__ import annotations
 

@@ -1,17 +1,22 @@
-"""The induction that proves a bound for all rounds, as matrices of polynomials in u.
+"""The induction that proves a bound for all rounds, as matrices of polynomials in ``u = shift/(k + shift)``.
 
-V has weights that are polynomials in u.  The bound has one *level* for D and for each constant of noise and
-heterogeneity, a polynomial too.  With u' for the next round:
+The Lyapunov function V has weights that are polynomials in u.  The bound has one *level* for the initial error D and
+for each constant of noise and heterogeneity, a polynomial too.  A *charge* is what the assumptions add in one round,
+such as ``gamma^2 sigma2/n`` for SGD.  With u' for the next round:
 
     above      V(u) >= the measure
     start      V(1) <= the levels at 1
     descent    E V(u') <= factor(u) V(u) + charges(u),   where   factor(u) level(u) + charge(u) <= level(u')
 
-So E V stays below the levels.  A second function W, with levels of its own, may take V's place above the measure:
+So E V stays below the levels.  For example, the factor ``1 - 2/k`` and a charge ``c/k^2`` allow the level ``c/k``.
+A second function W, with levels of its own, may take V's place above the measure:
 
     descent    E W(u') <= factor(u) (settling V(u) + (1 - settling) W(u)) + charges(u)
 
 W then forgets the noise in fields that settle quickly, such as an error memory, and follows V.
+
+A ``Plan`` fixes the factor and the powers of u in the levels.  ``Induction`` poses the inequalities in the order above
+(``_add``), and compares the charges with the levels (``_compare``).
 """
 
 from __future__ import annotations
