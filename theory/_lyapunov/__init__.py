@@ -9,8 +9,8 @@ program    ``proof/`` poses the inequalities that V must meet, and checks a solv
 search     ``find_theorem/`` proposes a theorem in letters, and ``prove_theorem/`` proves it.
            ``long/`` takes long rounds.  ``numerical/`` searches in doubles, where scripts refuse the question.
 statement  ``state_theorem/`` words what the checker accepted.  ``readable/`` writes V for the page.
-answer     ``_job`` chooses the prover, and ``rate_answer`` makes the ``Rate`` of ``rate_result``.
-           ``_gate`` has the independent checker accept it, and words it from what was accepted.
+answer     ``job`` chooses the prover, and ``rate_answer`` makes the ``Rate`` of ``rate_result``.
+           ``gate`` has the independent checker accept it, and words it from what was accepted.
            ``schedules/`` answers for steps that change with t, and ``noiseless/`` for the older doors.
 =========  ===================================================================================================
 """

@@ -1,15 +1,20 @@
 """EF21 with groups of workers of different smoothness: :func:`ef21_groups`.
 
-Worker i's function has curvatures between mu_j and L_j, j its group, and any minimiser; every worker compresses with
-the same delta.  One step speaks of ``g_i = grad f_i(x)``, the estimates ``d_i``, and both after the step;
-``x+ - x = -gamma mean d``.  Inside a group vectors are mean plus deviation, the step moves no deviation, so that the
-program has three mean vectors and three deviations a group, however many workers there are.  ``V`` is a quadratic form
-of the mean gradient and the groups' mean errors ``g - d``, plus a multiple of the deviations.
+Worker i of group j has a function with curvatures between mu_j and L_j, and any minimiser.  It keeps an estimate d_i of
+its gradient g_i, and all workers compress with the same delta.  One step, with + for the values after it, is
 
-Upper end: V with multipliers of the interpolation and compressor inequalities, verified.  Lower end: linear instances
-in the plane, where worker i's gradient turns and scales displacements by a number lambda_i of the disc with diameter
-[mu_j, L_j] and its compressor by a number c_i with ``|1 - c_i|^2 = 1 - delta``: they satisfy the inequalities of every
-step, and the largest squared spectral radius bounds every V.
+    x+ = x - gamma mean_i d_i,    d_i+ = d_i + C(g_i+ - d_i).
+
+The result is an interval for the least rho with ``V+ <= rho V``.  The Lyapunov function V is a quadratic form in the
+mean gradient and in each group's mean error ``g - d``, plus multiples of the squared deviations of the errors from
+these means.  So the program has three means and three deviations a group, however many workers there are.  For two
+workers with L = 1, mu = 0.1, delta = 0.75 and gamma = 2/3.3, rho is 0.8848.
+
+1. ``_lower`` searches linear instances in the plane.  A worker's gradient turns and scales displacements by a complex
+   number in the disc with the diameter [mu_j, L_j], and its compressor by a c with ``|1 - c|^2 = 1 - delta``.  These
+   satisfy the inequalities of every step, so no V beats their largest squared spectral radius.
+2. ``_proved`` seeks a V for a slightly larger rho, with multipliers of the interpolation and compressor inequalities
+   (``_Step``).  ``_verified`` tests its matrices in doubles.
 """
 
 from __future__ import annotations

@@ -1,4 +1,14 @@
-"""From the arguments of :func:`verify_rates.rate` to its answer: which prover is tried when, and the best step size."""
+"""From the arguments of :func:`verify_rates.rate` to its answer: which prover is tried when, and the best step size.
+
+A rate is a bound such as ``E|x_k - x*|^2 <= A q^k D + floor``.  The *measure* is the quantity on its left, and the
+*take* says whether that is taken at the last state or in the mean.  The *goal* says which of many valid bounds is
+wanted: with ``rounds=1000``, the one that is least at k = 1000.  *Scripts* are the step as lists of oracle calls
+(``_symbolic/scripts/``), from which a proof in fractions is made.
+
+``checked_question`` checks the arguments.  ``Job.answer`` goes through ``Job.attempts``, which allow ever richer
+Lyapunov functions, and ``Job.bounds`` poses each one.  A question that scripts cannot express goes to
+``rate_without_noise.py``.  Without a step size, ``Job.tuned`` searches for the one whose bound serves the goal best.
+"""
 
 from __future__ import annotations
 

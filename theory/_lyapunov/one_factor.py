@@ -1,4 +1,8 @@
-"""A rate at a given factor by the quickest way, for searches that need dozens of them."""
+"""A rate at a given factor by the quickest way, for searches that need dozens of them.
+
+For a given q, it finds A and the floor in ``A q^k + floor``.  ``proposal_at`` returns a solver's numbers, unchecked.  A
+caller compares many such proposals by ``rounds_to``, and pays for the check in fractions only by ``checked``.
+"""
 
 from __future__ import annotations
 

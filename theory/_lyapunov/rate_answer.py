@@ -1,4 +1,13 @@
-"""From the proofs that a search proposes to the answer of :func:`verify_rates.rate`."""
+"""From the proofs that a search proposes to the answer of :func:`verify_rates.rate`.
+
+A proof gives ``q^k (A D + offset) + floor``, or ``(A D + offset)/k + floor`` for a mean.  D is the initial error.  The
+offset and the floor are sums of the constants of noise and heterogeneity, each times a number of the proof.  So the
+multiple 0.25 of sigma2 = 4 adds 1.
+
+``rate_of`` takes the first proof that holds in fractions.  ``_proposed`` puts in the constants and rounds upwards, and
+``gate.py`` asks the independent checker.  If no proof is left, ``_without_proof`` names a quadratic that diverges, or
+else gives ``advice``.
+"""
 
 from __future__ import annotations
 

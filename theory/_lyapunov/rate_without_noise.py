@@ -2,6 +2,11 @@
 
 :func:`verify_rates.rate` comes here only if there is no noise and scripts refuse the question.  They refuse groups of
 workers, coins that fall in too many ways, and subgradients beside proximal steps of one function with corners.
+
+``covers`` says whether these searches apply, and ``rate_without_noise`` restates their result as a rate.  For the last
+state it is ``A q^k D + floor``, from ``noiseless/neighbourhood.py`` (``_of_last_state``).  For a mean it is ``A D/k``,
+from ``noiseless/sublinear.py`` (``_of_mean``).  There the rounded Lyapunov function may grow a little in each round, so
+the bound has a last round: a growth of 1 + 2e-9 allows k up to 1e5.
 """
 
 from __future__ import annotations

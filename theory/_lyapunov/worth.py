@@ -1,4 +1,14 @@
-"""What a bound with nonlinear words is worth: whether it beats a trivial one, and what a run reaches below it."""
+"""What a bound for a step with signs, clipping or normalising is worth: whether it beats a trivial one, and what a run
+reaches below it.
+
+On a smooth nonconvex f, a method that never moves has ``|grad f(x_0)|^2 <= 2 L F0``, where F0 = f(x_0) - inf f.  Under
+a bound G2 on the squared gradients, every method has G2.  ``warning_on`` says so if the floor is no lower than one of
+these: for L = F0 = 1, a floor of 2 on the squared gradient is worth nothing.
+
+``reached_by_a_run`` estimates how far the floor could be lowered at most.  It runs the method on a quadratic, with
+noises that mostly have one small value and rarely a large opposite one (``_OnALine``).  Such a noise has the mean 0,
+but its sign has not.
+"""
 
 from __future__ import annotations
 

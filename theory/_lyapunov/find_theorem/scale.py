@@ -6,8 +6,8 @@ the second is the threshold c.  A step of a fixed length has none of its own, so
 For example, normalised SGD has ``2 F0/(gamma k) + 4 r + sigma2/(n r)`` for every r >= gamma L.  The constants of the
 operator make the term in r.  ``state_theorem/weight.py`` then chooses r, which gives the root of sigma2/n.
 
-An *operator* is such a nonlinear map.  ``with_scales`` finds those of the step.  For clipping, ``_with_threshold`` finds
-the hyper-parameter that is the threshold.  In every case ``step_sizes.py`` then sees that the step scales with L.
+An *operator* is such a nonlinear map.  ``with_scales`` finds those of the step.  For clipping, ``_with_threshold``
+finds the hyper-parameter that is the threshold.  In every case ``step_sizes.py`` then sees that the step scales with L.
 """
 
 from __future__ import annotations

@@ -10,8 +10,8 @@ A *share* is the variable in (0, 1] behind a parameter, such as delta or 1/tau, 
 log(1/share).  Exponents are multiples of 1/2, and are stored doubled, as *halves*.  The *helpers* are mu and 1/n, which
 may allow a longer step as they fall.
 
-``sharper`` measures the slopes (``_limits``), and finds the fewest monomials that have them (``covering``).  ``_proved``
-then tries to prove the theorem up to their minimum.
+``sharper`` measures the slopes (``_limits``), and finds the fewest monomials that have them (``covering``).
+``_proved`` then tries to prove the theorem up to their minimum.
 """
 
 from __future__ import annotations

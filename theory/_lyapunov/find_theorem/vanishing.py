@@ -6,8 +6,8 @@ stands, the terms that the parameter causes get the factor 1 - u, and it is prov
 For error feedback, ``gamma^2 zeta2_sup/delta^2`` becomes ``gamma^2 (1 - delta) zeta2_sup/delta^2``.  At delta = 1 the
 bound is then that of SGD, up to its constants.
 
-Here s bounds the mixing matrix's other eigenvalues, and m of n workers take part.  ``with_vanishing_terms`` goes through
-these parameters (``_causes``).  For each, ``_finer`` finds its terms (``_caused_by``), gives them the factor
+Here s bounds the mixing matrix's other eigenvalues, and m of n workers take part.  ``with_vanishing_terms`` goes
+through these parameters (``_causes``).  For each, ``_finer`` finds its terms (``_caused_by``), gives them the factor
 (``_with_factor``), and keeps the new theorem if its constants have not grown much.
 """
 

@@ -9,7 +9,8 @@ Both inequalities must hold on every function of the class, which makes each a s
 
 ``best_candidate`` finds a first V (``_first``), and then alternates (``_improved``) between ``margin`` and ``rate_of``.
 A round of many steps begins with ``rough_candidate``, which uses fewer inequalities.  ``controls`` keeps V above a
-small multiple of the *controlled measure*, a squared distance to the fixed point, so that V says something about it.
+small multiple of the *controlled measure*, so that V says something about the iterates.  That measure is the squared
+gradients at the iterates, less those at x*, or else their squared distances to x*.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ The result is an interval for the least rho with ``V(after a round) <= rho V(bef
 one form.  It answers where the slowest quadratic's factor has no proof in fractions.
 
 ``narrowest`` takes each V of ``_candidates`` (``descent.py``).  They differ in their *control*: the multiple of the
-squared distance that V must exceed.  ``_verified`` maximises V after a round subject to V <= 1 before it, which is the
+iterates' error that V must exceed.  ``_verified`` maximises V after a round subject to V <= 1 before it, which is the
 upper end, and gets the lower end from ``lower_end.py``.  The search stops once the ends agree to a relative 1e-5.
 """
 

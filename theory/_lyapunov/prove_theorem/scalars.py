@@ -4,8 +4,9 @@ A polynomial of degree n is ``sum_k b_k C(n, k) u^k (1 - u)^(n - k)``.  If its B
 it has that sign in (0, 1).  For example, ``1 - u + u^2`` has the coefficients 1, 1/2 and 1, so it is positive.
 
 ``variables`` makes the variables, and arithmetic on them gives a ``Sym``.  So a method's step runs on them unchanged.
-``scalar_of`` and ``expression_of`` convert from and to SymPy.  ``sign`` applies the test above, and decides comparisons.
-``order_of`` gives the exponents of the monomial that can be factored out: 2 for ``u^2 + u^3``, and -1 for ``1 + 1/u``.
+``scalar_of`` and ``expression_of`` convert from and to SymPy.  ``sign`` applies the test above, and decides
+comparisons.  ``order_of`` gives the exponents of the monomial that can be factored out: 2 for ``u^2 + u^3``, and -1 for
+``1 + 1/u``.
 """
 
 from __future__ import annotations

@@ -8,8 +8,8 @@ each round, and that the measure is at most ``V + S``.  These right sides are th
 So q = 0.9, C = 0.02 and S = 0 give the floor 0.2.  ``bound_from`` also treats a mean, a lag and a second function.
 
 ``proof_at_numbers`` adds up the costs from the multipliers (``costs_of``), and rounds them up to the fewest digits from
-which the printed theorem still follows (``printed_costs``).  ``with_short_weights`` gives V the fewest digits with which
-its inequalities still hold in fractions.
+which the printed theorem still follows (``printed_costs``).  ``with_short_weights`` gives V the fewest digits with
+which its inequalities still hold in fractions.
 """
 
 from __future__ import annotations

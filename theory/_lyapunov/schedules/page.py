@@ -1,8 +1,9 @@
 """The theorem of a step that changes with t, and its proof, in LaTeX.
 
 The proof shows ``E V_(k+1) - B_(k+1) <= rho_k (E V_k - B_k)`` and ``V_0 <= B_0``, for a Lyapunov function V and the
-bound B_k.  So ``E V_k <= B_k`` for all k, and V lies above the measure.  ``system.py`` has these inequalities, and those
-of a second function W.  ``page_of`` writes the theorem, ``_definitions`` the functions, and ``_argument`` the induction.
+bound B_k.  So ``E V_k <= B_k`` for all k, and V lies above the measure.  ``system.py`` has these inequalities, and
+those of a second function W.  ``page_of`` writes the theorem, ``_definitions`` the functions, and ``_argument`` the
+induction.
 """
 
 from __future__ import annotations

@@ -9,8 +9,8 @@ Steps that do not shrink get the bound ``A D/k + floor``, or ``A D/k^2`` where t
 that fall like 1/t^2 or faster get none, since their sum is finite.
 
 ``ScheduleSearch.proof`` refuses hopeless steps (``_check_speed``), and tries the forms of ``_with_falling_noise`` or of
-``_with_a_floor``.  ``_solved`` poses one form (``system.py``), and minimises a weighted sum of the bound's coefficients.
-Then ``_tidied`` drops negligible terms, and ``with_short_weights`` rounds V.
+``_with_a_floor``.  ``_solved`` poses one form (``system.py``), and minimises a weighted sum of the bound's
+coefficients.  Then ``_tidied`` drops negligible terms, and ``with_short_weights`` rounds V.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 A *schedule* is a hyper-parameter that is a formula in t, such as ``2/(t + 40)``.  A step may also use t itself.  One
 proof covers all rounds only if they all do the same operations, with numbers that are rational in the round's number k.
-With H steps a round, step j has ``t = H k + j``.  So ``t % H`` is j and ``t // H`` is k, which are allowed.  A test such
-as ``t < 100``, or ``sqrt(t)``, is not.
+With H steps a round, step j has ``t = H k + j``.  So ``t % H`` is j and ``t // H`` is k, which are allowed.  A test
+such as ``t < 100``, or ``sqrt(t)``, is not.
 
 ``schedules_in`` finds the schedules.  ``require_one_trace`` follows how each number of the step's recorded operations,
 its *trace*, changes from round to round (``_laws``), and refuses any other change.  ``in_round`` returns the method

@@ -10,6 +10,10 @@ a reader would parse it, and points of its region are tried, with the ends of ev
 The text must also have every clause of the accepted sentence, and no further constant or adversary.  The wording
 supplies the point of the certificate, but nothing relies on its being the right one.  This is a test in floating point
 on a few points.  It guards the wording, and is no part of the proof.
+
+For example, a text with ``gamma <= 1/L`` is refused if the certificate has ``gamma <= 1/(2 L)``.  ``require_agreement``
+parses the text (``read_back.py``).  ``Agreement.require`` compares the clauses (``_compare_subject``), and at each of
+its ``_points`` the region, the constants and the bound.
 """
 
 from __future__ import annotations

@@ -8,6 +8,11 @@ to spare, so it fails where it has the wrong order.  Passing proves nothing.
 It is not even evidence where the attack is blind.  With ``zeta2_sup``, for example, all parabolas have one curvature,
 and local steps do not drift on them.  So a conjecture must fail once any of its terms is left out, and the ends of
 every range must have been tried.
+
+A *parabola* is a quadratic in one variable, for which ``parabolas.py`` computes the expected error exactly.  A *letter*
+is a parameter of the theorem.  ``Attack.counterexample`` takes points of the region (``_middle``, ``_ends``), builds
+problems that the text allows there (``_instances``), and divides their error by the bound (``_ratios``).
+``Attack.blind_spot`` makes the two further tests of a conjecture.
 """
 
 from __future__ import annotations

@@ -1,4 +1,16 @@
-"""The limit and the bound of a theorem for every L, and the iteration complexity that follows from them."""
+"""The largest step size and the bound of a theorem for every L, and the iteration complexity that follows from them.
+
+The bound is ``start/k + floor``, or ``(1 - progress)^k start + floor``, where the start and the floor are sums of
+monomials.  To reach the accuracy eps, take the longest step that the limits allow, and with which each term of the
+floor is of the order eps.  Then count the rounds until the first term is that small too.
+
+Nonconvex SGD has ``F0/(gamma k) + gamma L sigma2/n`` for ``gamma <= 1/L``, up to constants.  So gamma is the least of
+1/L and ``n eps/(L sigma2)``, and the rounds are ``O(L F0/eps + L sigma2 F0/(n eps^2))``.  A term of the floor without
+gamma is *lasting*: no eps below it is reached.
+
+``bound_of`` reads the terms from what the checker accepted, and ``for_every`` writes H into those of local steps.
+``rounds`` gives the terms of the complexity, by ``_at_best_step``, and ``complexity`` prints them.
+"""
 
 from __future__ import annotations
 

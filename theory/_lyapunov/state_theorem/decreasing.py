@@ -2,6 +2,10 @@
 
 The checker states it for ``gamma_k = gamma/(1 + k P/c)``, where P is the progress of the first step.  With k0 = c/P,
 that is ``gamma k0/(k + k0)``.  So SGD has ``gamma_k = 2/(mu (k + k0))``, and a bound of the order ``1/(k + k0)``.
+
+The progress is 1 - q for the factor q of the theorem for constant steps, and c is the checker's *slowness*.
+``decreasing_bound`` multiplies that theorem's start by a power of ``k0/(k + k0)``, and takes a multiple of its floor at
+gamma_k.  The checker has accepted both numbers.
 """
 
 from __future__ import annotations

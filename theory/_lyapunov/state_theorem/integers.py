@@ -1,4 +1,13 @@
-"""Where H or tau stays a number, theorems at several values suggest a law, which is a conjecture."""
+"""A conjecture for every number H of local steps, or every delay tau, from theorems at a few values.
+
+Each constant is taken to grow like a whole power of H or of H - 1, or else of 1 + tau or of tau.  The power is the
+slope of its logarithm between the two largest values.  A constant that is 3 at H = 4 and 7 at H = 8 gives the factor
+H - 1.
+
+``laws_of`` takes the bounds at these two values (``_for_short_steps``).  It yields the *law*, or conjectured bound,
+that fits best, and then one whose powers are rounded up.  Neither is proved, and ``attack.py`` tests them before one is
+shown.
+"""
 
 from __future__ import annotations
 

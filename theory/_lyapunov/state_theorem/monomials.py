@@ -1,4 +1,10 @@
-"""The terms of a theorem as products of named factors.  They print in text and in LaTeX."""
+"""The terms of a theorem as products of named factors.  They print in text and in LaTeX.
+
+For example, ``2 gamma^2/(1 - s)`` is ``Monomial({"gamma": 2, "1 - s": -1}, 2)``.  The *share* of a parameter is the
+number in (0, 1] whose powers a theorem has: delta, 1 - s or 1/(1 + omega).  ``monomials_of`` expands a formula in the
+shares, ``with_complement`` joins pairs of terms into one with a factor such as 1 - delta, and ``text`` and ``latex``
+print them.
+"""
 
 from __future__ import annotations
 

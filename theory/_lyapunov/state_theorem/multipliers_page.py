@@ -4,6 +4,13 @@ They are the round as linear equations, the points, the inequalities that the as
 multiplier.  What is then left is a quadratic form, whose matrices any computer algebra system can test.
 
 This covers rounds of gradients, compressors and plain local steps.  For others the page cites its certificate.
+
+The three are the descent of the Lyapunov function V in a round, its bound on the measure, and its bound at the start.
+For SGD the round is ``r_1 = grad f_i(x) + xi_1`` and ``x+ = x - gamma mean(r_1)``, and one of the assumptions is
+``sigma2 - |xi_1|^2 >= 0``.
+
+``details_of_proof`` is the entry.  ``_Round`` runs the round again to name its points.  ``_Details.blocks`` then writes
+the ``_equations``, the formula of each assumption (``_condition``), and the tables of ``_multipliers``.
 """
 
 from __future__ import annotations

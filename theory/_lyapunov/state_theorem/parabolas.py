@@ -5,6 +5,10 @@ nothing here rests on the scripts that a proof reads.  With the state z and the 
 ``z' = A z + B e``, and the second moments follow ``M' = sum p (A M A' + B B')``.  Squaring that doubles the rounds.
 
 Gradient descent with one worker has ``A = 1 - gamma a`` and ``B = -gamma``, so M tends to ``gamma/(a (2 - gamma a))``.
+
+An ``Instance`` is a method on one such problem.  ``Moments._outcomes`` runs a step for each way that its coins can
+fall, and ``_step`` makes the map of M from them.  ``_Stretch.then`` composes such maps.  ``squared_distances`` returns
+the expected ``|x - x*|^2`` for each ``Source`` of error alone.
 """
 
 from __future__ import annotations

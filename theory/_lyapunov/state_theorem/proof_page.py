@@ -1,6 +1,13 @@
-"""The proof of a theorem for all parameters on its page: the lemmas, V in letters, and the inequality of one round.
+"""The proof of a theorem for all parameters on its page: the lemmas, the Lyapunov function V, and its descent in a
+round.
 
-The weights of V are exact.  Each is a monomial in the letters, times a polynomial in ratios between 0 and 1.
+The search has proved the theorem on *charts*: parts of the region, each with variables between 0 and 1.  The page shows
+the first chart, and writes its variables as ratios of the theorem's parameters.  With L = 1 and ``gamma <= delta/4``,
+the first is ``lambda_0 = 4 gamma/delta``.  The weights of V are exact.  Each is a monomial in the parameters, times a
+polynomial in these ratios.
+
+``proof_of_page`` writes the weights (``_Letters``), V and the lemmas (``../readable/``), and the inequalities that give
+the bound (``_descent``).  ``multipliers_page.py`` adds their multipliers, where it can.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""A printed theorem, read as a user would read it.  It knows nothing but the text, and never runs that as code."""
+"""A printed theorem, read as a user would read it.  It knows nothing but the text, and never runs that as code.
+
+``read_theorem`` splits the text into the ranges of the parameters, the measure and the bound.  ``value_of`` evaluates a
+printed formula, in which a space is a product: ``2 gamma^2/n`` is 0.5 at gamma = 1 and n = 4.  ``Printed.says`` finds
+an assumption by its words.  ``agreement.py`` and ``attack.py`` test the theorem through these.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,10 @@
 
 A certificate has no roots, so it may have ``root_omega`` with ``omega = 1/root_omega^2 - 1``.  It has a sample's share,
 where a theorem has m/n.  Both are undone here, and every formula of the certificate becomes a sum of monomials.
+
+``Region`` reads each parameter's range (``_letters``), and finds the parameter behind each root (``_without_root``).
+``intervals`` has the printed ranges.  ``formula`` rewrites a formula of the certificate, and ``terms`` expands it.
+``in_certificate`` goes the other way, for numbers: omega = 3 gives ``root_omega = 1/2``.
 """
 
 from __future__ import annotations

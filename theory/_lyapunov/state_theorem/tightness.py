@@ -1,4 +1,14 @@
-"""Which exponents of a theorem quadratics reach, and which orders a rate improves.  Both are seen at numbers."""
+"""Which exponents of a theorem cannot be improved, and which can.  Both are seen at a few parameter values.
+
+The floor of a quadratic problem is computed at two values of a parameter, 1/4 and 1/64, and likewise at two step sizes.
+If it changes by the power that the theorem's floor has, to within 0.25, that power cannot be improved.  For SGD, a
+sixteenth of the step gives about a sixteenth of the floor, which confirms the first power of gamma.  The limit of the
+step size has the best power of a parameter if quadratics diverge at 128 times that limit.  This is evidence, and no
+proof.
+
+``remarks`` makes these two tests, by ``_diverges`` and ``_reached``.  ``better_orders`` reports the opposite: parameter
+values at which a checked rate is far better than the theorem (``../find_theorem/at_numbers.py``).
+"""
 
 from __future__ import annotations
 

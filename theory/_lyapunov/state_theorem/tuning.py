@@ -3,6 +3,9 @@
 A momentum with the weight a may need ``L F0/(a eps^2)`` steps, and leave the floor ``(a sigma2/n)^0.5``.  The largest a
 with which that is a share of eps is about ``min(1, n eps^2/sigma2)``.  So ``L F0/eps^2 + L sigma2 F0/(n eps^4)`` steps
 reach every eps.
+
+``tuned`` finds the terms of the floor that fall with the hyper-parameter, and solves each for the value at which it is
+eps.  It puts these values, and 1, into the terms of the complexity.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ the value at which a falling term of the floor meets the rising one.  Here that 
 
 A term that rises with r is then at most its sum over the candidates.  One that falls is at most its value at any of
 them.  This gives ``F0/(gamma k) + 4 gamma L + 4 (sigma2/n)^0.5`` for all gamma.
+
+Such a weight appears in the proof for a step of a fixed length, as that of normalised SGD.  ``candidates`` lists the
+values of r, and ``without_weight`` puts them into the bound.
 """
 
 from __future__ import annotations

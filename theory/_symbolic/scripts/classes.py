@@ -1,4 +1,18 @@
-"""What the prover of rates needs of a class of functions.  All of it is read from the class's own inequalities."""
+"""What the prover of rates needs of a class of functions.  All of it is read from the class's own inequalities.
+
+A class is given by inequalities between two points x_i and x_j, with their gradients g and values f.  For smooth convex
+functions, that is
+
+    f_j - f_i + <g_j, x_i - x_j> + |g_i - g_j|^2/(2 L) <= 0.
+
+A ``Relation`` holds the coefficients of one: here ``sign = tangent = 1`` and ``excesses = 1/(2 L)``.  A *term* is one
+function of the problem, with its class and its constants.
+
+``terms_of`` widens each class to one that a rate can use.  ``relations_of`` gets the coefficients, by running the
+class's rule on formal vectors (``_read``).  Adding the inequalities of (i, j) and (j, i) removes the values
+(``_on_differences``), and shows whether gradients and proximal points are unique.  ``why_not_covered`` names what a
+problem lacks for a proof in fractions.
+"""
 
 from __future__ import annotations
 

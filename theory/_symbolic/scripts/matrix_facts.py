@@ -1,4 +1,14 @@
-"""What is known of a linear map M at several vectors: of a mixing matrix, a product of such, or a quadratic's."""
+"""What is known of a linear map M at several vectors: of a mixing matrix, a product of such, or a quadratic's.
+
+A symmetric M with its eigenvalues in [low, high] has ``<(M - low) u, (M - high) u> <= 0`` for every u.  A map of norm
+at most s has ``|M u|^2 - s^2 |u|^2 <= 0``.  For example, eigenvalues in [0, 1] give ``|M u|^2 <= <u, M u>``.
+
+If one M is applied to u_1, ..., u_k, this holds for all their combinations.  So the k by k matrix of such products is
+negative semidefinite, and its multiplier in a proof is a semidefinite matrix.  Symmetry adds the equations
+``<M u_i, u_j> = <u_i, M u_j>``.
+
+``MatrixFacts.entry`` is one product.  ``of_latest`` gives the entries and the equations that a new call adds.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""The calls of gossip in a round, and what their matrices satisfy."""
+"""The calls of gossip in a round, and what their matrices satisfy.
+
+Gossip multiplies the workers' vectors by a mixing matrix W.  It keeps their mean, so only the deviations u from the
+mean change, and W u is a new unknown vector.  Eigenvalues in [low, high] give ``<(W - low) u, (W - high) u> <= 0``.
+For [-s, s], that is ``|W u|^2 <= s^2 |u|^2``.  W ignores the random draws, so this holds by itself for each *block*:
+the part of u that was known at the start of the round, and the part that each later draw adds.
+
+If the matrices change from step to step, their product over a round need only satisfy
+``|W_m ... W_1 u|^2 <= (1 - consensus) |u|^2``.  The *window* follows such vectors u through the round.
+
+``_mixed`` answers one call, with the conditions of ``matrix_facts.py``.  ``_mixed_by_changing`` also moves the window
+on, and ``end_round`` states its contraction.
+"""
 
 from __future__ import annotations
 

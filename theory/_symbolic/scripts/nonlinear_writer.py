@@ -1,4 +1,16 @@
-"""Nonlinear words in a script.  Some words in a row are known better as one operator than one by one."""
+"""Nonlinear operations in a script, such as signs and clipping.  Each is a call of an *operator*, of which a proof
+knows only some inequalities.
+
+Some operations in a row are known better as one operator than one by one.  ``operate`` looks up the operator, and
+``_applied`` rewrites two cases:
+
+1. ``sign(mean_i sign(v_i))`` is one majority vote (``_averaged_signs``).
+2. An operator with P(0) = 0 commutes with a sample: ``P(b_i v_i) = b_i P(v_i)`` for b_i in {0, 1}.  So it is applied
+   first (``_before_the_sample``).
+
+``scaled_between`` writes entrywise factors between a and b as ``a v + (b - a) u``, where each entry of u is that of v
+times a number in [0, 1].
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""A state as a list of places, and the states that the scripts of a round reach.  Rates and formulas share both."""
+"""A state as a list of places, and the states that the scripts of a round reach.  Rates and formulas share both.
+
+A *place* holds one vector: a field of the state, or one item of a queue.  A proof need not hold for all contents of the
+places, but only for those that runs reach.  Gradient tracking, for example, keeps the mean of its trackers equal to the
+mean of its last gradients.
+
+Such linear relations are found as *spans*: the directions in which a state can differ from a first state at the same
+mean model.  There is one span for the means over the workers, and one for the deviations from them.  ``Places.spans``
+begins with the first rounds.  It then runs a round from any state of the spans (``_after_a_round``), and adds the new
+directions (``_widened``), until none appears.
+"""
 
 from __future__ import annotations
 

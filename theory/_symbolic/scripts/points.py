@@ -1,4 +1,18 @@
-"""The points at which a round asks its functions, and what every problem of the class satisfies there."""
+"""The points at which a round asks its functions, and what every problem of the class satisfies there.
+
+Each point x has an unknown gradient and an unknown value for every worker.  Between two points p and q, a smooth convex
+function has, in expectation and in the mean over the workers,
+
+    f(q) - f(p) + <g(q), p - q> + |g(p) - g(q)|^2/(2 L) <= 0.
+
+``classes.py`` has the coefficients of other classes.  Not all pairs are used.  A point meets its *band* of neighbours
+in the order of the calls, and the *anchors*: x*, and the points that the Lyapunov function reads.  If all workers have
+one function, the inequality also holds *across* two workers' points.
+
+``AskedPoints`` begins with x* (``_place_minimiser``), and ``point`` adds the others.  Then ``interpolation`` gives the
+inequalities above, ``gradient_bounds`` those of heterogeneity, of G2 and of the PL condition, and ``infimum`` gives
+``|grad f(x)|^2 <= 2 L (f(x) - inf f)`` for nonconvex functions.
+"""
 
 from __future__ import annotations
 

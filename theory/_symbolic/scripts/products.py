@@ -1,4 +1,13 @@
-"""Sums of expected products of unknown vectors, and the conditions that bound them."""
+"""Sums of expected products of unknown vectors, and the conditions that bound them.
+
+A vector has one value v_i for each worker.  It is stored by its two *sides*: the mean over the workers, and the
+deviations from it.  These are orthogonal, so ``mean_i <u_i, v_i>`` is the product of the means plus that of the
+deviations.  A *Gram block* is a matrix of such products, among vectors that may be correlated.
+
+``product`` and ``square`` make ``Products``, which can be added and scaled.  A ``Condition`` bounds one by 0, or by a
+multiple of a constant of the problem, its ``Letter``.  For example, ``E mean_i |noise_i|^2 <= sigma2`` is
+``Condition(name, square(noise), Letter.SIGMA2)``.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,19 @@
 """Scripts on unknown random vectors, and the conditions that every problem of the class satisfies.
 
-The state at the start of a round is settled.  The record of the past says on which draws of the round a vector depends.
-Every condition holds for each outcome, and so it holds in expectation.
+A script is a step as a list of oracle calls (``script.py``).  Each call gets an unknown vector as its result, and a
+*condition* says what is known of it:
+
+    a stochastic gradient    grad f_i(x) + noise,   with   E|noise|^2 <= sigma2
+    a compressor             v + error,             with   E|error|^2 <= (1 - delta) E|v|^2,  or  omega E|v|^2
+    a proximal step          x = v - gamma g,       where g is a subgradient at x
+
+A noise, or the error of an unbiased compressor, is a *draw*: it has the mean 0 given all that came before.  The state
+at the start of a round is *settled*: it depends on no draw of the round.  The record of the past says on which draws
+any other vector depends.  So for SGD, ``E<x, noise> = 0`` needs no condition.
+
+``RandomRound.run`` runs a step, and ``answer`` makes the result and the conditions of each call.  ``read`` evaluates a
+measure, or the vectors of a Lyapunov function.  The base classes add the conditions of gossip (``mixing.py``) and of
+the functions (``points.py``).
 """
 
 from __future__ import annotations

@@ -1,7 +1,15 @@
 """Steps and measures as scripts: straight lists of calls on linear combinations of registers.
 
-Register 0 is x*.  The places of the state follow, and every call adds one.  The search for a rate runs scripts, and a
-certificate states them.
+A *register* holds one vector for each worker.  Register 0 is x*.  The *places* of the state follow, one for each field
+or item of a queue, and every call adds one for its result.  A call's *word* says what it does, such as a gradient or a
+compression.  A combination has one list of coefficients for the means over the workers, and one for the deviations from
+them, so averaging needs no call.  With x in register 1, SGD is
+
+    r_2 = grad(r_1),    x+ = r_1 - gamma mean(r_2).
+
+The method's step function is run once on a ``Writer``, which records the calls, and ``Writer.script`` returns them.
+``Script.run`` replays them on other vectors, with any oracle for the results.  The search for a rate runs scripts, and
+a certificate states them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Steps that state conditions of their own.  Inexact and implicit steps and line searches are written so too."""
+"""Steps that state conditions of their own.  Inexact and implicit steps and line searches are written so too.
+
+A *free* vector is an unknown of which a proof knows only what the step *requires*.  For example, an inexact proximal
+step from v is ``x = prox(v + e)`` with a free e and ``|e|^2 <= error^2 |x - v|^2``.
+
+``free`` and ``require`` record these two calls.  ``require`` refuses a condition that would restrict a random draw
+(``_foresees``), since the proof takes each draw to have the mean 0.  ``prox_of`` is the example above.  ``implicit``
+solves ``a x + sum_j w_j grad f_j(x) = v`` with free gradients.  ``line_search`` makes a free move, at whose end the
+gradient is orthogonal to the move and to the given directions.
+"""
 
 from __future__ import annotations
 
