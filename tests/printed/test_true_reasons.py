@@ -13,7 +13,10 @@ from verify_rates.checks._attacks.growth.finding import untested
 from verify_rates.checks._attacks.growth.probe import Probe
 from verify_rates.checks._base.verdicts import PASSES, Verdict
 from verify_rates.solvers._kinds import instead_of_repeating
+from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._quadratic.halves import enclose
+from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 
 NONCONVEX = vr.Setting("smooth", noise=True, per_worker=True)
 OF_LOCAL_SGD = "4*F0/(gamma*N) + 2*gamma*L*sigma2/n + 8*gamma**2*L**2*H*sigma2"
@@ -116,7 +119,7 @@ def test_a_false_claim_about_groups_is_refuted():
 
 
 @pytest.mark.exhaustive
-def test_a_false_claim_about_added_noise_does_not_pass():
+def test_a_false_claim_about_added_noise_is_refuted():
     result = checked(
         vr.method(state=OneModel, hyper=Shaken)(shaken_descent),
         "function_gap",
@@ -125,8 +128,14 @@ def test_a_false_claim_about_added_noise_does_not_pass():
         when=("mu > 0", "std >= 0"),
         setting=vr.Setting("smooth_lojasiewicz", noise=True, per_worker=True),
     )
-    assert result.verdict in (Verdict.REFUTED, Verdict.INCONCLUSIVE)
-    assert "no point met" not in result.message
+    assert result.verdict is Verdict.REFUTED
+    assert result.replay().reproduced
+
+
+def test_added_noise_has_exact_moments():
+    method = vr.method(state=OneModel, hyper=Shaken)(shaken_descent)
+    run = Run(method, method.hypers(gamma=1.0, std=3.0), Parabolas(n=4, sigma2=1.0), 2, distance)
+    assert enclose(run)[:2] == pytest.approx((2.5, 2.5))
 
 
 @pytest.mark.parametrize(("module", "bound"), [(chosen, "R2"), (orders, "O(R2)")])

@@ -216,6 +216,14 @@ class _Halves(MeasureWorld, _FirstOfASum):
         message = self._tossed(self.problem.sent, v * self.number(self.problem.scale), v * 0)
         return message + Form({OFFSET: self.number(self.problem.bias)}, {}) if self.problem.bias else message
 
+    def operate(self, v, name, more, numbers):
+        """Added noise is the one linear operator."""
+        if name != "add_noise" or not self.noisy:
+            return super().operate(v, name, more, numbers)
+        variances = self.moments.noise.copy()
+        variances[:, 0] = self.number(numbers[0]) ** 2
+        return v + self._draw(variances, shared=v.dev is None)
+
     def chance(self, p):
         if p >= 1 or p <= 0:
             return bool(p >= 1)
