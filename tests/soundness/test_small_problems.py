@@ -114,9 +114,10 @@ def test_the_constants_are_those_of_a_fine_grid():
                 "b_own": squares + problem.sigma2[k] - letters["A"] * gap,
             }.items():
                 assert (values - 1e-9 * squares).max() <= letters[name] * room
-                tight.append(values.max(initial=0.0) >= 0.99 * letters[name])
+                allowance = 1e-10 * letters["B_own"] ** 2 * squares[np.isin(x, problem.knots[:, 0, k])].max()
+                tight.append(values.max(initial=0.0) >= 0.99 * letters[name] - allowance)
     assert len(tight) > 50
-    assert np.mean(tight) > 0.95
+    assert np.mean(tight) > 0.95  # with a large B, a peak at a stationary point may lie between the grid's points
 
 
 @pytest.mark.parametrize(

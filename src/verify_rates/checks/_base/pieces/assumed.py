@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import functools
 import math
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from numbers import Real
-from typing import NamedTuple, Self
+from typing import Generic, NamedTuple, Self, TypeVar, cast
 
 import numpy as np
 from numpy import ndarray
@@ -31,6 +31,8 @@ ONE, GAP = "1", "gap"
 ROUNDING = 1e-12  # of a sum, relative to the sizes of its summands
 DISTANCES = 10.0 ** np.arange(-4, 8.1, 0.25)  # of the points of an estimate, relative to the last knot
 FAR, SETTLED = 8, 1.01  # an estimate is finite if the last few distances raise it by less than this factor
+
+_Key = TypeVar("_Key")
 
 
 class Workers(NamedTuple):
@@ -50,16 +52,16 @@ class _Atom(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False)
-class _Sum:
+class _Sum(Generic[_Key]):
     """A linear combination.  Every other operation raises TypeError."""
 
-    parts: Mapping[Hashable, Number]
+    parts: Mapping[_Key, Number]
 
     __array_ufunc__ = None
 
     def __add__(self, other: object) -> Self:
         if isinstance(other, Real | ndarray) and isinstance(self, _Measured):
-            other = _Measured({ONE: other})
+            other = _Measured({ONE: cast(Number, other)})
         if not isinstance(other, type(self)):
             return NotImplemented
         keys = {**self.parts, **other.parts}
@@ -91,11 +93,11 @@ class _Sum:
         raise TypeError("forms cannot be compared")
 
 
-class _Vector(_Sum):
+class _Vector(_Sum[_Atom]):
     """Its keys are atoms."""
 
 
-class _Measured(_Sum):
+class _Measured(_Sum[str | tuple[_Atom, _Atom]]):
     """Its keys are pairs of atoms, the gap, and 1."""
 
 
@@ -133,7 +135,8 @@ class _Forms(World):
     def mean(self, v: _Vector) -> _Vector:
         return _Vector({atom: weight for atom, weight in v.parts.items() if not atom.is_deviation})
 
-    consensus = mean
+    def consensus(self, x: _Vector) -> _Vector:
+        return self.mean(x)
 
     def spread(self, v: _Vector) -> _Vector:
         return v
@@ -151,7 +154,7 @@ class _Forms(World):
 
     def inner(self, a: _Vector, b: _Vector) -> _Measured:
         pairs = ((left, right) for left in a.parts for right in b.parts if left[1:] == right[1:])
-        products = (_Measured({tuple(sorted(pair)): a.parts[pair[0]] * b.parts[pair[1]]}) for pair in pairs)
+        products = (_Measured({(min(pair), max(pair)): a.parts[pair[0]] * b.parts[pair[1]]}) for pair in pairs)
         return sum(products, _Measured({}))
 
     def sqnorm(self, v: _Vector) -> _Measured:
@@ -175,7 +178,7 @@ def sure_constant(function: Callable[..., object], keywords: Mapping[str, Number
     for key, weight in form.parts.items():
         if key == ONE:
             constant = weight
-        elif key != GAP and key[0].name == NOISE:
+        elif isinstance(key, tuple) and key[0].name == NOISE:
             noise = noise + weight * workers.sigma2 * (1 - workers.w2 if key[0].is_deviation else workers.w2)
         else:
             summands.append(weight * _polynomial(key, workers.functions))
@@ -196,8 +199,9 @@ def constant_of_parabolas(
         curvatures.append([left, middle, bent, bent, right])
     knots = [-box, min(problem.knee, box) if problem.kinked else box, box, box]
     offsets = problem.offsets()
-    numbers = (np.array(part, float)[..., None, None] for part in (knots, curvatures, offsets[-1] - offsets[0], 0.0))
-    functions = Pieces(*numbers, share=np.array([problem.sizes[0] / problem.n]))
+    numbers = [np.array(part, float)[..., None, None] for part in (knots, curvatures, offsets[-1] - offsets[0], 0.0)]
+    numbers.append(np.array([problem.sizes[0] / problem.n]))
+    functions = Pieces(*numbers)
     constant = sure_constant(
         function, dict(keywords), Workers(functions, 1 / problem.n, problem.sigma2, problem.mixing, is_sum)
     )
@@ -216,7 +220,7 @@ def _line(atom: _Atom, functions: Pieces) -> tuple[ndarray, ndarray]:
     return functions.tilt + functions.mean_rises, functions.mean_curvatures
 
 
-def _polynomial(key: Hashable, functions: Pieces) -> ndarray:
+def _polynomial(key: str | tuple[_Atom, _Atom], functions: Pieces) -> ndarray:
     """The coefficients of 1, u and u^2 on every stretch."""
     if not isinstance(key, tuple):
         return np.array([functions.heights, functions.mean_rises, functions.mean_curvatures / 2])
@@ -246,9 +250,11 @@ def estimated_constant(assumption: Assumption, keywords: Mapping[str, Number], p
     world = SideBySide(problem, np.random.default_rng(0), first, Sampling())
     world.exact = True
     is_single = problem.count == 1
-    given = {name: np.ravel(value)[0] if is_single else world.wide(value) for name, value in keywords.items()}
+    given = {
+        name: np.ravel(value)[0] if is_single else world.wide(np.asarray(value)) for name, value in keywords.items()
+    }
     unit = abs(problem.knots).max(axis=0).ravel()
     points = [*problem.knots.reshape(4, -1), *(side * distance * unit for distance in DISTANCES for side in (-1, 1))]
-    values = np.array([np.ravel(assumption.function(x, world, **given))[: problem.count] for x in points])
+    values = np.array([np.array(assumption.function(x, world, **given), ndmin=1)[: problem.count] for x in points])
     largest = np.maximum(values.max(axis=0), 0.0)
     return np.where(largest <= SETTLED * np.maximum(values[: -2 * FAR].max(axis=0), 0.0), largest, math.inf)

@@ -118,7 +118,8 @@ class Pieces:
     @property
     def have_minimisers(self) -> ndarray:
         """Whether each of the two functions attains its infimum."""
-        return _rise_outwards(self._gradients_at_anchors[:, OUTER], self.curvatures[:, OUTER]).all(axis=(0, 1, 2))
+        rise = _rise_outwards(self._gradients_at_anchors[:, OUTER], self.curvatures[:, OUTER])
+        return np.asarray(rise.all(axis=(0, 1, 2)))
 
     @property
     @np.errstate(all="ignore")

@@ -154,6 +154,9 @@ class SideBySide(ArrayWorld):
     def uneven_grad(self, x: ndarray, count: int, weight: Number) -> ndarray:
         return self.grad(x) * np.where(np.arange(self.small.n)[:, None] < int(count), weight, 1.0)
 
+    def prox(self, v: ndarray, gamma: Number) -> ndarray:
+        return super().prox(v, cast(float, gamma))
+
     def _proximal(self, v: ndarray, gamma: Number) -> ndarray:
         """The inverse of ``x + gamma*grad f_i(x)`` is linear between the images of the knots."""
         rises = 1 + gamma * self.curvatures
@@ -260,12 +263,12 @@ class SideBySide(ArrayWorld):
             self.taking_part = self._tossed(1.0 if self.sampling.size else p)
         if self.taking_part is None:
             ranks = self._lots(self.small.n, self.small.count).argsort(axis=0, kind="stable")
-            self.taking_part = self.wide(ranks < self.sampling.size)
+            self.taking_part = self.wide(ranks < (self.sampling.size or 0))
         return self.taking_part
 
     def flip(self, v: ndarray, count: int, p: Number) -> ndarray:
         self.drew |= bool(count and np.any((p > 0) & (p < 1)))
-        return super().flip(v, count, p)
+        return super().flip(v, count, cast(float, p))
 
     # --- functions of a vector ---
 
@@ -326,7 +329,7 @@ class SideBySide(ArrayWorld):
         self.largest = max(self.largest, abs(numbers[0]))
         return numbers[0]
 
-    def gap(self, x: ndarray) -> Number:
+    def gap(self, x: ndarray) -> Number:  # type: ignore[override]  # there is one for each problem
         self._check("gap", x, 1)
         return self._measured(self.wide(self.small.gap(self._apart(x))))
 
@@ -340,7 +343,7 @@ class SideBySide(ArrayWorld):
     def inner(self, a: ndarray, b: ndarray) -> Number:
         return self._measured(self._summed(self.consensus(a * b)))
 
-    def sqnorm(self, v: ndarray) -> Number:
+    def sqnorm(self, v: ndarray) -> Number:  # type: ignore[override]  # a single problem has a plain number
         self._check("sqnorm", v, 1, 2)
         squares = v * v
         return self._measured(self._summed(squares if v.ndim == 1 else (self.weights * squares).sum(axis=0)))
