@@ -1,6 +1,8 @@
-"""The words of many random steps on exact coordinates, for certificates.
+"""Record a run of many random steps in exact coordinates, for the certificate of a worst case.
 
-Products of vectors stand for their expectations.
+``Averaging`` extends the ``Tracing`` of ``coordinates.py``, which answers a step's operations (*words*) with numbered
+unknown vectors.  Here their products stand for expectations.  A random result is its mean plus a *draw*: a new unknown
+with the mean 0, whose *law* is "noise", "compressor", "sample" or "coin".  For example, a noisy gradient is g + z.
 
 This tracing only writes down what is drawn, and in which order things happen.  The checker derives independence.
 """

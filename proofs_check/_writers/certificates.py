@@ -1,7 +1,12 @@
 """Certificates of worst cases in fractions, for the independent checker.
 
-A solver proposes multipliers with some room.  They are rounded, and corrected so that the function values cancel.
-The checker decides.
+A certificate proves ``measure <= bound`` after some steps.  It holds the run in exact coordinates, and a multiplier for
+each inequality of the assumptions.  Once these are added to ``bound - measure``, the function values must cancel, and a
+semidefinite form in the vectors and a nonnegative constant must remain.
+
+``certify`` traces the run, and ``_attempts`` offers sets of inequalities, the quickest first.  A solver proposes
+multipliers with some room.  They are rounded, and corrected so that the values cancel.  ``_sealed`` adds a hash, and
+the checker decides.  ``confirm`` also traces the method again, to see that a certificate describes it.
 ``gd_certificate`` needs no solver: it writes the multipliers of Drori and Teboulle (2014, Theorem 3.1).
 """
 

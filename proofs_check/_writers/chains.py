@@ -1,8 +1,12 @@
 """Rational certificates of chained potentials, one link a step: :func:`certify_chain`.
 
-One solve in more digits gives the potentials and the multipliers of every link
-(:mod:`~verify_rates.proofs_check._writers.exactly`), which are then rounded to fractions;
-:mod:`verify_rates.proofs_check.chain_checker` decides.
+The *link* of step k is ``gain_k + V_(k+1) <= V_k``, where the gain is what the step adds to the measure.  V_0 is tau
+times the initial condition and V_N is 0, so the links add up to ``measure <= tau * initial``.  The other potentials V_k
+are quadratic in *features* of the state, such as x - x* and gradients, plus function gaps.
+
+``_Traced`` writes each distinct step in exact coordinates.  One solve in more digits, or in doubles for long chains
+with compression, proposes the potentials and the multipliers of every link.  They are rounded to fractions,
+``Link.settled`` makes the function values cancel, and :mod:`verify_rates.proofs_check.chain_checker` decides.
 """
 
 from __future__ import annotations

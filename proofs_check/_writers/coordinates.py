@@ -1,7 +1,14 @@
-"""The words of a step on exact coordinates, for certificates.
+"""Run a step function on exact coordinates, and record what the certificate of a worst case has to state.
 
-This file and ``theory._symbolic.interpreters`` define the words separately,
-so a mistake in one shows as a difference.
+``Tracing`` answers the step's operations (*words*), such as ``grad`` and ``compress``, with new numbered unknowns.  A
+``Vec`` is a combination of them with fractions: a mean over workers, plus a deviation from it.  A ``Form`` is a number
+made of function values and squared norms.  A *kind* is a set of like workers, or one function of a sum.
+
+For gradient descent, ``grad(x0)`` makes the unknowns g0 and f0 and stores the point (x0, g0, f0); the next iterate is
+the combination x0 - gamma g0.  ``collected`` returns the points, the messages and the stated conditions as plain data.
+The checker derives the inequalities of the functions and of the compressor from these.
+
+This file and ``theory._symbolic.interpreters`` define the words separately, so a mistake in one shows as a difference.
 """
 
 from __future__ import annotations

@@ -1,7 +1,12 @@
-"""Find rational multipliers with a solve in more digits.  Its rows are the checker's own sums.
+"""Find the rational multipliers of a certificate, with a solve in more digits.
 
-The solve stops strictly inside the feasible set, so the multipliers may be rounded.
-Then the function values are made to cancel.
+The *goal*, such as the bound less the measure, and every inequality are the checker's own ``Sum``s: coefficients on
+inner products, on function values and on 1.  Multipliers prove the goal if, once the weighted inequalities are added,
+the values cancel, the products form a semidefinite matrix, and the constant is nonnegative.
+
+``Rows`` scales the sums by powers of 2.  ``multipliers`` looks for a point strictly inside the feasible set, so that it
+may be rounded.  ``Rows.balanced`` then makes the function values cancel exactly.  Where there is no interior, simple
+fractions are tried, and the search is repeated without the *idle* inequalities, whose multipliers are 0.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""The words of one random step on exact coordinates, for certificates."""
+"""Record one random step in exact coordinates, for the certificate of a worst case.
+
+``Expecting`` extends the ``Tracing`` of ``coordinates.py``, which answers a step's operations (*words*) with numbered
+unknown vectors.  Gradient noise, or the error of an unbiased compressor, adds a *draw* z with the mean 0.  It is
+orthogonal in expectation to every *settled* (not random) vector v, so ``sqnorm`` uses
+``E||v + mean_i z_i||^2 = ||v||^2 + E||z||^2 / n``.  A gradient at a random point is refused.  A function value there is
+a new unknown, which ``risen`` ties to the value at the settled point and to the variance around it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""The fields that all certificates of rates share: from a round and its proof to plain data, and back."""
+"""The fields that all certificates of rates share: from a round and its proof to plain data, and back.
+
+A *script* writes one step, or a measure, as oracle calls whose arguments are linear in the state and in earlier
+answers.  A ``ScriptedRound`` has the scripts of all steps of a round.  ``_stated`` writes what is proved: the method,
+the assumptions (``_problem``) and the scripts.  ``_function`` writes the weights of a Lyapunov function, and
+``_multipliers`` those of the inequalities, after ``_as_relations`` has given them the checker's numbers and scales.
+Fractions are stored as text.  ``_question`` reads a certificate back, so that its method can be traced again and
+compared.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Lyapunov functions in fractions, as certificates state them."""
+"""Lyapunov functions in fractions, as certificates state them.
+
+A Lyapunov function is a quadratic form in *features* of the state, such as x - x* or a gradient, plus weighted function
+gaps.  It has one matrix for the features' means over the workers, and one for the deviations from them.  ``told``
+writes the choice of features as plain data, and ``read_features`` reads it.  ``Stated`` holds the whole function in
+fractions, and evaluates it like any measure, on unknown vectors or in Lean's terms.
+"""
 
 from __future__ import annotations
 

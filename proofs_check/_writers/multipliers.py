@@ -1,4 +1,14 @@
-"""The inequalities that a certificate may use.  Those that leave no room for rounding are left out."""
+"""The inequalities that the certificate of a worst case may use.
+
+A certificate adds inequalities, each times a multiplier, so that a semidefinite quadratic form is left over.  Each is a
+``Sum`` of the checker: coefficients on inner products and on function values.  Its name is a tuple, such as ("pair", i,
+j) for the interpolation inequality of two points.  ``_inequalities`` lists those of a statement, and ``between_runs``
+those between two outcomes of a random run.
+
+Multipliers are found numerically and rounded, so the form needs room in every direction.  An *idle* unknown, which
+neither the goal nor another inequality uses, leaves none.  ``_without_idle_answers`` and ``_without_idle_positions``
+drop the inequalities of such unknowns.  ``neighbours`` picks the few pairs that most proofs need.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Certificates of rates: the proof that :func:`verify_rates.rate` found, as data for the independent checker."""
+"""Certificates of rates: the proof that :func:`verify_rates.rate` found, as data for the independent checker.
+
+A certificate holds the method's steps as *scripts* (lists of oracle calls with linear arguments), Lyapunov functions,
+the multipliers of the inequalities, and the bound, all in fractions.  ``certify_rate`` finds a rate, and
+``certificate_of`` writes its proof and has the checker accept it.  The checker knows only the scripts.  So
+``confirm_rate`` also traces the named method again, and refuses a certificate whose scripts are not its steps.
+"""
 
 from __future__ import annotations
 

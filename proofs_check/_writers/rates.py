@@ -1,4 +1,10 @@
-"""The proof of a rate at given parameter values, as data for the independent checker.  Nothing is checked here."""
+"""The proof of a rate at given parameter values, as data for the independent checker.  Nothing is checked here.
+
+The proof has Lyapunov functions V, made of *features* of the state, and multipliers for three kinds of inequality: V is
+"above" the measure, V is bounded at the "start", and V has a "descent" in each round.  The *spans* describe the states
+that runs reach.  ``written_rate`` writes all that in fractions, and *seals* it with a hash.  A round of very many local
+steps also has a *storage*: a second function, which carries the descent from each local step to the next (a *link*).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Certificates of rates whose steps change with t, as data for the independent checker."""
+"""Certificates of rates whose steps change with t, as data for the independent checker.
+
+``written_schedule`` writes the fields of any rate: the steps as *scripts* (lists of oracle calls with linear
+arguments), the Lyapunov functions, and the multipliers.  Here these depend on the round, and a scheduled
+hyper-parameter is a formula in t.  The *bases* are changes of coordinates in which the checker can see that its
+quadratic forms are semidefinite for every round.  A hash *seals* the result.  ``confirm_schedule`` checks a
+certificate, and compares it with the method.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,15 @@
-"""From a rate in letters to the fields of a certificate that state it, and back.
+"""From a rate for all parameters to the fields of a certificate that state it, and back.
 
-The search works at L = 1, in variables between 0 and 1.  A certificate states formulas in the parameters and L.
+The search works at L = 1, in *variables* u0, u1, ... between 0 and 1; u0 is the step size over its limit.  A *chart*
+maps them to the parameters.  A certificate states formulas in the parameters and L, such as ``gamma <= 1/L``.
+
+``stated`` traces the method's steps, and writes their coefficients in the parameters (``_traced``).  It then finds each
+parameter's *unit*, the power of L with which it scales: 1 for mu, and mostly -1 for gamma (``_scaling``).  These put L
+back into the region and the bound.  A threshold may be a second *scale*, with *degrees* in place of units.  A *face* is
+the included end of a range, and is left out if the step behaves differently there.  The *letters* of a bound are its
+constants, such as the start D and the noise sigma2.
+
+``statement_of`` reads a certificate back.  ``formula`` and ``expression`` convert between SymPy and its text.
 """
 
 from __future__ import annotations

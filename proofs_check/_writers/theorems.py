@@ -1,4 +1,14 @@
-"""Certificates of theorems for all parameters: the proof that the search found, as data for the independent checker."""
+"""Certificates of theorems for all parameters: the proof that the search found, as data for the independent checker.
+
+The region of the parameters is covered by *pieces*.  On each, a *chart* writes the parameters in variables between 0
+and 1, and the Lyapunov functions and multipliers are formulas in these.  ``certificate_of`` takes the statement from
+``stating.py``, and adds a ``_piece`` for each chart.  Its "steps" tell the checker how the variables arise.  Its
+"bases" pass on the search's *evidence*: the changes of coordinates that show each remaining quadratic form to be
+semidefinite.
+
+``with_decreasing_steps`` adds the bound for steps like 1/k.  The checker knows a method only by its *scripts*, the
+lists of its oracle calls.  So ``confirm_theorem`` traces the named method again, and compares.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""The statement of a certificate: the step function runs on exact vectors."""
+"""The statement of the certificate of a worst case: the step function runs on exact vectors.
+
+``trace`` runs the method on numbered unknowns with fractions as coefficients, for every outcome of its shared coins.
+It returns plain data: the assumptions, all points and messages, the initial conditions and the measure.  The rate and
+its multipliers are added elsewhere.  The *world* that answers the step's operations is ``Tracing`` without draws,
+``Expecting`` for one random step, and ``Averaging`` for many.  A run is *centred* if x* is among its points.
+
+``arguments`` and ``conditions`` read the question back from a certificate, so that it can be traced again and compared.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
 """One step in expectation, read as Lean: noise and unbiased compressors add random vectors.
 
-The proof bounds the measure for every outcome by the rate plus terms whose expectation is at most 0.
+``RandomRunInLean`` answers a step's operations (*words*) with terms in Lean.  A noisy gradient is ``g + noise ω`` for
+an outcome ω.  ``_drawn`` assumes that each such *draw* has the mean 0, a bounded mean square, and no correlation with
+other draws or between workers.  The *settled* part of a vector is what remains without its draws.
+
+``proof`` bounds the measure for every outcome by the rate plus terms whose expectation is at most 0: a draw's square
+less its bound, and products with a draw that vanish on average (``_null``).
 """
 
 from __future__ import annotations

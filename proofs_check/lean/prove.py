@@ -1,4 +1,16 @@
-"""Lean theorems from certificates: for one number of steps, for a chain of steps, and for every number of steps."""
+"""Lean theorems from certificates: for one number of steps, for a chain of steps, and for every number of steps.
+
+A certificate holds the multipliers that prove a worst case.  ``_Run`` runs its method again with a *reading* that
+writes each operation as a hypothesis in Lean, and then cites the inequalities with those multipliers.  ``prove`` and
+``prove_certificate`` choose one of three theorems:
+
+    one_n     the measure after N steps is at most the bound
+    chain     the same, by one lemma for each step: a potential plus the measure so far is at most the bound
+    every_n   the squared distance after N rounds is at most C rho^N times a measure of the start
+
+The last is an induction on three certificates: a Lyapunov function falls by rho, it bounds the distance, and the start
+bounds it.  It carries along the linear *relations* between the fields that every run keeps.
+"""
 
 from __future__ import annotations
 

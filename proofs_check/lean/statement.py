@@ -1,4 +1,10 @@
-"""The statement of a theorem from what the readings of a run assumed."""
+"""Assemble the statement of a Lean theorem from the hypotheses that a run has noted.
+
+A *reading* is one run of the step function in Lean's terms, and a *law* is one of its hypotheses, such as the update of
+x in step 3.  ``Hypotheses`` finds the period with which each law repeats, and states it once under ``∀ k``.  ``cited``
+gives the lines that take single steps from it again.  ``link`` adds the lemma of one step of a long proof, and
+``theorem`` joins the statement, called ``Claim``, with its proof.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Vectors and scalars that know how Lean writes them."""
+"""Vectors and scalars that know how Lean writes them.
+
+A step function computes with ``Term``s as with arrays.  Each keeps its exact coordinates in the certificate, and its
+text, such as ``x «0» - (1 / 2 : K) • v``.  K is an ordered field, V an inner product space over it, and ``Workers n V``
+holds a vector for each worker. «0» marks the index of a step, which ``timed`` fills in.  A ``Quantity`` is a sum of
+inner products, function values and a constant.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Exact rational functions of the parameters, and linear algebra over them."""
+"""Exact rational functions of the parameters, and linear algebra over them.
+
+A ``Quotient`` is a quotient of polynomials with rational coefficients, in the fixed variables ``LETTERS``.  A
+``Combination`` is a sparse vector of quotients, and ``nullspace`` solves linear equations between them.  The terms can
+grow very long, so arithmetic counts its work, and raises ``OutOfTime`` inside a ``time_limit`` that is used up.
+"""
 
 from __future__ import annotations
 

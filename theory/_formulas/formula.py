@@ -1,4 +1,17 @@
-"""The formula of an answer: proved in a region, conjectured, or not found."""
+"""The closed form of a rate or of a worst case: proved in a region, conjectured, or not found.
+
+An answer at given numbers has verified lower and upper bounds, its ``Ends``.  ``formula_of`` makes the parameters
+symbols (*letters*), and then learns more in three steps, until its budget of work is used up:
+
+    1. It lists *modes*: simple instances, mostly quadratics, whose factor per round has a closed form.  The slowest one
+       at the given numbers proposes the formula, which must lie between the ends.
+    2. It draws points at which the same mode is the slowest.  If a numerical Lyapunov function has the mode's factor at
+       five points, the given one among them, the formula is conjectured.
+    3. It seeks a Lyapunov function and multipliers as rational functions (``slackness.py``).  If the exact check
+       accepts them, the formula is proved in a region.
+
+For gradient descent with a short step, the slowest mode has the curvature mu and the factor ``(1 - gamma mu)^2``.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,13 @@
-"""The instances that propose a formula.
+"""The instances that propose a formula for a rate or a worst case.
 
-They are quadratics with every oracle at an end of its range, or with a compressor that turns its input.  For a worst
-case it is a Huber function.
+Let each oracle multiply by a number at an end of its range, its *slope*: the gradient by mu/L or 1, the compressor by 1
+± epsilon with epsilon^2 = 1 - delta, and gossip by ±s.  A round is then a linear map, and an eigenvalue r gives the
+factor r^2.  For gradient descent at L = 1, r is 1 - gamma mu or 1 - gamma.  A complex eigenvalue has the squared
+modulus rho.  The compressor may also turn its input.  For a worst case, the instance is a Huber function.
+
+``modes_of`` lists these instances, for the workers' mean and for their deviations from it (the two *parts*).  Each is a
+``Mode``, with the polynomial *relation* that r or rho satisfies.  ``motions`` gives their runs.  ``substitution_for``
+solves a relation for some symbols (*letters*), so that a proof needs rational functions only.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""From the statement of an answer to a problem in letters: which numbers become letters, and over which ranges."""
+"""Turn a question at given numbers into one whose parameters are symbols (*letters*).
+
+``letter_question`` refuses what formulas do not cover, and chooses the letters: gamma for gamma*L, mu for mu/L, epsilon
+for sqrt(1 - delta), s for the bound on the eigenvalues of gossip, and up to three more hyper-parameters between 0 and
+1.  A hyper-parameter stays a number if the traced step (its *graph*) tests it, or is not rational in it.  The result
+has the *box* of the letters' ranges, which is (0, 1) for all but gamma, and the *point* that was asked.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,14 @@
-"""The traced step, run with letters for its parameters: the linear identity that every proof has to satisfy.
+"""One round of a method with symbols (*letters*) for its parameters, and the identity that a proof has to satisfy:
 
-Positions count from x*, which all workers share.  Gradients and values are divided by L.  So the letter mu stands for
-mu/L, and gamma for gamma*L.
+    factor * V - V+ - sum of weight * fact = remainder,   which must be a sum of squares.
+
+V and V+ are a Lyapunov function before and after the round, and a *fact* is a quantity that the assumptions make
+nonnegative, such as an interpolation inequality.  The remainder is linear in the coefficients of V and in the weights.
+``LetterRound`` runs the round, lists these coefficients as ``unknowns``, and gives each one's share by ``remainders``.
+
+Vectors are combinations of *atoms*: the workers' mean of a field or of an oracle's answer, or the deviation from it.  A
+*law* is a linear relation between the fields that every run keeps.  Positions count from x*, which all workers share.
+Gradients and values are divided by L.  So the letter mu stands for mu/L, and gamma for gamma*L.
 """
 
 from __future__ import annotations

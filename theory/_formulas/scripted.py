@@ -1,6 +1,14 @@
-"""The round of a formula as the prover of rates reads it: scripts, their conditions, and the states that they reach.
+"""Run a round with rational functions as coefficients, and collect the inequalities that its proof may use.
 
-Their scalars are rational functions here.  Positions count from x*, and gradients and values are divided by L.
+The prover of rates writes a step as a *script*: a list of oracle calls, whose arguments are linear in the vectors of
+the state (its *places*) and in earlier answers.  ``Steps`` writes the scripts, and ``NamedWorld`` runs them.  It names
+the mean and the deviation of every new answer as *atoms*, so that a proof can be printed.  Positions count from x*, and
+gradients and values are divided by L.  ``all_facts`` returns the quantities that are never negative:
+
+    I   the interpolation inequality of two points
+    M   <v - mu u, u - v>, where two points differ by u, and their gradients by v
+    C   epsilon^2 ||v||^2 - ||C(v) - v||^2, for a compressor C
+    W   s^2 ||v||^2 - ||W v||^2, for gossip on a deviation v
 """
 
 from __future__ import annotations

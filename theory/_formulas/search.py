@@ -1,4 +1,11 @@
-"""The identity of a round at one point of the parameters, in doubles.  It only proposes."""
+"""Look for the proof of a factor at one point of the parameters, in doubles.  It only proposes.
+
+A proof makes the *remainder* ``factor * V - V+ - sum of weight * fact`` a semidefinite quadratic form.  V is a Lyapunov
+function with ``V >= ||x - x*||^2``, the facts are inequalities of the assumptions, and their weights are nonnegative.
+The *unknowns* are the coefficients of V and the weights.  ``values_cancel`` gives the equations that remove function
+values from the remainder.  ``PointProgram.solve`` maximises its least eigenvalue under such equations, with only some
+unknowns, the *support*.  ``pruned`` shrinks a support while a proof remains.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Proofs that a rational function is positive in a region.  They are sufficient, not necessary."""
+"""Proofs that a rational function is positive in a region.  They are sufficient, not necessary.
+
+``sign`` factors the function and tests each factor on a *box*, which gives every variable (*letter*) an open interval.
+The substitution ``(low + high x)/(1 + x)`` maps x > 0 onto that interval.  If all coefficients then have one sign,
+after a multiplication by powers of 1 + x, so has the factor (Pólya).  ``follows`` may also use premises ``p > 0``: one
+that is linear in a letter moves an end of its interval.
+"""
 
 from __future__ import annotations
 

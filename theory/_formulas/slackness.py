@@ -1,7 +1,13 @@
 """The proof of a formula, by complementary slackness.
 
-The remainder must vanish on the instance that attains the formula.  That is linear in V and in the weights.  What stays
-free is fixed by further linear equations, which must keep a proof possible at sample points.
+A proof writes ``factor * V - V+`` as weighted inequalities (*facts*) plus a *remainder* that is a sum of squares.  Here
+the coefficients of the Lyapunov function V and the weights are rational functions of the parameters.  One instance, the
+*mode*, attains the factor, so the remainder must vanish on its runs.  That is linear in V and in the weights.
+
+``theorem_for`` solves the mode's equation for some parameters, and ``_Search.proof`` drops every unknown that it can.
+The solutions that remain form a ``Family``.  ``_narrowed`` adds linear equations, such as "this weight is 0", until one
+solution is left up to its scale.  Small numerical programs make sure that each choice keeps a proof possible at sample
+points.  Nothing here is trusted: ``Theorem.holds`` checks the result exactly.
 """
 
 from __future__ import annotations

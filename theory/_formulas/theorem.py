@@ -1,4 +1,13 @@
-"""A proof in letters with its region, and the exact check of both."""
+"""A proof whose parameters are symbols (*letters*), its region, and the exact check of both.
+
+A ``LetterProof`` is the identity ``factor * V - V+ = weighted facts + weighted squares`` for one round.  V is a
+Lyapunov function, and a *fact* is a quantity that the assumptions make nonnegative.  Where all weights are nonnegative,
+it gives ``V+ <= factor * V``.  The weights are rational functions of the letters.
+
+A ``Theorem`` adds the region: a *box* of intervals, and polynomials that must be positive.  Its *mode* is the instance
+that attains the factor.  ``Theorem.holds`` multiplies the identity out, sees that all weights are positive at one point
+of the region, and proves that no polynomial factor of a weight changes its sign there.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""A formula, its region and its proof, as text and in LaTeX."""
+"""A formula, its region and its proof, as text and in LaTeX.
+
+The search works at L = 1 with fixed variables (*letters*).  ``Notation`` gives them the method's names, puts L back,
+and writes rational functions in factors.  ``blocks_of`` makes the theorem or the conjecture, and names its *mode*: the
+instance that attains the formula.  ``_ProofWriter`` prints the checked identity
+``factor * V - V+ = weighted facts + squares``.  The *facts* are the nonnegative quantities of ``FACTS``, a *law* is a
+linear relation that all states of a run satisfy, and an *atom* is the workers' mean of a vector or the deviation from
+it.
+"""
 
 from __future__ import annotations
 

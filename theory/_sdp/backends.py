@@ -1,4 +1,13 @@
-"""Solvers of a :class:`Conic`: the dual handed straight to Clarabel, or the primal to any solver through cvxpy."""
+"""Solvers of a :class:`Conic`: the dual handed straight to Clarabel, or the primal to any solver through cvxpy.
+
+The primal is ``max c'z`` over ``A z <= b``, ``E z = 0``, semidefinite Gram matrices inside z, and a semidefinite
+``smat(P z)``.  The dual is ``min b'lam`` over lam >= 0, nu and a semidefinite S.  In ``A'lam + E'nu - P'S - c``, the
+part of each Gram matrix (its *slack matrix*) must be semidefinite, and the part of the scalars must vanish.  A *margin*
+asks for slack matrices of at least that multiple of the identity, so that they survive a solver's residual.
+
+``solve_conic`` chooses between ``clarabel_dual`` and ``through_cvxpy``.  Both return a ``Raw``, which ``verify.py`` has
+yet to check.  ``conic_program`` is the plain call of Clarabel, which other searches use too.
+"""
 
 from __future__ import annotations
 

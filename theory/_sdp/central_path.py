@@ -1,9 +1,13 @@
-"""The central path of a worst case, followed in doubles with dense linear algebra.
+"""An interior-point method for the semidefinite program of a worst case, in doubles with dense linear algebra.
+
+On the *central path*, every primal slack times its multiplier equals one number mu, and the duality gap falls with mu.
+``Path.step`` takes a Newton step along it, with Nesterov-Todd scaling and Mehrotra's corrector.  ``Path.follow`` goes
+on until the relative gap is below a *width*.  ``repaired`` moves a solver's multipliers to a *face*: the program
+without its unbounded vectors.
 
 A general solver factors a matrix with a row for every unknown and for every inequality.  Here a step factors the
 smaller of the two sides alone.  The last steps use a QR factorisation, so the points satisfy their equations to
-rounding.  They also lie strictly inside the cones, so they need no repair.  The steps have Nesterov-Todd scaling and
-Mehrotra's corrector.  Nothing here is trusted: :mod:`~verify_rates.theory._sdp.verify` verifies the points.
+rounding.  They also lie strictly inside the cones.  Nothing here is trusted: ``verify.py`` verifies the points.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""The arrays of a program: ``max c'z`` over ``A z <= b``, ``E z = 0``, Gram matrices and ``smat(P z)`` semidefinite."""
+"""The semidefinite program of a worst case, in arrays: :class:`Conic`.
+
+    max c'z   over   A z <= b,   E z = 0,   Gram matrices semidefinite,   smat(P z) semidefinite.
+
+z holds the upper triangles of the Gram matrices of a run's unknown vectors, and then the *scalars*, such as function
+values.  ``smat`` makes a symmetric matrix of a triangle.  The rows of A are the inequalities of the functions, of the
+compressor and of the start.  ``smat(P z)``, whose order is ``mixed``, holds the conditions that are matrices, such as
+those of gossip and of linear maps.  The arrays are normalised: the measure itself is ``offset + unit * c'z``.
+"""
 
 from __future__ import annotations
 

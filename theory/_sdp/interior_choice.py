@@ -1,6 +1,9 @@
 """Fractions that satisfy a search's inequalities strictly, and its equations exactly.
 
-An exact check then needs no repair.
+A ``Search`` asks for the weights of a Lyapunov function, and for the multipliers that prove its inequalities.  Rounding
+a solver's answer would break the equations by which function values cancel.  So ``interior_choice`` solves these
+equations in fractions first, and fixes at 0 the multipliers that cannot be positive.  A solver then chooses the free
+unknowns strictly inside the cones, and the others follow exactly.  An exact check then needs no repair.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""The dense linear algebra of a step along the central path."""
+"""The dense linear algebra of a step along the central path.
+
+A Newton step of ``central_path.py`` has two costly parts.  First the constraints are rewritten in the scaled
+coordinates of the current point, in which a Gram matrix is ``R X R'``: ``turned`` does that, and ``Rows`` does it
+faster for constraints of small rank.  Then ``Graph`` projects on the subspace ``K p + q = 0`` of the scaled constraints
+K.  It factors ``I + K'K`` or ``I + K K'``, whichever is smaller.  Very long (*heavy*) rows would drown the others in
+that sum, so a QR factorisation adds them afterwards.
+"""
 
 from __future__ import annotations
 

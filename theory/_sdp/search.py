@@ -1,8 +1,16 @@
-"""Choose numbers so that inequalities hold on all instances.
+"""Choose numbers u so that inequalities hold on all instances: the search for a Lyapunov function or a schedule.
 
-Every search for a Lyapunov function or a schedule is such a program.
+An *instance* is a feasible point z of a :class:`Conic`: Gram matrices and function values with ``A z <= b`` and
+``E z = 0``.  An ``Inequality`` asks for ``(u @ terms + constant) @ z >= 0``.  For example, u holds the weights of a
+Lyapunov function V, and the left side is ``q V - V+``.  It is proved by multipliers lam >= 0 and nu for which
 
-Nothing here is trusted.  A worst case verifies what a search finds.
+    u @ terms + constant + lam @ A + nu @ E
+
+is semidefinite on the Gram matrices and 0 on the function values.  This shows that the left side is at least
+``-b @ lam``, so ``b @ lam`` joins the cost.  These conditions are linear in u and the multipliers together.
+
+``Search.program`` stacks them into one semidefinite program, and ``Search.solve`` returns a ``Choice``.  ``slope`` and
+``moving`` let parameters, such as step sizes, move to first order.  Nothing here is trusted: callers verify a choice.
 """
 
 from __future__ import annotations

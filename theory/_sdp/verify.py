@@ -1,4 +1,16 @@
-"""Repair a solver's multipliers and its primal point, and verify the two ends that they give."""
+"""Turn a solver's inexact answer into a verified lower and upper bound, the two *ends*.
+
+The program is ``max c'z`` over ``A z <= b``, ``E z = 0`` and a semidefinite ``smat(P z)``. z holds the triangles of
+semidefinite Gram matrices, and then free *scalars*, such as function values.
+
+``upper`` uses weak duality.  Take lam >= 0, nu and a semidefinite S, and form ``A'lam + E'nu - P'S - c``.  If its part
+on each Gram matrix (the *slack matrix*) is semidefinite, and its part on the scalars is 0, then ``c'z <= b'lam`` for
+every feasible z.  ``multipliers`` first corrects the solver's numbers so that the scalars cancel.  Where an eigenvalue
+is still negative, ``blended`` mixes in multipliers that have more room.
+
+``lower`` mixes the solver's point with a strictly feasible one until every inequality holds, and returns ``c'z`` there.
+Both checks are made in doubles, with the allowances for rounding that are named below.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""From a world's conditions to the arrays of a program.
+"""From the conditions of a run on unknown vectors to the arrays of a semidefinite program.
+
+A *world* has collected the points of every function, and conditions such as the initial one.  Each is a ``Form``: a
+number that is affine in inner products and function values.  ``assemble`` returns ``max c'z`` over ``A z <= b`` and the
+other constraints of a ``Conic``, where z holds Gram matrices and values.  The rows of A are the interpolation
+inequalities, and then the stated conditions.  The workers' deviations from their mean are left out where they cannot
+raise the measure.
 
 Everything is in units in which L, the initial condition and the measure have size 1, and every row has the largest
 entry 1.

@@ -1,7 +1,12 @@
-"""Strictly feasible points of a worst case.
+"""Feasible points of the semidefinite program of a worst case, mostly from runs in one dimension.
 
-Runs on one-dimensional quadratics give such a point.  Where these runs are no instances, a solver finds one.  A blend
-with this point makes every inequality of a solver's point strict.
+A solver's point violates its inequalities a little.  Mixed with a strictly feasible point, it satisfies them all.
+``interior_point`` gives one: a mixture of runs on quadratics of several curvatures.  That needs a *plain* world, which
+is a record of conditions that such runs satisfy.  Otherwise a solver finds the point with the most room.
+
+``best_run`` gives a lower bound without a solver, from the worst quadratic or Huber function of one variable.  Both use
+``_runs``, which computes the unknown vectors in their order, and returns their Gram matrix and the function values as
+z.
 """
 
 from __future__ import annotations

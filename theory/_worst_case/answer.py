@@ -1,4 +1,13 @@
-"""Stage 6 of a worst case: the result, with its instance and its reasons in words."""
+"""Stage 6 of a worst case: the result, with its instance and its reasons in words.
+
+``answer_of`` turns the *ends*, a lower and an upper bound, into a ``WorstCase``.  ``ends.bounding`` is the solve that
+proves the upper bound.  ``ends.reaching`` holds the solves whose points are *instances*: functions and a start on which
+the method reaches the lower bound.  A solve's *world* has collected the conditions of its program, and is *relaxed* if
+these allow more than the question does.
+
+``_exactness`` calls the value exact if nothing was relaxed, or if an instance of a narrower question meets the upper
+bound.  ``_without_value`` words the message where the worst case is infinite, no instance exists, or the solver failed.
+"""
 
 from __future__ import annotations
 

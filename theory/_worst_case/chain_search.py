@@ -1,7 +1,13 @@
 """Find the potentials of a chain, and verify every link.
 
-One solve rarely suffices, because the sizes of the potentials change much along a chain.  So each solution gives the
-units of the next solve.
+A *chain* proves ``measure <= tau * initial`` over N steps with one potential V_k between each two steps.  Step k is a
+*link*, and must satisfy ``gain_k + V_(k+1) <= V_k`` on every problem of the class.  Here V_0 is tau times the initial
+condition, V_N is 0, and the *gain* is what the step adds to the measure.  The sum of the links is the bound.
+
+``best_chain`` minimises tau over the weights of all potentials in one semidefinite program (``_solved``), and checks
+each link on its own (``_holds_everywhere``).  The sizes of the potentials change much along a chain, so each solution
+gives the units of the next solve (``_in_units_of``).  It stops when two verified values of tau agree.  If none do, a
+solve in 192 bits may decide.
 """
 
 from __future__ import annotations

@@ -1,8 +1,12 @@
-"""Stage 5 of a worst case: the ends of the question itself.
+"""Stage 5 of a worst case: the *ends*, a lower and an upper bound, of the question itself.
 
-A program may allow more than the question does (searches, a spectrum, some classes).  Its value is then an upper end
-only, and a narrower question gives the lower end.  Where a program has no value, instances of growing size show whether
-the worst case is infinite.
+A program may allow more than the question does (line searches, a range of eigenvalues, some classes).  It is then
+*relaxed*, and its value is an upper end only.  ``ends_of`` takes the lower end from narrower questions, whose solutions
+are real instances.  Runs with many random draws go to ``random_ends.py``.
+
+Where a program has no value, ``_by_growth`` bounds the squared size of an instance by 1e2, 1e4 and 1e6 in turn, or by
+multiples of these.  If the second increase of the value is over twice the first, the worst case is reported as
+infinite.
 """
 
 from __future__ import annotations

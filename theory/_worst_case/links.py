@@ -1,4 +1,14 @@
-"""The steps of a method as the links of a chain of potentials, in arrays."""
+"""The steps of a method as the links of a chain of potentials, in arrays.
+
+A *chain* bounds a measure over N steps by potentials V_k.  The *link* of step k is ``gain_k + V_(k+1) <= V_k``, where
+the gain is what the step adds to the measure, V_0 is a multiple of the initial condition, and V_N is 0.  A potential is
+a quadratic form in *features* (fields of the state, and gradients at them) plus weighted function gaps.
+
+``Chain`` chooses the features and their units.  For each distinct step it runs the step function once on unknown
+vectors, from an arbitrary state or, for the first step, from the start of a run.  The resulting ``Link`` holds the
+conditions on the Gram matrices and values z, and the gain and both potentials as linear functions of z.
+``chain_search.py`` finds the weights, and ``Chain.lyapunov`` turns them into a function of the state.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Questions about a part of the instances, whose programs need no relaxation.  They give the lower ends."""
+"""Lower bounds for a worst case whose program allows more than the question does.
+
+The solution of such a *relaxed* program need not be a real problem.  ``narrower_questions`` proposes questions about a
+part of the problems, whose programs are exact.  It takes a smaller class where a class has only necessary inequalities.
+It fixes the moves of line searches at those of the relaxed solution, or a mixing matrix at a few of its eigenvalues.
+It may also take two workers for any number, or let inf f be the mean of the workers' own infima.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Stage 3 of a worst case: the semidefinite program, in doubles and, on demand, in more digits."""
+"""Stage 3 of a worst case: the semidefinite program, in doubles and, on demand, in more digits.
+
+Stage 2 has run the step function on unknown vectors.  Its ``Symbols`` hold the *aim*, which is the measure to maximise,
+and the *world*, which has collected the conditions.  ``program_of`` writes both as ``max c'z`` over ``A z <= b``, where
+z holds Gram matrices and function values; the *builder* maps each quantity to its row on z.  If the question limits the
+size of an instance, to see whether the value grows with it, two more rows say so.  ``in_more_digits`` builds the same
+rows again from the exact fractions, for the solver in 512 bits.
+"""
 
 from __future__ import annotations
 

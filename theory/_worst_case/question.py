@@ -1,4 +1,12 @@
-"""Stage 1 of a worst case: the question says what is assumed, measured and bounded."""
+"""Stage 1 of a worst case: the question says what is assumed, measured and bounded.
+
+A worst case is the largest ``measure`` after ``steps`` steps of a method, over all problems of a ``Setting`` and all
+starts with ``initial <= initial_value``.  ``take`` says which states are measured, such as the last or the best one.
+
+``question_of`` checks a caller's arguments and returns a ``Question``; ``assumed`` builds its setting.
+``Question.statement`` writes the question as plain data, which results and stored instances keep.  Some of its entries
+depend on the *words* of the step, which are the operations that it calls, such as ``grad`` or ``chance``.
+"""
 
 from __future__ import annotations
 

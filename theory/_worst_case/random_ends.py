@@ -1,7 +1,12 @@
-"""The ends of a run with many draws: a random instance, and an upper end that compares two runs.
+"""The lower and the upper bound (the *ends*) of a worst case with many random draws.
 
-Both programs are that of the question with more rows (``instances/outcomes.py``).  Few of these
-rows matter, so they are added as a solver's point violates them.
+The question's program constrains expectations along one run.  Its solution need not be a real problem, because one
+function must explain the points of all outcomes.  ``instances/outcomes.py`` gives the inequalities between the points
+of two outcomes.  Few of them matter, so ``_Growing`` adds them as a solver's point violates them.
+
+``random_ends`` tries the following until the ends meet.  It looks for an instance whose draws are fair coins.  It
+lowers the upper end by the inequalities between two runs that are independent from some draw on.  It looks for an
+instance whose draws pick one of very many *corners* of a simplex.  If there is no instance yet, it tries quadratics.
 """
 
 from __future__ import annotations

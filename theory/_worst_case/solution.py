@@ -1,4 +1,15 @@
-"""Stage 4 of a worst case: two verified ends of the program, from doubles or, where these fail, from more digits."""
+"""Stage 4 of a worst case: a verified lower and upper bound (the *ends*) on the value of its semidefinite program.
+
+A feasible point z, which holds Gram matrices and function values, gives the lower end.  Multipliers lam of the
+inequalities give the upper end.  ``solution_of`` takes the first of three ways that serves:
+
+    _of_chain           a long run: one potential for each step bounds it, and a run in one dimension reaches that
+    _of_forward_rows    a long random run on convex functions: about half of the inequalities are enough
+    _of_whole_program   all inequalities, in doubles; then in 512 bits if the ends are too far apart and the size allows
+
+The *width* is the relative distance of the ends that is enough.  A program's *world* has collected its conditions.
+Workers *drift* if their functions differ without a stated limit, and this difference moves a point or enters a message.
+"""
 
 from __future__ import annotations
 

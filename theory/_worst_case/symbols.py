@@ -1,4 +1,14 @@
-"""Stage 2 of a worst case: the step function runs on unknown vectors, and a world collects the conditions on them."""
+"""Stage 2 of a worst case: the step function runs on unknown vectors, and a world collects the conditions on them.
+
+The *world* is the object that answers the step's operations (its *words*), such as ``grad`` and ``compress``.  It
+answers with new unknown vectors, and notes the inequalities that they satisfy.  A ``Form`` is a number that is affine
+in their inner products and in function values.
+
+``_run`` makes the first state, runs the steps for every outcome of the shared coins, and forms the *aim*: the expected
+measure, which is to be maximised.  It then states the initial condition and the bounds on gradients.  ``symbols_of``
+may run more than once: a first run shows the units and whether x* is needed, and a random run that is refused is tried
+again with ``mean_square``, where every inner product stands for its expectation.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""Check the arguments of a worst case, and turn their numbers into fractions."""
+"""Check the arguments of a worst case, and turn their numbers into fractions.
+
+``exact_hypers`` does that for the method's hyper-parameters.  ``setting_of`` makes the ``Setting`` of the assumptions:
+the functions (*terms*) with their classes, L and mu, the number of workers, the compressor, gossip, and the bound
+zeta2_star on the workers' mean squared gradient at x*.  A compressor C is known by one or more constants:
+
+    delta    ||C(v) - v||^2 <= (1 - delta) ||v||^2
+    Delta2   ||C(v) - v||^2 <= Delta2
+    omega    E C(v) = v  and  E ||C(v) - v||^2 <= omega ||v||^2
+
+``with_chance`` adds noise and sampled workers.  ``kept_apart`` gives every worker its own unknown vectors, in place of
+a mean and a deviation for all, as a given mixing matrix needs.
+"""
 
 from __future__ import annotations
 

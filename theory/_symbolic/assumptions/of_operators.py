@@ -1,4 +1,9 @@
-"""What a bound assumes of the nonlinear words of a step, as plain data."""
+"""What a bound assumes of the nonlinear operations of a step, such as clipping, as plain data.
+
+``told_of`` gives the entries of the printed statement.  A built-in operator has its own sentence.  A user's operator is
+known only by the inequalities that it declares, which are tested but not proved.  So ``_declared`` writes them out,
+with v for the argument, u for the result and a prime for a second call, and the bound is marked as conditional on them.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 """Workers kept apart: every worker has its own vectors and its own function.
 
-The program is n times larger than that of means and deviations.  In return it gives the worst case of one given mixing
-matrix.
+A worst case usually writes the vectors of all workers as one mean plus one deviation.  ``ApartWorld`` answers a step's
+operations (*words*) with an ``Apart`` instead: a list of n unknown vectors.  It treats f_1, ..., f_n as the terms of a
+sum, so ``mean`` is a plain average and ``gossip`` a product with the matrix W.
+
+The program is n times larger.  In return it gives the worst case of one given mixing matrix.
 """
 
 from __future__ import annotations

@@ -1,7 +1,14 @@
-"""From the vectors and scalars of a world to rows on z.
+"""Write the quantities of a run on unknown vectors as rows of a semidefinite program.
 
-The unknown z holds the upper triangles of G and D (or of the blocks of random vectors), column by column, and then the
-scalars.  Every unknown is divided by its unit.
+A *world* holds the run's points and conditions.  Its vectors have two *sides*: the mean over the workers, and the
+deviation from it.  Their basis vectors have the Gram matrices G and D.  The unknown z holds the upper triangles of G
+and D (or of the blocks of random vectors), column by column, and then the scalars, such as function values.  Every
+unknown is divided by its unit.
+
+``Assembler`` keeps the basis vectors that occur.  ``coordinates`` writes vectors over them, ``gram`` gives the row of
+an inner product, and ``form`` that of any number of the run.  ``interpolation`` gives the inequalities of each function
+(*part*) between all pairs of its points.  ``mixing`` gives the conditions under which one linear map, such as a mixing
+matrix, explains all its inputs and outputs.
 """
 
 from __future__ import annotations

@@ -1,4 +1,14 @@
-"""Conditions on a function beyond the inequalities on pairs of one worker's points."""
+"""Conditions on a function beyond the inequalities on pairs of one worker's points.
+
+A *part* is one function, with the points at which a run has asked it.  The *world* collects the conditions, and
+``world.constrain(label, form)`` states ``form <= 0``.  After a run, ``state_conditions`` adds what the class needs:
+``||g||^2 <= L^2`` for a Lipschitz function, ``||x_i - x_j||^2 <= L^2`` for a set of diameter L, the conditions of
+linear maps and of epsilon-subgradients (*minorants*), and the sharper inequalities of ``FURTHER``.
+
+During a run, ``across_workers`` relates the points at which different workers ask one shared function.  ``between``
+gives the class's inequalities for any two points, and ``in_hull`` tells whether a point is a convex combination of
+others.
+"""
 
 from __future__ import annotations
 

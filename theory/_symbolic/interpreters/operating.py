@@ -1,4 +1,8 @@
-"""Nonlinear words in a worst case.  Their inequalities are only necessary, so the value is an upper bound."""
+"""Nonlinear operations, such as clipping, in a worst case.
+
+``operate`` answers each call with an unknown vector.  After the run, ``state_operators`` adds the operator's quadratic
+inequalities, for every call and every pair of calls.  They are only necessary, so the value is an upper bound.
+"""
 
 from __future__ import annotations
 

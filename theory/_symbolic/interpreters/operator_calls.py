@@ -1,4 +1,9 @@
-"""The calls of nonlinear words on unknown vectors, and their inequalities.  Rates and worst cases share this.
+"""The calls of nonlinear operators, such as clipping, on unknown vectors.  Rates and worst cases share this.
+
+An operator is known by quadratic inequalities of one call and of two calls.  They speak of *slots*: the arguments, the
+result, and any helper vectors.  ``OperatorCalls.result`` asks the *world*, which owns the unknowns, for a new result.
+``inequalities`` fills the slots with the vectors of the run.  It pairs a call with its neighbours, and with the
+*anchors*: the calls that are marked to be compared with all others.
 
 An inequality holds for every worker and outcome, and so it holds in the mean and in expectation.
 """

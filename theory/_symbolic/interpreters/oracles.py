@@ -1,4 +1,14 @@
-"""The functions of a worst case: gradients, values, implicit steps, searches and linear maps, at unknown points."""
+"""The functions of a worst case: gradients, values, implicit steps, searches and linear maps, at unknown points.
+
+Each function is a ``Part``, with the points at which it was asked.  ``grad(x)`` at a new point makes an unknown
+gradient and an unknown value.  The interpolation inequalities between the points are added later, by the assembler.
+Where a class is *shifted*, the unknown is h in ``g = h + shift (x - first point)``.
+
+``prox(v, gamma)`` makes an unknown gradient g and places it at ``x = v - gamma g``.  ``line_search`` makes an unknown
+move, and states that the gradient at its end is orthogonal to the directions.  ``apply`` and ``adjoint`` make unknown
+images under a linear map.  A vector is a mean over the workers plus a deviation, and is *shared* if all hold one copy.
+``plain`` stays true while a run on a quadratic in one dimension satisfies all conditions.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Steps of a method on symbols: schedules, branches of coins, and what is measured along the way."""
+"""Run the steps of a method for every outcome of its shared coins, and measure the run.
+
+The *world* answers the step's operations: with unknown vectors, with exact coordinates or from a record.  Its
+``script`` says how the first coins are to fall, and its ``tosses`` note how all of them fell.  ``branches`` repeats
+``run`` with new scripts until every outcome has occurred, and yields the probability and the states of each.
+``at_exact`` gives the hyper-parameters of step t.  ``taken`` applies a measure to the states that a ``Take`` names,
+such as the last or the best.
+"""
 
 from __future__ import annotations
 

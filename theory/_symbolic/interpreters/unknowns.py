@@ -1,7 +1,13 @@
 """The unknowns of a worst case, and the conditions on them.
 
-Every vector is a mean plus a deviation over the workers.  Inner products, averaged over the workers, are
-``m'Gm + q'Dq`` with two Gram matrices G and D.  A constraint is a :class:`Form` that must be at most 0.
+Worker i's vector is a mean plus a deviation, and the deviations add up to 0 over the workers.  Both are combinations of
+unknown basis vectors, with the coefficients m and q.  The squared norm, averaged over the workers, is ``m'Gm + q'Dq``
+with two Gram matrices G and D.  A :class:`Form` is affine in such squares and in unknown scalars, such as function
+values.
+
+``Unknowns`` is the base of the *worlds* that answer a step's operations (*words*) with unknowns.  ``basis`` and
+``scalar`` make new ones.  ``constrain`` states that a form is at most 0, ``equate`` that it is 0, and ``vanish`` that a
+vector is 0.
 """
 
 from __future__ import annotations

@@ -1,4 +1,17 @@
-"""The words of a step on unknown vectors.  Running the step function collects the conditions of its worst case."""
+"""Run a step function on unknown vectors, and collect the conditions of its worst case.
+
+A step calls operations (*words*) on a *world*.  ``PepWorld`` is the world of a performance estimation problem (PEP).  A
+vector is the workers' mean plus a deviation, each an exact combination of unknown basis vectors.  A word whose result
+the assumptions leave open returns a new unknown, and notes what is known of it:
+
+    compress(v)   v + e, with ||e||^2 <= (1 - delta) ||v||^2 or ||e||^2 <= Delta2
+    gossip(v)     the same mean and a new deviation; one symmetric matrix must explain all such pairs
+    chance(p)     the outcome that ``script`` prescribes; the caller runs every branch
+
+Gradients and proximal steps are inherited from ``oracles.py``.  ``start`` or ``free_start`` makes the first state,
+``gap`` and ``optimum`` serve the measures, and ``finish`` adds the conditions on all points.  ``relaxed`` says why the
+value is only an upper bound, if it is.  A *plain* run is one on a quadratic in one dimension.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,15 @@
 """What a Lyapunov function is made of: features of a state, and V as data and as a measure.
 
-Features are written in the words, so every world can read them.  The types name the vectors and scalars of a worst
-case; on a run they are arrays and numbers.
+A *feature* is a vector that vanishes once the method rests at x*: a field less its value at rest, such as x - x* or an
+error e, or a gradient less that at x*.  Split the features into their means m over the workers and the deviations q:
+
+    V = sum_ij P_mean[i, j] <m_i, m_j> + sum_ij P_dev[i, j] <q_i, q_j> + weighted function gaps.
+
+The products of deviations are averaged over the workers.  ``Features`` says which features there are; ``parts`` and
+``gaps`` compute them.  ``Lyapunov`` adds the weights.  ``collect`` prepares the terms for a search of these weights.
+
+Features use only the operations of a step, such as ``grad``, so every *world* that answers these can compute them.  The
+types name the unknown vectors and scalars of a worst case; on a run they are arrays and numbers.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Where a method rests: a state that a round keeps, in which every function is asked at x* and nothing is sent."""
+"""Where a method rests: a state that a round keeps, in which every function is asked at x* and nothing is sent.
+
+A Lyapunov function measures each field from its value at rest.  Error feedback with one worker rests at x = x* and e =
+0; a control variate may rest at its worker's gradient at x*.
+
+``at_rest`` runs a round from a state of unknown vectors.  ``_vanishing`` lists what must be 0: the changes of the
+fields, the distances of the asked points to x*, the changes of the gradients, and all that is compressed or mixed.
+``_solved`` solves these linear equations in fractions, for the workers' means and for their deviations.  Each field is
+then written as a combination of x* and of gradients there.
+"""
 
 from __future__ import annotations
 

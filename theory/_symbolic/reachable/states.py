@@ -1,4 +1,13 @@
-"""Sets of states of a method: the state at rest, and linear spaces around it."""
+"""Sets of states of a method: the state at rest, and linear spaces around it.
+
+A Lyapunov function needs to fall only on the states that runs reach.  Number the vectors of a state, field by field, as
+its *places*.  Less their values at rest, they satisfy linear relations; for example, the workers' control variates may
+always have the mean 0.  A *span* is a basis of the solutions of such relations.  There is one for the means over the
+workers, and one for the deviations from them.
+
+``spans_around`` finds the least spans that hold some states.  ``Reach`` keeps them with the state at rest, and
+``Reach.start`` makes an arbitrary state inside them, of unknown vectors.
+"""
 
 from __future__ import annotations
 

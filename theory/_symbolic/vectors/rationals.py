@@ -1,4 +1,9 @@
-"""Numbers as fractions: those that a user typed, and those that stand in a step."""
+"""Numbers as fractions: those that a user typed, and those that stand in a step.
+
+Terms that cancel on paper must cancel in a proof, although a double such as 0.1 is not 1/10.  There are three readings.
+``exact`` keeps a double's binary value.  ``typed`` finds the short decimal or fraction that a caller meant.
+``literal`` does that for a constant in a step, and also undoes the rounding of a difference such as ``1 - 0.99``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""From a solver's point to an instance: factor the Gram matrices into vectors, and record the run with them."""
+"""From a solver's point to an instance: factor the Gram matrices into vectors, and record the run with them.
+
+A solver gives the inner products G of the unknown vectors.  Any X with ``G = X X'`` gives them coordinates, one vector
+a row.  ``SolvedRun.root`` takes X from the eigenvectors of G.  A worker's vector is the *mean* over the workers plus
+its own *deviation*, and each of the two has its Gram matrix; a run with many random draws has one more for each draw.
+A ``_Frame`` joins their factors.  ``record`` writes the start, and every point, gradient and message of the run, in
+these coordinates, as an ``Instance``.
+"""
 
 from __future__ import annotations
 

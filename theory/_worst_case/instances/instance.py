@@ -1,4 +1,10 @@
-"""The worst case as data: what every worker sees, and a replay of the step function on it."""
+"""The problem on which a method reaches its worst case, as data that can be replayed, drawn and stored.
+
+An ``Instance`` holds the start, every point with its gradient and value, and every compressed message.  ``replay``
+checks these data against the assumptions.  It then runs the method's own step function in a *world* that answers each
+operation (*word*), such as ``grad``, from the record, and returns the measure.  So it confirms a lower bound without
+any solver.  ``function`` extends a worker's points to a function that can be evaluated anywhere.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
-"""Check that a record is an instance: its functions, minimiser, messages and draws meet the stated assumptions."""
+"""Check that a record is an instance: its functions, minimiser, messages and draws meet the stated assumptions.
+
+A *record* holds the points, gradients, values and messages of a worst case, in arrays.  Before a replay,
+``CheckedRecord.verify`` checks, up to rounding:
+
+    functions   the interpolation inequalities of the class between all pairs of points
+    minimiser   the workers' gradients at x* have the mean 0, and a mean square of at most zeta2_star
+    messages    ||C(v) - v||^2 is at most (1 - delta) ||v||^2, Delta2 or omega ||v||^2, as stated
+    draws       noise lies in coordinates of its own, keeps its variance bound, and is uncorrelated over the workers
+
+After the replay, ``check_initial`` checks the start, and ``check_maps`` the linear maps.  Workers of one *kind* belong
+to one group, and differ only by a symmetry.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""The words of a step on recorded arrays.  Each word checks that the method asks what the instance recorded."""
+"""Answer the operations of a step from a recorded worst case.
+
+A step function calls operations (*words*), such as ``grad``, ``compress`` and ``mean``, on a *world*.  ``ReplayWorld``
+is the world of an instance, in NumPy arrays: (n, d) for a vector of each worker, and (d,) for a shared one.
+``grad(x)`` looks x up among the recorded points, and ``compress(v)`` returns the next recorded message if v is its
+input.  A question that the record does not hold raises a UsageError.  Means, delays and gossip are computed.
+
+The caller enumerates chance: ``choices`` lists the samples of workers, ``script`` says how the shared coins are to
+fall, and ``tosses`` notes how they fell, with the probabilities.
+"""
 
 from __future__ import annotations
 

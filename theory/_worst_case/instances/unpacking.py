@@ -1,4 +1,13 @@
-"""From the data of an instance to the arrays of the workers that a replay spells out."""
+"""From the data of an instance to the arrays of the workers that a replay spells out.
+
+An instance stores each vector once for all workers, as a mean m and a deviation q.  ``Unpacked.array`` gives worker i
+the vector ``(m, q ⊗ u_i)``, where the u_i are the corners of a regular simplex: unit vectors that add up to 0.  So two
+workers get (m, q) and (m, -q).  The deviations cancel in the mean, and every worker has the same inner products.  With
+gossip, each eigenvalue of the mixing matrix (a *mode*) has its own coordinates of q and its own u_i.
+
+``Unpacked`` holds all points and messages in this form, and ``_find`` looks a point up.  The checks of a record and the
+replay build on it.
+"""
 
 from __future__ import annotations
 
