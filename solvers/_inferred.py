@@ -1,7 +1,11 @@
-"""Find ``start`` and ``rounds`` of a method from the graphs of its step.
+"""Find ``start`` and ``rounds`` of a method from its step: the fields that begin at x0, and the steps of a round.
 
-For the start, the step is read on plain numbers, at a minimiser: the model is 1 and every gradient is 0.  A method must
-stay there, on all its paths.  The fields that have to start at 1 for this are the copies of the model.
+For the start, the step is run on plain numbers, at a minimiser: the model is 1 and every gradient is 0.  A method must
+stay there, on all its paths (the outcomes of its tests and coins).  The fields that have to start at 1 for this are the
+copies of the model, such as the previous iterate; a momentum starts at 0.  ``_AtMinimiser`` carries out the operations
+("words") on these numbers, ``_movement`` tries one start, and ``start_of`` takes the fewest fields that rest.
+
+``rounds_of`` reads the length of a round from the remainders ``t % H`` in the step.
 """
 
 from __future__ import annotations

@@ -2,6 +2,12 @@
 
 A user's step may read a global that changes later, as the variable of a loop does.  What is derived from an answer
 afterwards (its theorem, its formula, the guarantee of a run) must still be about the step of that time.
+
+So ``Kept`` stores the graphs of the step, which list its operations with their constants, and a hash of all that it
+reads.  ``Kept.method`` compares both later, and after a change builds a step that follows the stored graphs.
+
+So ``Kept`` stores the graphs of the step, which list its operations with their constants, and a hash of all that it
+reads.  ``Kept.method`` compares both later, and after a change builds a step that follows the stored graphs.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""What the graphs of a method say before any world reads it: its words, its mistakes, and whether it repeats."""
+"""What can be said of a step before it is run or analysed: its operations ("words"), its mistakes, and its period.
+
+A path is one outcome of the step's tests and coins, and its graph lists its operations.  Tracing it checks the "kind"
+of each vector: shared, per-worker or a queue.  ``paths_at`` also checks the numbers, such as probabilities and indices.
+``check_kinds`` does so for a whole round and lists the words.  The "clock" of the step says how it uses t, so that a
+few times stand for all; it "drifts" if no finite list does.  ``repeats`` asks it whether all rounds are alike.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,10 @@
-"""The words that see a vector as parts or as a matrix, or the workers as groups.
+"""The operations of a step ("words") that see a vector as parts or as a matrix, or the workers as groups.
 
-Both engines run these same functions, so they use plain loops.  Every argument ``v`` is (rows, d).
+``part`` keeps one block of coordinates, and ``group_mean`` averages within groups of neighbouring workers.
+``newton_schulz`` is Muon's iteration ``X <- a X + b X X'X + c (X X')^2 X``, and ``power_step`` is PowerSGD's.  A vector
+is a matrix row by row, with the largest divisor of d up to ``rows`` as its height.
+
+NumPy and compiled code run these same functions, so they use plain loops.  Their ``v`` has one vector in each row.
 """
 
 from __future__ import annotations

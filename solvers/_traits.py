@@ -1,4 +1,9 @@
-"""What every word declares for the checks: whether it draws, whether it scales, its sign, and its cost after a mean."""
+"""What every operation of a step (a "word") declares, so that a check knows which of its shortcuts are valid.
+
+The ``Traits`` say whether it is random, whether it scales with its arguments, what is known of its sign, and whether a
+mean of its results needs more bits than one.  OF_WORDS lists them.  A nonlinear operator, such as clipping, has them in
+its class or in its inequalities.  ``traits_on`` collects them along one path through a step.
+"""
 
 from __future__ import annotations
 

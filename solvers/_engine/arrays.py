@@ -1,5 +1,12 @@
 """The array engine: it runs the step function on arrays of NumPy or of any array-API library.
 
+A step is written with operations ("words") such as ``grad(w, x)`` and ``mean(w, v)``.  The "world" ``w`` gives them
+their meaning.  In ``ArrayWorld`` a shared vector has the shape (d,), and a per-worker one (n, d).
+
+A ``Plan`` is a checked job, and a trial is its run for one seed.  ``world_of`` makes the world of a trial.  ``Run``
+takes the steps, and records measures (numbers such as ``f(x) - f*``) at the steps that the plan lists.  It can pause,
+so that compiled code may go on.  ``run_trial`` does a whole trial.
+
 Annotations say ``ndarray`` for the arrays of all these libraries, and ``xp`` is the library.
 """
 

@@ -1,4 +1,9 @@
-"""The operations on matrices for a model that consists of tensors.  Each tensor is one matrix."""
+"""The operations on matrices for a model that consists of tensors, such as the layers of a network.
+
+A world is the object that carries out the operations of a step.  The usual one takes the whole model for one matrix.
+``TensorWorld`` cuts the vector into its tensors, applies the operation to each as a matrix, and joins the results.
+``world_for`` chooses it if the method has been given the shapes of the tensors.
+"""
 
 from __future__ import annotations
 

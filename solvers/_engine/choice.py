@@ -1,4 +1,10 @@
-"""Which engine does the work, and when compiled code takes over from the array engine."""
+"""Which engine does the work, and when compiled code takes over from the array engine.
+
+``run_on`` gets a checked job (a ``Plan``), and returns one trial for each seed.  The array engine starts at once, and
+compiled code is faster once it is loaded.  So with "auto" a short job stays on arrays, and a long one changes to
+compiled code after its first steps (``_hand_over``).  A job with many long vectors is streamed: it treats one worker at
+a time, to save memory.  With ``until``, all trials pause together, since their mean decides when they stop.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,14 @@
 """The compiled engine: whole trajectories without Python's interpreter.
 
-One driver takes the steps and keeps the records.  It knows neither methods nor problems: it calls the step, the
-measures and the kernels by their addresses.  The machine runs every step and measure that has graphs,
-so these need no compiling.
+One driver, ``drive``, takes the steps of a trial (one seed) and records its measures.  It knows neither methods nor
+problems.  It calls the step, the measures and the kernels (a compiled gradient or compressor) by their addresses.
+These lie with all data of the trial in its "world", an array of 64-bit words.
+
+Most steps and measures have graphs, which are lists of their operations.  The "machine", a compiled interpreter, runs
+these, so they need no compiling.  Numba compiles the others.
+
+``take_over`` continues trials that may have begun on arrays: ``_functions`` prepares the step and the measures,
+``_job`` fills each world, and threads drive them.
 """
 
 from __future__ import annotations

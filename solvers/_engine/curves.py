@@ -1,4 +1,12 @@
-"""What the records of a run show: running means, the step from which it is accurate, and workers that drift apart."""
+"""What the records of a run show: running means, the step from which it is accurate, and workers that drift apart.
+
+A trial is the run of one seed, and a record has its measures at one step.  ``curves`` gives a measure at all records.
+``Stop`` ends a run with ``until`` once the trials' mean has stayed at most that large for the last third of the steps.
+
+The workers' "differences" are ``sum_i ||x_i - x_0||^2``, where x_i is the model of worker i.  They may explode while
+the mean model converges.  ``drift_apart`` compares their peaks in the four quarters of the run, to tell exponential
+growth from a power of t.
+"""
 
 from __future__ import annotations
 

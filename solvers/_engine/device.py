@@ -1,6 +1,10 @@
-"""The words that NumPy and compiled code compute in plain loops, on whole arrays of another library.
+"""The operations of a step ("words") that NumPy and compiled code compute in plain loops, written for a GPU.
 
-No vector leaves the device, and only the proximal step waits for it.  They agree with the loops up to rounding.
+A world is the object that carries out these operations.  ``DeviceWorld`` replaces the loops by calls on whole arrays of
+the library ``xp``.  They agree with the loops up to rounding.  No vector leaves the device.
+
+Only the proximal step waits for the device.  It solves ``x - v + gamma grad f_i(x) = 0`` by steps against that
+residual, and halves their length whenever the residual does not fall enough.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""The words of a run on a sum of named functions (``problems/_sums/problem.py``)."""
+"""The operations of a run on a sum of named functions, such as ``f + h`` (``problems/_sums/problem.py``).
+
+``OnSums`` adds gradients and proximal steps of single terms to the array engine; the argument ``of`` names the term.  A
+proximal step from v to x shows that ``(v - x)/gamma`` is a subgradient at x.  The latest ones are remembered, so that a
+later gradient at x agrees with them.  ``implicit`` takes such a step for several terms at once.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""A checked job in plain arrays.  Every engine gets the same one."""
+"""A checked job in plain arrays.  Every engine gets the same one.
+
+A ``Plan`` says which method runs on which problem, and at which of the T steps the measures (numbers such as
+``f(x) - f*``) are recorded.  A ``Trial`` is the result for one seed.  In the shapes, R counts the records and M the
+measures.  The method's state consists of named fields, which lie in one flat vector: ``start`` makes it, and ``split``
+cuts it.  A queue is a field with the tau messages that are under way.
+
+``generators`` gives every worker its own random numbers, so that all engines draw the same ones.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Checks what a run is given, and makes its plan."""
+"""Checks what a run is given, and makes its ``Plan``: the job in plain arrays, as every engine takes it.
+
+``make_plan`` first turns names into objects, and refuses a state that would not fit into memory.  It writes the
+hyper-parameters into a table, with a row for each step if one of them is a schedule.  It lists the operations ("words")
+of the step, and demands what they need, such as a topology for ``gossip``.  Last, it calls a user's own functions twice
+and every measure once, so that a mistake shows before the run.
+"""
 
 from __future__ import annotations
 

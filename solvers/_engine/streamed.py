@@ -1,6 +1,11 @@
 """Large runs: the compiled kernels treat one worker at a time, and the state is overwritten in place.
 
-So a run holds the data and the method's state, but not the gradients and messages of all workers.
+So a run holds the data and the method's state, but not the gradients and messages of all workers.  ``streams`` says
+whether a job is run in this way.
+
+A world is the object that carries out the operations ("words") of a step.  ``StreamedWorld`` first calls the step with
+a ``Recorder``, which only writes the operations on a tape.  Playing the tape then computes them, in passes over the
+workers.  A step that cannot be recorded runs on whole arrays instead.
 """
 
 from __future__ import annotations

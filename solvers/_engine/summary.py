@@ -1,4 +1,8 @@
-"""The trials of a run become its history."""
+"""The trials of a run, one for each seed, become the ``History`` that the user gets.
+
+``history_of`` stacks their arrays with the seeds first.  From the checked job (the ``Plan``) it adds the communication
+rounds up to each recorded step, and the settings that say what was run.
+"""
 
 from __future__ import annotations
 

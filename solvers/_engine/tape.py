@@ -1,8 +1,11 @@
-"""Records the operations of a step, and then does them worker by worker.
+"""Records the operations of a step, and then does them worker by worker, so that few (n, d) arrays are needed.
 
-The work has numbered phases.  An even phase computes shared values.  An odd phase is one pass over the workers.
-A sum over the workers is known after its pass.
-A per-worker value needs an (n, d) array only if a later phase reads it.
+A ``Value`` is a result that is not yet computed: one shared vector, or one for each worker.  ``Tape.apply`` records an
+operation, and ``Tape.play`` computes all and overwrites the state.
+
+The work has numbered phases.  An even phase computes shared values.  An odd phase is one pass over the workers, and a
+sum over them is known after it.  A per-worker value needs an (n, d) array only if a later phase reads it.  In gradient
+descent, phase 1 adds up the gradients one by one, and phase 2 updates the model.
 """
 
 from __future__ import annotations

@@ -4,6 +4,12 @@
   Numba's own loops broadcast, so they are slow to run and to compile.
 - A result overwrites an operand that is not used again.
 - ``mean(w, grad(w, x))`` adds up the gradients one by one, so it needs no (n, d) array.
+
+``Lean`` is a pipeline for Numba, with a pass that rewrites the lines of its intermediate code.  ``_private`` finds the
+variables whose memory nothing else can see, and ``_replacement`` chooses the call that replaces a line.
+
+``Lean`` is a pipeline for Numba, with a pass that rewrites the lines of its intermediate code.  ``_private`` finds the
+variables whose memory nothing else can see, and ``_replacement`` chooses the call that replaces a line.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""NumPy's generators in compiled code, without reference counts, and batches of their draws."""
+"""NumPy's generators in compiled code, without reference counts, and batches of their draws.
+
+``generator_rows`` stores the addresses of each generator in a row of integers, and ``generator`` reads it back in
+compiled code.  ``random_rows`` draws the rows of a minibatch.  For NumPy's usual generator, PCG64, it advances the
+state ``s <- a s + c mod 2^128`` itself, for LANES draws at once if the processor allows it.  The numbers are exactly
+those that NumPy would draw.
+"""
 
 from __future__ import annotations
 

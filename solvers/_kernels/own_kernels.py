@@ -1,4 +1,9 @@
-"""Compiles a user's functions and kernels, and registers the words of a step."""
+"""Compiles a user's functions with Numba, and registers the compiled forms of a step's operations ("words").
+
+A kernel is a compiled function with a fixed signature, such as one worker's gradient.  ``compiled`` prepares a user's
+function to be called in one, and ``fixed`` compiles the kernel.  ``snapshot`` copies the function and its helpers
+first, so that Numba sees the present values of their globals.  ``meaning`` registers the code of an operation.
+"""
 
 from __future__ import annotations
 

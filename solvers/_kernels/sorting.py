@@ -1,6 +1,8 @@
-"""The largest sizes of a short vector, by Batcher's bitonic sorting network.
+"""The largest absolute values ("sizes") of a short vector, by Batcher's bitonic sorting network.
 
-It has no branch to mispredict, unlike a search.
+A network makes a fixed sequence of comparisons, so it has no branch to mispredict, unlike a search.  The key of an
+entry is the upper 32 bits of its size; as integers, keys have the order of the sizes.  ``largest_keys`` emits LLVM code
+that finds the 16 largest keys.  LANES is the number of floats in a vector register.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
-"""The world of compiled code: one pointer to memory that Python fills before the run.
+"""The "world" of compiled code: one pointer to all that the run of one seed reads and writes.
 
-A tuple would be copied into every word and step, which doubles the compile time.
-No references are counted, so the caller of :func:`words_of` must keep all members alive.
+It is the ``w`` in ``grad(w, x)``.  MEMBERS lists what it holds: sizes, data, random generators, addresses of compiled
+functions, and arrays for the results.  ``words_of`` lays them out as 64-bit words, ``world_at`` turns that array into a
+world, and compiled code then reads ``w.n`` at a fixed offset.  A tuple would be copied into every call, which doubles
+the compile time.  No references are counted, so the caller of ``words_of`` must keep all members alive.
+
+The rest are cheap views and copies of arrays, and calls of compiled functions by their address.
 """
 
 from __future__ import annotations

@@ -1,6 +1,14 @@
-"""The built-in nonlinear words.  ``proofs_check/scripts/of_operators.py`` proves their inequalities.
+"""The built-in nonlinear operations, such as sign, clipping and Adam's quotient, with inequalities that they satisfy.
 
-Readings import the operators from here, so that these are registered.
+A proof knows an operation only by these.  ``apply`` computes it on arrays.  ``each`` yields expressions that are at
+least 0 for one call ``a``, and ``pair`` for two calls.  In them ``a.v`` is the argument, ``a.u`` the result, and ``@``
+the inner product.  ``a.hidden`` are vectors that are only said to exist (``witnesses`` computes them), and ``a.best``
+is the result of the exact operation that ``compared_with`` names.
+
+For example, ``u = sign(v)`` maximises ``<v, u>`` over ``[-1, 1]^d``.  So ``||u||^2 <= d``, and ``<v, u - u'> >= 0`` for
+the result u' of any other call.
+
+``proofs_check/scripts/of_operators.py`` proves the inequalities.  Importing this module registers the operations.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""What a nonlinear word declares: :class:`Operator`."""
+"""What a nonlinear operation of a step (a "word") declares: :class:`Operator`.
+
+A run needs its values on arrays, and a proof needs inequalities between its arguments and results.  A traced step holds
+only its name and its numbers, from which ``OPERATORS`` and ``built`` make it again.  ``of_one_call`` and
+``of_two_calls`` give the inequalities over "slots": numbered places for the vectors of a call.  ``BuiltIn`` is the base
+of the operators whose inequalities are proved.  A "reading" is any way to carry out a step, such as a run or a time
+line.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The measures that suit steps of bounded length: the product of the gradient with its own image under a word."""
+"""The measures that suit steps of bounded length: ``<g, T(g)>`` for the gradient g and an operation ("word") T.
+
+A small step along ``-T(g)`` lowers f in proportion to this "size", so theorems bound it in place of ``||g||^2``.  The
+sign gives ``||g||_1``, normalising gives ``||g||``, orthogonalising gives the nuclear norm, and clipping at c gives
+``min(||g||^2, c ||g||)``.  ``size_of`` reads a text such as ``grad_clipped(c=1)``, and ``measure_of`` makes the
+function that computes it at the mean model.
+"""
 
 from __future__ import annotations
 

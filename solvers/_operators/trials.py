@@ -1,4 +1,10 @@
-"""The test of an operator's inequalities on random arrays."""
+"""The test of an operator's inequalities on random arrays.
+
+An operator is a nonlinear operation.  It declares sums of inner products that are at least 0, for one call (``each``)
+and for two (``pair``).  ``_Trial`` draws arguments of many sizes, and fills the "slots" of these sums: the arguments,
+the result and any auxiliary vectors.  It also tests the flags, such as whether equal arguments give equal results.  For
+an operator that draws random numbers it tests averages.  ``check_operator`` raises at the first fault.
+"""
 
 from __future__ import annotations
 

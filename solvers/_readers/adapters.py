@@ -1,4 +1,10 @@
-"""PyTorch optimisers, Optax transformations and Flower strategies as loops, in this process or in several."""
+"""PyTorch optimisers, Optax transformations and Flower strategies as loops, in this process or in several.
+
+A loop is a generator that asks for gradients and yields its model.  A script has the start and the gradients that it
+will get, and a record has the points at which it asked and the models that it gave.  ``records`` wraps the user's code
+as a loop and runs it once for each script.  For ``in_processes`` it starts a process for each worker and joins their
+records.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Whether real code takes the steps of a method, and where it first does not."""
+"""Whether real code takes the steps of a method, and where it first does not.
+
+``conforms`` gives both the same random gradients.  A ``Bench`` holds the two, a ``Case`` gives the steps, workers and
+size of gradients of one run, and ``_Runs`` chooses the cases.  ``_answer`` compares the usual cases, then many workers
+and a long run, and repeats them in float64 if the code uses less.  At a difference it searches for hyper-parameters
+that remove it.  Otherwise it checks that a small change of each hyper-parameter would have shown.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""A Flower strategy as a loop.  The strategy picks the clients and says what they get; no server is started."""
+"""A Flower strategy as a loop: a generator that asks ``w`` for gradients and yields the model after each round.
+
+The strategy picks the clients and says what they get; no server is started.  ``_Clients`` take their local steps with
+the prepared gradients of ``w`` (its "script").  ``strategy_loop`` serves both of Flower's interfaces, ``flwr.server``
+and ``flwr.serverapp``, with stand-ins for what a server would provide.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Why the weights of some code do not give its points."""
+"""Why some code cannot be read as a linear method.
+
+A reading writes each point of the code as a weighted sum of its start, gradients and messages.  If a random run
+contradicts these weights, ``obstacle`` finds the cause.  It tests in turn whether two equal runs agree, whether the
+points add and scale with the inputs, whether zero inputs give 0, and whether the workers can be exchanged.
+"""
 
 from __future__ import annotations
 

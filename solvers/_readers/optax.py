@@ -1,4 +1,8 @@
-"""An Optax transformation as a loop."""
+"""An Optax transformation as a loop: a generator that asks ``w`` for the workers' mean gradient and yields its model.
+
+``w`` answers with prepared gradients, and records where they were asked for.  ``_Tree`` converts between its flat list
+of tensors and the nested parameters that Optax expects.
+"""
 
 from __future__ import annotations
 

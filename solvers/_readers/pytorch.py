@@ -1,4 +1,9 @@
-"""A PyTorch optimiser as a loop, and the number formats to which PyTorch code casts."""
+"""A PyTorch optimiser as a loop, and the number formats to which PyTorch code casts.
+
+A loop is a generator that yields its model after each step.  ``optimiser_loop`` gets the workers' mean gradient from
+``w``, whose "script" has prepared them all, puts it into ``.grad``, and calls ``step``.  ``casts_of_torch`` watches for
+casts to a coarse format, since a comparison must allow for their rounding.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Code that is linear in its gradients and messages, as a method."""
+"""Code that is linear in its gradients and messages, as a method that the analyses can take.
+
+``read`` first makes a long "pilot" run, which shows where the rounds end.  ``_RecurrenceSearch`` then finds the weight
+of every gradient in every point, takes out a weight decay, and derives a recurrence: linear steps on a small state.
+Random runs of the code must confirm it.  If no period shows, more steps are read.
+
+The result repeats its cycle for ever, or does so after some first steps (``late``), or ends after the steps that were
+read.  Its ``Witness`` runs the code again when a question has another number of workers.
+"""
 
 from __future__ import annotations
 

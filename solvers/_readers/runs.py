@@ -1,4 +1,9 @@
-"""Runs of code that is to be read, with all workers' points step by step."""
+"""Runs of code that is to be read as a linear method, with all workers' points step by step.
+
+The code gets prepared "answers" in place of its start, its gradients and its compressed messages.  Its "points" are its
+models, the places of its gradients, and the vectors that it compresses; a ``Word`` says which of the three.
+``runs_of`` runs it, and refuses code whose workers show their points at different steps.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The world in which a method gets the answers that the code got."""
+"""Lets a method run on the same gradients that real code got, so that their points can be compared.
+
+A script has the start and all gradients, whatever the iterates are.  ``Scripted`` hands them out in order, and records
+where they were asked for.  ``ScriptedWorld`` carries out the method's operations ("words") as a run does, but with the
+masks and the sampled workers of the code.
+"""
 
 from __future__ import annotations
 

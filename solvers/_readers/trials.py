@@ -1,4 +1,11 @@
-"""One script of gradients, played by a method, and how the code's points differ from the method's."""
+"""A method's run on prepared gradients (a "script"), and how the points of real code differ from the method's.
+
+A point is a model or the place of a gradient, under the key of its step and worker.  ``Trial.play`` gives the method's
+points, and ``differences`` compares them with those that were ``seen`` in the code.
+
+``Trial.explained`` puts one difference into words.  It fits it by least squares to the start, a constant and the
+gradients so far, and names the weights that differ.  If that fails, it tries multiples of the method's own vectors.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 """The weights of the start, of every gradient and of every message in the points of linear code.
 
-Each of them gets a coordinate of its own, so one run shows all weights.  Means over the workers and deviations from the
-means form two separate systems.
+Each of these inputs gets a coordinate of its own, so one run shows all weights.  Only the first worker gets gradients
+and messages.  If one has the weight a in that worker's point and b in another's, then the workers' mean input has the
+weight ``a + (n - 1) b``, and a worker's deviation from that mean has ``a - b``.  These are the two ``Systems``.
+
+``confirmed_systems`` finds them, and refuses the code unless they predict its points in random runs.
 """
 
 from __future__ import annotations

@@ -1,7 +1,12 @@
-"""How a step uses t, read from its graphs.
+"""How a step uses its number t, so that a few times can stand for all.
 
-A step that only adds to t, divides it by whole numbers, takes remainders and compares has finitely many kinds of times.
-The clock lists one time of each kind.  With any other use of t the step drifts.
+A path is the list of operations (the "graph") of one step, with the values of its numbers.  ``Clock.read`` follows t
+through them.  If the step only adds to t, multiplies and divides it by whole numbers, takes remainders and compares,
+each number has a ``Trend``: it grows by the same amount in every period.  Then there are finitely many kinds of times,
+and the clock lists times of each kind.  With any other use of t, as in ``gamma/(t + 1)``, the step "drifts".
+
+For example, ``(t + 1) % 4 == 0`` gives the period 4, and ``t < 100`` gives a "turn" at 100.  ``read_clock`` reads the
+first period and those around each turn, ``clock_of`` keeps the result, and ``is_periodic`` uses it.
 """
 
 from __future__ import annotations

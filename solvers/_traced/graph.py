@@ -1,4 +1,12 @@
-"""One path through a step, as a typed and immutable list of operations."""
+"""One path through a step, as a typed and immutable list of operations.
+
+A step ``step(s, w, h, t)`` gets the state, a "world" that carries out its operations ("words"), the hyper-parameters
+and its number.  A ``Graph`` records one call, with one outcome of each test and coin.  Each ``Node`` names an operation
+and the places of its arguments.  So ``s.x - h.gamma*g`` is a node "sub" of a node "field" and a node "mul".
+
+A ``Path`` adds the values of the numbers at one h and t.  ``interpret`` performs the operations in any world, and
+``digest`` hashes them.
+"""
 
 from __future__ import annotations
 

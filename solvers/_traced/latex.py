@@ -1,4 +1,12 @@
-"""The graphs of a step as an update rule in LaTeX.  The formulas work in TeX with amsmath, in MathJax and in KaTeX."""
+"""A step as an update rule in LaTeX.  The formulas work in TeX with amsmath, in MathJax and in KaTeX.
+
+The step is given by its graphs.  Each lists the operations ("nodes") for one outcome of the tests and coins.  ``_Path``
+turns one graph into conditions and equations, with a ``Term`` for each node.  A vector of the workers gets the index i,
+and a queue of delayed messages is written as a message with an earlier time where that is possible.
+
+``update_rule`` writes the equations that all paths share, then each case under its conditions, and a legend.
+``symbol`` makes a user's name safe for TeX.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""A user's measure is traced as a step is, so exact analyses read its graph too."""
+"""A user's measure is traced as a step is, so exact analyses read its graph too.
+
+A measure ``measure(s, w, h)`` gives a number for a state, such as ``||x - x*||^2``.  Its graph is the list of its
+operations, and the "world" ``w`` carries them out.  ``TracedMeasure`` wraps the function: a world that computes exactly
+gets the graph, and any other calls the function.  ``graphs_of`` lists the graphs for a run.
+
+``gap`` and ``spread`` take a shared vector.  A measure may give them a per-worker one if all workers hold the same, and
+``_guarded`` checks that.
+"""
 
 from __future__ import annotations
 

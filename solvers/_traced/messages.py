@@ -1,4 +1,9 @@
-"""Queues as papers write them: a message has a letter and a time, and the queue itself does not appear."""
+"""Queues as papers write them: a message has a letter and a time, and the queue itself does not appear.
+
+A queue is a field of the state in which ``delay`` keeps messages for tau steps.  If the step does nothing else with it,
+the update rule can write ``c^t`` for what enters and ``c^(t-tau)`` for what leaves.  ``passing_queues`` finds such
+queues in the graphs, which list the step's operations, and ``messages_of`` chooses their letters.
+"""
 
 from __future__ import annotations
 

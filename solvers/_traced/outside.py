@@ -1,7 +1,11 @@
 """What a user's function reaches beside its arguments, and what a call does to it.
 
-Two calls rarely show a rare branch.  So a step that draws its own random numbers, reads the clock or counts its calls
-is found by what it touches.
+Analyses read a step from one recorded call, which must stand for all others.  Two calls rarely show a rare branch.  So
+a step that draws its own random numbers, reads the clock or counts its calls is found by what it touches.
+
+``reached`` lists the "slots" of a function: the globals, items and attributes that it can read.  ``effects_of`` makes a
+call under a profiler and compares the slots before and after.  It reports a "flaw" if the next call may differ; a log
+that is never read is harmless.  ``fingerprint`` hashes the code and all that it reaches, for the keys of kept results.
 """
 
 from __future__ import annotations

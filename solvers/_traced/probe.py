@@ -1,6 +1,8 @@
-"""Compare a graph with a call of the function on arrays and plain numbers, as in a run.
+"""Compare a graph, the recorded operations of a step, with a call of the function on arrays and plain numbers.
 
-Both get the same made-up answers from the words.  They must ask the same questions and return the same fields.
+A function may do something else in a run than while it is recorded, for example if it tests a type.  So ``agrees`` runs
+both the graph and the function with ``Answers``, which gives made-up results for operations ("words") such as ``grad``.
+Both must call the same operations with the same arguments, and return the same fields.
 """
 
 from __future__ import annotations

@@ -1,8 +1,13 @@
 """What stands in ``Method.step``: it traces each path of the user's function when it is first met.
 
+A path is one outcome of all tests and coins in ``step(s, w, h, t)``, and its graph lists its operations.  The "world"
+``w`` carries them out.  If Python needs the value of a number, as in ``range(h.H)``, the graph is "pinned" to that
+value.  ``paths`` gives the graphs of one step for a run, ``exact_paths`` for an analysis, and ``every`` those of all
+steps.
+
 Solvers and certificates both trust these graphs.  A graph of a user's function counts only if
 
-1. the trace found no flaw (``tracer``),
+1. the trace found no flaw, which is something that a graph cannot hold (``tracer``),
 2. a call on arrays and plain numbers does the same (``probe``), and
 3. that call neither draws random numbers nor changes anything that a later call reads (``outside``).
 

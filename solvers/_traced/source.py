@@ -1,8 +1,9 @@
 """A step's graphs as plain Python functions, so that a run or a time line is as fast as with the user's own function.
 
-A function serves the steps that pass the same tests.
-It computes its numbers and checks them before it touches the world.
-If a test goes the other way, it hands over to another function, which is written when it is first needed.
+A graph lists the operations of one path through the step.  ``_Writer`` makes a line of each, and ``WrittenStep`` calls
+the result.  A function serves the steps that pass the same tests on t and the hyper-parameters.  It checks these before
+any operation on vectors, since those may draw or send.  If a test goes the other way, it hands over to another
+function, which is written when it is first needed.
 """
 
 from __future__ import annotations

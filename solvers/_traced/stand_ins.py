@@ -1,6 +1,9 @@
 """What a step gets in place of vectors and numbers while it is traced.
 
-A vector knows only its kind.  A number also knows its value in a run, and that value decides every test.
+Their arithmetic adds a "node" to the tracer's list of operations.  A ``Vector`` knows only its kind, such as shared or
+per-worker.  It can be added, scaled and given to operations ("words") such as ``mean``; most other uses raise an error
+that says what to write.  A ``Scalar`` also knows its value in a run, and that value decides every test.  Where Python
+needs the value itself, as in ``range(h.H)``, the trace is "pinned": it holds for that value only.
 """
 
 from __future__ import annotations

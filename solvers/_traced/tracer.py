@@ -1,4 +1,9 @@
-"""Run a step once on stand-ins, and record what it does.
+"""Run a step once on stand-ins for its vectors and numbers, and record what it does.
+
+The ``Tracer`` is the argument ``w`` of the step.  Each operation ("word") checks the kinds of its vectors, shared or
+per-worker, against SIGNATURES, and adds a node to a list.  ``state`` and ``hypers`` make the arguments of the step,
+``decide`` settles its coins and tests, and ``graph`` returns the list.  A "pin" notes that the step took the value of a
+number, so that the graph holds for this value only.
 
 A mistake, such as adding values of two kinds, raises UsageError.  A flaw is something that runs but that a graph cannot
 hold, such as ``np.roll(v, 1)``.  The trace goes on after a flaw, so that it still shows the words and the kinds.

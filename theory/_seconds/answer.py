@@ -1,4 +1,12 @@
-"""A theorem in seconds: its order on a network, its regimes, and its value at numbers."""
+"""A convergence bound in seconds: the rounds that it needs, times the seconds of a round on a network.
+
+A ``Law`` is the bound after k rounds, as a formula in symbols ("letters"), with the limit of its step size.  Its
+"settings" may be chosen: the local steps H, the delay tau, and the share delta that a message keeps.  The network has
+three costs: T_comp for a gradient, T_lat for latency, and T_bw for sending.
+
+``InSeconds.order`` gives the least time to reach eps up to constants, as a maximum of terms.  ``regimes`` groups these
+by their cost, and ``rule`` gives settings that reach the order.  ``best`` searches the settings at given constants.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""The least seconds that a law promises on a network, at given constants."""
+"""The least seconds in which a convergence bound (a ``Law``) reaches an accuracy on a network, at given constants.
+
+    seconds = fewest rounds at the best step size * steps of a round * seconds of a step
+
+``least_seconds`` minimises this over the "settings": the local steps H, the delay tau, and the share delta that a
+message keeps.  It tries powers of two, and then twice a finer grid around the best point.  So the result is the best on
+these grids.  The "mildest" setting has the least H or tau, or the largest delta.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The bound of a claim as a law: in rounds, with the limit of its step size and all its conditions."""
+"""The bound of a claim as a ``Law``: "if gamma <= limit, the measure after k rounds is at most this".
+
+A claim is a theorem as a paper states it, with definitions (``lets``), conditions (``when``) and a ``setting`` of
+assumptions.  ``law_of_claim`` puts the definitions in, and solves the conditions on gamma for the limit.  It then
+changes to the symbols ("letters") of a law, as in ``N = H k`` and ``kappa = L/mu``.  The other conditions stay, and the
+setting adds its own, such as ``sigma2 = 0``.  A claim that gives no such bound is refused with the reason.
+"""
 
 from __future__ import annotations
 

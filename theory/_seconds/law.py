@@ -1,4 +1,13 @@
-"""A bound in letters with the limit of its step size, and the fewest rounds that it promises."""
+"""A convergence bound with the limit of its step size (a "law"), and the fewest rounds that it promises.
+
+Theorems and claims are brought into this one form, so that they can be turned into seconds.  The bound is a formula in
+the rounds k, the step size gamma, constants such as L (its "letters"), and "settings" that may be chosen: the local
+steps H, the delay tau, and the share delta that a message keeps.  Gradient descent has ``2 F0/(gamma k)`` for
+``gamma <= 1/L``.
+
+``fewest_rounds`` finds the least k with ``bound <= eps`` by bisection, on finer and finer grids of step sizes below the
+limit.  ``promise`` does so for one set of values.
+"""
 
 from __future__ import annotations
 

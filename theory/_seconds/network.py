@@ -1,4 +1,10 @@
-"""A network as ``timeline`` describes it, and the seconds of a step on it for many settings at once."""
+"""A network as ``timeline`` describes it, and the seconds of a step on it for many settings at once.
+
+A search tries thousands of values of the local steps H and the delay tau, and a time line for each would be slow.  So
+``_Paced`` reads the tasks of a round once, with H and tau as symbols ("letters"), and evaluates that ``LetteredRound``
+on arrays.  Small values that it does not cover, and methods that have no such round, are read value by value.
+``Network.sending`` turns the share that a message keeps into a compressor.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,12 @@
-"""The order of the least seconds that a law promises, over the step size, H, tau and delta.
+"""The order of the least seconds in which a convergence bound (a "law") reaches eps, up to constant factors.
 
-"These settings reach eps in t seconds" is a list of conditions ``monomial <= 1``: each term of the bound is at most
-eps, the step size is within its limit, and k rounds last at most t.  Eliminating k, gamma and the settings leaves the
-lower bounds on t.  Their largest is the order, and it is attained.  A factor ``(1 - progress)^k`` needs
-``k >= 1/progress``, up to a logarithm.
+The step size gamma and the "settings" may be chosen: the local steps H, the delay tau, and the share delta that a
+message keeps.  "These settings reach eps in t seconds" is a list of conditions ``monomial <= 1``: each term of the
+bound is at most eps, the step size is within its limit, and k rounds last at most t.  Eliminating k, gamma and the
+settings leaves the lower bounds on t.  Their largest is the order, and it is attained.  A factor ``(1 - progress)^k``
+needs ``k >= 1/progress``, up to a logarithm.
+
+For example, ``F0/(gamma k) <= eps``, ``gamma L <= 1`` and ``k T_comp <= t`` leave ``t >= L F0 T_comp/eps``.
 """
 
 from __future__ import annotations

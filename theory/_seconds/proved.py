@@ -1,4 +1,8 @@
-"""A theorem for all parameters as a law."""
+"""A theorem for all parameters as a ``Law``: "if gamma <= limit, the measure after k rounds is at most this".
+
+That is the form in which a bound is turned into seconds.  ``law_of_theorem`` takes the bound and the limit from the
+theorem.  The ranges of its parameters, and the constants that it fixes, become conditions of the law.
+"""
 
 from __future__ import annotations
 

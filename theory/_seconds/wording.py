@@ -1,4 +1,11 @@
-"""The order of a theorem in seconds, as text and as LaTeX."""
+"""The order of the seconds that a bound needs to reach eps, as text and as LaTeX.
+
+The order is the largest of some products of powers.  The steps of gradient descent (the "unit") stand in front, and the
+terms are grouped into "regimes" by their cost: computing, latency or bandwidth.  V abbreviates the noise and Z^2 the
+heterogeneity, both relative to eps.  Further sentences say from where on a cost outweighs the computation
+(``borders``), and which local steps H, delay tau and share delta reach the order (``rule``).  The link is "hidden" if a
+step lasts about as long as its computation.
+"""
 
 from __future__ import annotations
 

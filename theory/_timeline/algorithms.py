@@ -1,7 +1,12 @@
-"""The collectives as rounds of moves, with their times on identical links.
+"""Collectives, such as an all-reduce around a ring, as rounds of moves, with their times on identical links.
 
-To add one, decorate a function with :func:`algorithm`.
-The data movement is checked before timing, so a wrong collective is refused.
+A vector is cut into pieces.  A ``Move`` sends some of them to another worker, which adds them to its own or replaces
+these.  The "law" of a collective is its time in the latency ``lat`` and in ``T_tx = size/bandwidth``; a ring needs
+``2 (n - 1) (lat + T_tx/n)``.  On a "fifo" link a transfer frees the link after its last byte, and on a "blocking" one
+only when it has arrived.
+
+To add a collective, decorate a function with :func:`algorithm`.  ``transfers`` follows the data through its moves, so a
+wrong collective is refused before it is timed.
 """
 
 from __future__ import annotations

@@ -1,8 +1,13 @@
-"""The expected time and traffic of methods that toss coins.
+"""The expected time and traffic of methods that toss coins, as for whether a step communicates.
 
-A step depends on its coins and on its starting state: the clocks and the unsent atoms. Clocks are counted from the
-earliest moment at which a task can still start. Then most methods reach only a few states. These form a Markov chain,
-and the mean over its stationary distribution is exact.
+The time of a step depends on its coins and on its starting state: the "clocks", which say when each vector is ready and
+each processor or link (a "stream") is free, and the gradients and messages ("atoms") that are not yet sent.  Clocks are
+counted from the earliest moment at which a task can still start (``base``).  Then most methods reach only a few states.
+These form a Markov chain, and the mean advance of ``base`` under its stationary distribution is the exact time of a
+step.
+
+``begin`` makes the first state, ``outcomes`` lists the next ones, and ``explore`` builds the chain.  If it has too many
+states, ``expected_time`` simulates instead.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""The checked arguments of a collective, the times of its transfers, and its closed form."""
+"""The checked arguments of a collective, such as an all-reduce, the times of its transfers, and its closed form.
+
+``question`` converts the arguments to SI units, and gives each point-to-point transfer its seconds on the link (``tx``)
+and its latency (``late``).  ``Question.play`` simulates them.  ``Question.closed_form`` gives the total time in the
+latency and in ``T_tx = size/bandwidth``, if all links and all messages are alike.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
-"""Collectives within a time line.
+"""Collectives, such as an all-reduce around a ring, within the time line of a method.
 
-A collective is one task if that is exact; otherwise each of its transfers is a task.
+A time line consists of tasks.  Each holds a processor or a link for some seconds, and its result arrives some seconds
+later.  A collective is one such task if that is exact; otherwise each of its transfers is a task.  ``Exchange.held``
+decides this by simulating it three times in a row.  A "side" is one direction of a worker's link.  ``pace_of`` gives
+the times as maxima of sums of the latency ``lat`` and of ``T_tx = size/bandwidth``.
+
+The second half reads the name and the options of a collective, and tables of links.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""The closed form of the time per step, derived from any small event graph."""
+"""The closed form of the time per step, derived from any small graph of tasks that wait for each other.
+
+An edge (a ``Way``) has a time, which is a sum of costs such as the latency, and "tokens": the rounds that it spans.
+The time of a round, or "pace", is the largest ratio of time to tokens over all cycles.  As a function of the costs it
+is a maximum of linear forms, such as ``max(T_comp, T_tx, (T_comp + T_tx + lat)/3)``.
+
+``pace`` finds these forms.  With few costs, it computes the slowest cycle at the corners of the regions of the known
+forms, until no new one appears.  With many, it lists all cycles.  ``expression`` and ``text`` write the result.
+"""
 
 from __future__ import annotations
 

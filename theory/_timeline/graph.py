@@ -1,4 +1,14 @@
-"""The event graph of one round, and the cycle that sets its pace."""
+"""The event graph of one round, and the cycle that sets its pace.
+
+A task, such as a gradient or an average, holds a "stream" (a processor or a link), and its result may arrive later.  An
+edge says that one task waits for the result of another, or for its stream.  Its "tokens" are the rounds that it spans.
+In the long run a round takes
+
+    max over the cycles of (sum of the edges' seconds) / (sum of their tokens).
+
+``pace`` finds that cycle, and ``words`` describes it.  ``formula`` gives the time of a step in named costs: T_comp for
+a gradient, T_tx for the bytes of a transfer (its "load"), and lat for the latency.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""``timeline`` with H, tau or the compression as letters: the seconds of a round as a formula."""
+"""``timeline`` with H, tau or the compression as symbols ("letters"): the seconds of a round as a formula.
+
+H counts local steps, tau is the delay, and delta is the share that a message keeps.  The tasks of a round wait for each
+other in cycles, and the round lasts as long as the largest ratio of a cycle's seconds to the rounds that it spans.
+``in_letters`` writes each ratio in the letters (``_ratios``), and drops those that another one always exceeds
+(``_largest``).  For local SGD, ``H*T_comp + T_tx + lat`` remains: H gradients, one transfer and its latency.
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,12 @@
-"""The event graph of one round with H and tau as letters.
+"""The graph of the tasks of one round, with the local steps H and the delay tau as symbols ("letters").
 
-Gradients that follow each other on a stream, with nothing between them, are one task.  The round then has the same
-tasks and edges for every H and tau.  Only the lengths of those tasks, and the rounds that an edge spans, depend on the
-letters, and they do so linearly.  So every cycle has a ratio in letters, and the pace is the largest of them.
+Gradients that follow each other on a processor (a "stream"), with nothing between them, are one task with several
+"copies".  The round then has the same tasks and edges for every H and tau.  Only the copies, and the rounds that an
+edge spans (its "tokens"), depend on the letters, and they do so linearly.  So every cycle has a ratio of seconds to
+tokens in the letters, and a round lasts as long as the largest of them.
 
-As everywhere in a time line, samples decide whether the step keeps to its pattern.
+``lettered_round`` finds the slopes from neighbouring values, and tests them at small and at far ones.  So samples
+decide whether the step keeps to its pattern.
 """
 
 from __future__ import annotations

@@ -1,5 +1,13 @@
-"""``timeline``: seconds per step of any method from its step function, the cycle that sets the pace,
-and its events as data.
+"""``timeline``: the seconds per step of any method, from its step function.
+
+Operations ("words") of the step become tasks: a gradient holds a worker's processor, and an average holds a link.  The
+tasks of one round form a graph of what waits for what.  In the long run a round takes the largest ratio of a cycle's
+seconds to the rounds that it spans.  Gradient descent has ``T_comp + T_tx + lat``: a gradient, a transfer and its
+latency.
+
+``timeline`` checks the arguments (a ``Question``), finds that cycle, and simulates the first tasks as "events".  It
+hands open parameters, random compute times and fairly shared links to other modules.  ``round_seconds_by_simulation``
+finds the same time without cycles.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""Time lines on a network whose bandwidth and latency follow a trace."""
+"""Time lines on a network whose bandwidth and latency change over time, as a given trace says.
+
+No round need repeat there, so the steps are simulated.  ``_TraceWorld`` starts each gradient or transfer when its input
+is ready and its processor or link (its "stream") is free.  A transfer ends when the trace has carried its bits.
+``along`` returns these events.  ``run_along`` follows the waits back from the last result, and splits the time into
+computing, transfers and latency.
+"""
 
 from __future__ import annotations
 

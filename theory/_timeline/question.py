@@ -1,4 +1,14 @@
-"""The arguments of a time line, checked and converted to SI units."""
+"""The arguments of a time line, checked and converted to SI units.
+
+``asked`` returns a ``Question``: the method, its operations ("words"), its workers, and ``Costs``.  The costs give the
+seconds of each task, such as a gradient or a transfer; a "load" is what a transfer carries.  If all workers are alike,
+one stands for all.
+
+An average is by default one transfer.  If sums of messages grow and n is known, it lasts as long as its download
+(``_with_downloads``).  A named collective, such as a ring, carries it out as one task where that is exact, and else
+transfer by transfer (``_carried_out``).  A "reply" is a short result, such as a vote, that a server returns in place of
+a sum.
+"""
 
 from __future__ import annotations
 

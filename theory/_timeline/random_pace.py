@@ -1,7 +1,9 @@
-"""The mean pace of a round if every batch of every worker takes an independent time.
+"""The mean seconds of a step if every batch of every worker takes an independent time.
 
-This is the model of ``stragglers``, made fast enough for a search over H, tau and the batch.  Gradients in a row are
-one task, whose time is drawn from a stored sample of sums.  The seed is fixed, so a pace is the same in every call.
+This is the model of ``stragglers``, made fast enough for a search over the local steps H, the delay tau and the batch.
+A ``LetteredRound`` gives the tasks of a round and their waits for all H and tau.  Gradients in a row are one task,
+whose time is drawn from a stored sample of sums.  ``_play`` starts each task when all that it waits for is done, over
+many rounds.  The seed is fixed, so the result is the same in every call.
 """
 
 from __future__ import annotations

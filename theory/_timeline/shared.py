@@ -1,4 +1,9 @@
-"""Time lines on fairly shared links.  They are not max-plus systems, so they are simulated."""
+"""Time lines on fairly shared links, where k transfers under way each get 1/k of the bandwidth.
+
+The time of a transfer then depends on the others, so no cycle of tasks gives the time of a round, and there is no
+formula.  ``shared_time_line`` simulates the tasks of 64 rounds, and doubles that number until the rounds' lengths
+repeat.  If they have not done so after 1024 rounds, it takes the mean over the second half.
+"""
 
 from __future__ import annotations
 

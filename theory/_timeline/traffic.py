@@ -1,4 +1,10 @@
-"""Traffic of a method: exact bits per worker, step and round, up and down, index bits included."""
+"""Traffic of a method: exact bits per worker, step and round, up and down, index bits included.
+
+``sent_by`` runs the step without numbers, and lists the transmissions of one round in the steady state.  Each has its
+operation ("word") and its "load": compressed messages or a whole vector.  With coins, each counts with its long-run
+probability.  ``message_of`` gives the bits of one message, and ``_summed`` adds all up.  DOWN has the rules for what a
+worker receives.
+"""
 
 from __future__ import annotations
 

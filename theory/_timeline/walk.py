@@ -1,4 +1,9 @@
-"""The events of a time line that lie on its limiting cycle."""
+"""The events of a time line that lie on its limiting cycle, so that a chart can mark them.
+
+The tasks of a round wait for each other, and the slowest cycle of these waits sets the time of a round.  An event is
+one task in one simulated round.  ``walk_on_cycle`` matches events with tasks, and follows the cycle back from the last
+round for as long as each event starts exactly when the one before it allows.
+"""
 
 from __future__ import annotations
 

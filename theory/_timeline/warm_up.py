@@ -1,4 +1,9 @@
-"""The first steps of a run, where they cost something else than the later ones."""
+"""The first steps of a run, where they cost something else than the later ones, as when they send whole vectors.
+
+``warm_up_of`` finds the last "turn" of the step: a time at which a comparison with t changes its outcome.  If the steps
+before it have other costs, it looks for the hyper-parameter that moves this time.  No steady state describes these
+steps, so ``seconds_by_step`` and ``messages_by_step`` simulate them one by one.
+"""
 
 from __future__ import annotations
 

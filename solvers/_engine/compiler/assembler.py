@@ -1,7 +1,11 @@
 """Gives the vectors of the machine's instructions their places, and writes the code.
 
-A place is used again as soon as nothing reads it.
-So a step needs spare memory only for the vectors that exist at one time.
+The machine is the compiled interpreter that runs a step.  ``assemble`` gets blocks of instructions, each of which ends
+in a branch or in the next state, and returns rows of integers.  A ``Buffer`` is the memory of one vector.  Its place is
+an offset in the trial's spare memory, or a negative one for a field of the state.
+
+A backward pass finds the buffers that are still needed after each instruction.  A forward pass then uses a place again
+as soon as nothing reads it.  So a step needs spare memory only for the vectors that exist at one time.
 """
 
 from __future__ import annotations

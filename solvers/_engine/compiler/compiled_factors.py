@@ -1,4 +1,10 @@
-"""The operations of :mod:`verify_rates.solvers._factors` in compiled code.  Loops compile faster than NumPy's calls."""
+"""The operations of :mod:`verify_rates.solvers._factors` in compiled code.  Loops compile faster than NumPy's calls.
+
+The vector v is a matrix ``U S V'`` with the factors ``A = U S^(1/2)`` and ``B = S^(1/2) V'``.  ``cut_rank`` drops its
+small singular values.  ``factor_step`` gives ``G B'B`` at the workers that train A, and ``A A'G`` at the others, where
+G is the worker's gradient.  ``factor_mean`` gives the mean A times the mean B.  ``@meaning(f)`` registers code for the
+operation f, and ``@word`` compiles a helper.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
-"""The words in compiled code: what each does to arrays.
+"""The operations of a step ("words") in compiled code: what each does to arrays.
 
-They serve the machine's rare words and the steps without graphs.
+``@meaning(words.mean)`` registers a function that gets the types of the arguments and returns the code for them, or
+None if they do not fit.  A shared vector has one dimension, and a per-worker one has two.  The "world" ``w`` holds the
+sizes n and d, the random generators, and the addresses of the gradient and the compressor.
+
+Most steps run on a compiled interpreter, the "machine".  This code serves the words for which it has no instruction,
+and the steps that Numba must compile whole.
 """
 
 from __future__ import annotations

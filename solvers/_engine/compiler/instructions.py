@@ -1,4 +1,12 @@
-"""Turns the graphs of a step or a measure into instructions for the machine.  Their vectors have no places yet."""
+"""Turns the graphs of a step or a measure into instructions for the machine, which is a compiled interpreter.
+
+A graph lists the operations ("nodes") of one path through the function.  Two graphs agree up to a test or a coin, so
+``Translator.translate`` merges them into a tree of blocks, and ``_Path`` writes each block.  A number gets a register,
+and a vector gets a ``Buffer``, to which the assembler later gives a place in memory.
+
+Three things save work.  A number that is the same at all steps is computed here.  A factor waits for the next sum, so
+``x - gamma*g`` is one instruction.  Gradients that only their mean reads are added up one by one.
+"""
 
 from __future__ import annotations
 

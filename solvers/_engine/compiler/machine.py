@@ -1,9 +1,13 @@
-"""One compiled function that runs the graphs of any step or measure, so that a new method compiles nothing.
+"""An interpreter in compiled code.  It runs any traced step or measure, so that a new method compiles nothing.
 
-It reads instructions.  Each is a row of whole numbers: operation, target, two vectors a and b, two registers alpha and
-beta, the number of entries, and a detail that depends on the operation.  A number lies in a register.  A vector lies in
+``execute`` reads instructions.  Each is a row of whole numbers: operation, target, two vectors a and b, two registers
+alpha and beta, the number of entries, and a detail that depends on the operation.  For example, COMBINE writes
+``alpha*a + beta*b``, and WORD calls any other operation by its address.  A number lies in a register.  A vector lies in
 the spare memory of its trial, or in the state if its place is negative.
-Nothing is fused in a way that would round differently.
+
+The "world" ``w`` holds the code and all data of one trial.  A queue holds the tau messages that are under way.  The
+driver, which loops over the steps, calls ``step`` and ``measure``.  Nothing is fused in a way that would round
+differently.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Words and functions of numbers that the machine calls by their address.
+"""Operations of a step ("words") and functions of numbers for which the compiled interpreter has no instruction.
 
-Few methods need them, and some take seconds to compile.
-So each is compiled when it is first used, and then serves all methods.
+That interpreter, the "machine", calls them by their address.  ``word_address`` and ``function_address`` write a wrapper
+with a fixed signature and compile it.  Few methods need them, and some take seconds to compile.  So each is compiled
+when it is first used, and then serves all methods.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Compiles a step or a measure that the machine cannot run, such as one that calls NumPy on a vector.
+"""Compiles a step or a measure that the compiled interpreter cannot run, such as one that calls NumPy on a vector.
 
-The words are Numba overloads on the type of the world.
-The function is wrapped so that its state is one vector and its hyper-parameters are one row.
+The loop over the steps needs one signature for all methods.  So a generated wrapper gets the state as one vector and
+the hyper-parameters as one row.  It cuts out the fields, calls the function, and writes a step's result back.
+Operations such as ``grad(w, x)`` are Numba overloads on the type of ``w``, the "world" that holds the data of the run.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""Scripts for one method and one piece of code, and their runs."""
+"""Runs one method and one piece of real code on the same random gradients.
+
+A ``Bench`` holds the two with their settings.  A ``Case`` says how many steps and workers a run has, and how large its
+gradients are.  ``Bench.trial`` draws the "script" of a case: the start and all gradients, which do not depend on the
+iterates.  ``Bench.compare`` runs the code on it, and sets its points beside the method's.
+
+``Bench.words`` lists the method's operations, and refuses those whose results the code cannot be given too, such as a
+coin.  In a ``lifted`` run PyTorch gives float64 wherever the code asks for less.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""One run of the code beside the method's, and the difference that rounding may cause."""
+"""One run of the code beside the method's, and the difference that rounding may cause.
+
+Both got the same gradients.  The ``record`` has the code's points (its models, and where it took gradients), and the
+``trial`` gives the method's.  The error of a point is ``max |code - method| / max |method|`` over its entries; in 16
+bits the 90 % quantile replaces the first maximum.  A point is ``wrong`` if its error exceeds the tolerance.
+
+By default the tolerance is ``max(1e-9, 16 steps u)`` for the unit roundoff u, with a smaller multiple in 16 bits.  If
+the error is larger, further runs of the method measure three effects, which are added: rounded hyper-parameters,
+magnified rounding, and the small number that guards a division by a norm.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Whether a comparison would have seen a difference: small changes of the method, and the runs that show them."""
+"""Whether a comparison of code with a method would have seen a difference.
+
+Agreement says nothing about a hyper-parameter whose effect lies below the tolerance.  So ``changes`` moves each one a
+little (a real number by about a tenth, a whole one by 1), and replaces gossip by an exact average.  A change "shows" if
+it moves the method's points by more than the comparison resolves.  For those that do not, ``cover`` tries further runs,
+and reports what stays hidden.  The ``Bench`` holds the code and the method, and runs both.
+
+``lengths`` chooses enough steps to get past every delay and warm-up.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Code that computes in a format below float64.  Rounding hides small faults, so it is also run in float64."""
+"""Code that computes in a format below float64.  Rounding hides small faults, so it is also run in float64.
+
+The ``Bench`` holds the code and the method with which it is compared.  ``in_doubles`` repeats their comparisons in
+float64, and drops the result if the code still rounds coarsely.  ``noise_of`` measures that rounding: it scales all
+inputs by five close factors, and takes the fourth difference of the results, which almost vanishes for a smooth
+function.  ``hidden_format`` names the format that explains such noise.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Other hyper-parameters with which a method agrees with the code."""
+"""Other hyper-parameters with which a method agrees with the code, after a comparison has found a difference.
+
+The ``Bench`` holds the code and the method, and each comparison is a run of both on the same gradients.
+``_candidates`` first tries other values of each whole number.  It then fits the real numbers by least squares, one at a
+time and then all together, and rounds them to few digits first.  ``repair`` returns the first candidate with which all
+runs agree.  For code that steps by 0.2 and a method with gamma = 0.1, that is ``{"gamma": 0.2}``.
+"""
 
 from __future__ import annotations
 

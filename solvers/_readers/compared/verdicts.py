@@ -1,4 +1,10 @@
-"""The sentences of a comparison."""
+"""The sentences with which ``conforms`` says whether code takes the steps of a method.
+
+The ``Bench`` holds the code and the method.  Each comparison is a run of both on the same gradients.
+``difference_told`` describes the first point that differs, and a "repair": hyper-parameters with which the two agree.
+``agreement_told`` says what was run and how closely it agreed.  Its answer is "inconclusive" if the runs were "blind"
+to a hyper-parameter, so that a small change of it would not have shown.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
-"""Weight decay in the weights of linear code.
+"""Weight decay in code that is linear in its gradients.
 
-Code with the decay wd is code without one that gets the gradients of ``f + wd/2 ||x||^2``.
+Every point of such code is a weighted sum of the start, the gradients and the messages.  A row lists these weights, and
+``Systems`` has the rows for the workers' mean and for their deviations from it.
+
+Code with the decay wd is code without one that gets the gradients of ``f + wd/2 ||x||^2``.  It stays at an x whose
+gradient is ``-wd x``, so every model has ``1 - weight of the start = -wd * sum of the gradients' weights``.
+``decay_of`` fits wd to this, and ``without_decay`` rewrites the rows for the regularised gradients.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""Linear steps that were read from code: their points in a run, and the method that takes them."""
+"""Linear steps that were read from code: their points in a run, and the method that takes them.
+
+A step gives each new field as a weighted sum of the old fields, the gradient g and the compressed message c.  It does
+so twice: for the workers' mean, and for their deviations from it.  The field x is the model, y is the point of the
+gradient, and p is the vector that is compressed.  Further fields begin with u if they are shared, and with v or w if
+not.  Gradient descent has the mean ``x <- x - gamma g`` and no deviations.
+
+``Recurrence.departure`` tests the steps against a run of the code, and ``step_function`` makes a method's step of them.
+"""
 
 from __future__ import annotations
 

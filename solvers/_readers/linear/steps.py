@@ -1,10 +1,13 @@
 """Steps with a small state, from the weights of linear code.
 
-The state of a system of weights is a few future points, as they would be if all further answers were 0.
-Within a long round it is instead the state at the round's start, and what the local steps add to it.  The local steps
-are then all equal and do not communicate, which the rate of a long round needs.
+Every point of such code is a weighted sum of its "answers": the start, the gradients g and the compressed messages c.
+There are two systems ("sides") of weights, for the workers' mean and for the deviations from it.  The state of a system
+is a few future points, as they would be if all further answers were 0.  ``_spanning`` chooses them, ``_updates`` writes
+the next state in terms of this one, and ``cycle`` finds the period of these steps.
 
-Fields that begin with u are shared, those with v are deviations from the mean, and those with w are per worker.
+Within a long round the state is instead that at the round's start, and what the local steps add to it.  The local steps
+are then all equal and do not communicate, which the rate of a long round needs.  Fields that begin with u are shared,
+those with v are deviations from the mean, and those with w are per worker.
 """
 
 from __future__ import annotations

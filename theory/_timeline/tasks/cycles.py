@@ -1,4 +1,15 @@
-"""Maximum cycle ratio of a graph whose edges carry a time and a number of tokens: the pace of a max-plus system."""
+"""The maximum cycle ratio of a graph whose edges carry a time and a number of tokens.
+
+The nodes are tasks that recur in every round.  An edge from u to v with k tokens says that v starts at least its time
+after the u of k rounds before.  In the long run a round then takes
+
+    r = max over the cycles of (sum of times) / (sum of tokens).
+
+``cycle_ratio`` refuses a cycle without tokens, and then runs Howard's policy iteration: each node keeps one edge, and
+changes it while that gains.  The best cycle shows that r is attained.  Potentials p with
+``time - r tokens + p(v) <= p(u)`` on the edges of all cycles show that none is slower.  ``_in_fractions`` makes the
+result exact.
+"""
 
 from __future__ import annotations
 

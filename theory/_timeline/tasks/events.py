@@ -1,8 +1,15 @@
-"""Run a step function on events.  Gradients occupy a worker's compute stream, and averages occupy a link.
+"""Run a step function without numbers, to find its tasks and what each waits for.
 
-The run also finds what must be sent. A value is a weighted sum of atoms; an atom is a gradient or a message. The mean
-of a sum is the sum of the means, so ``mean`` sends only the atoms that no earlier mean has sent. A sum of several atoms
-must be sent again if its weights change.
+``EventWorld`` is the argument ``w`` of the step.  Its operations ("words") queue tasks on "streams": a gradient on a
+worker's processor, and an average on a link.  A ``Value`` stands for a vector, and knows when it is ready.  A subclass
+says what a moment is, such as seconds or the tasks that must be finished.
+
+The run also finds what must be sent (a ``Load``).  A value is a weighted sum of atoms; an atom is a gradient, a message
+or another new vector of a worker.  The mean of a sum is the sum of the means, so ``mean`` sends only the atoms that no
+earlier mean has sent.  A sum of several atoms must be sent again if its weights change.  For example, after
+``g = g + compress(w, v)`` in every step, ``mean(w, g)`` costs one message and no whole vector.
+
+``start`` makes the first state, and ``settle`` removes the sent atoms from a field after each step.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""The size of what workers send."""
+"""The size of what workers send.
+
+A ``Load`` says what one transmission carries: some compressed messages, or a whole ("dense") vector, or a part of
+these.  ``Load.bits`` turns it into bits, given the sizes of one message and of one vector.  So m messages cost
+``min(m * message, dense)`` for m > 1.  A "mask" is a set of entries that all workers know, so it needs no indices.
+``message_bits`` gives the size of a compressor's message in a number format.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The time line of very many local steps, from a short round in which one local step stands for many."""
+"""The time line of very many local steps, from a short round in which one local step stands for many.
+
+A round of a million steps is too long to list its tasks.  ``short_round`` reads two short ones, and cuts each into
+"stretches" of steps with equal costs.  Their lengths are extended linearly to the long round, and samples of its steps
+must confirm that.  ``ShortRound.stretched`` then lets the middle gradient of a stretch last as long as all that were
+left out.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The period of a method: its steps and the words that it uses."""
+"""The period of a method: after how many steps its costs repeat, and which operations ("words") it uses in them.
+
+A "path" lists the operations of a step for one outcome of its coins.  ``costs_at`` keeps of these what bears on time
+and traffic: gradients, transmissions, and how their vectors were shortened.  ``constants`` fixes the hyper-parameters
+for the steady state.  ``period_steps`` is the least common multiple of the method's round and of every H in a
+``t % H``.  ``require_steady`` compares samples of about a million later steps with one period.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,9 @@
-"""Simulate many rounds of the periodic graph, in compiled code or in fractions.
+"""Simulate many rounds of tasks that repeat, in compiled code or in fractions.
 
-A task starts when its inputs and its stream are ready.
-The additions have the same order as in :mod:`.simulate`, so the bits agree.
+A task holds a processor or a link (its "stream") for the time ``occupies``, and its result arrives ``later`` after
+that.  It starts when its inputs and its stream are ready.  ``pattern`` puts the waits of one round into arrays, and
+``play`` computes all starts.  From these, ``pace`` finds the seconds of a round in the long run, and ``run`` the
+events.  The additions have the same order as in :mod:`.simulate`, so the bits agree.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""Find the tasks of one round by running the step function until they repeat."""
+"""Find the tasks of one round by running the step function until they repeat.
+
+A task is an operation ("word") that holds a "stream": a gradient holds a processor, and an average holds a link.
+``GraphWorld`` carries out the step without numbers or seconds.  For each vector it keeps a "clock": the last task on
+each stream for which the vector waits.  So each task knows which tasks it follows, and how many rounds ago.
+``settled`` runs round after round, until two in a row have the same tasks and leave the same state.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Event simulation: run the step function on clocks.  It is independent of the graph and its cycles."""
+"""Event simulation: run the step function with times in place of vectors.
+
+``ClockWorld`` carries out the step.  A task, such as a gradient or an average, starts at the later of two moments: when
+its input is ready, and when its processor or link (its "stream") is free.  ``run`` lists the tasks of the first steps
+as events.  ``seconds_per_round`` goes on until all these moments ("clocks") repeat with a shift.  It uses no graph of
+the tasks, so it can check the time that the cycles of that graph give.
+"""
 
 from __future__ import annotations
 
