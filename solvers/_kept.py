@@ -5,9 +5,6 @@ afterwards (its theorem, its formula, the guarantee of a run) must still be abou
 
 So ``Kept`` stores the graphs of the step, which list its operations with their constants, and a hash of all that it
 reads.  ``Kept.method`` compares both later, and after a change builds a step that follows the stored graphs.
-
-So ``Kept`` stores the graphs of the step, which list its operations with their constants, and a hash of all that it
-reads.  ``Kept.method`` compares both later, and after a change builds a step that follows the stored graphs.
 """
 
 from __future__ import annotations

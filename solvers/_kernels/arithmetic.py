@@ -7,9 +7,6 @@
 
 ``Lean`` is a pipeline for Numba, with a pass that rewrites the lines of its intermediate code.  ``_private`` finds the
 variables whose memory nothing else can see, and ``_replacement`` chooses the call that replaces a line.
-
-``Lean`` is a pipeline for Numba, with a pass that rewrites the lines of its intermediate code.  ``_private`` finds the
-variables whose memory nothing else can see, and ``_replacement`` chooses the call that replaces a line.
 """
 
 from __future__ import annotations

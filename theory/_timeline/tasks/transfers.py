@@ -6,10 +6,6 @@ and the in side of its receiver at the same time, and arrives a latency later.
 A collective is written as rounds of moves, each of which sends pieces of a vector.  ``Builder`` turns them into
 transfers that know which earlier ones they wait for.  ``play`` times them first in, first out, and ``play_fair`` lets
 them share the sides.  ``critical`` finds the chain of waits that ends last.
-
-A collective is written as rounds of moves, each of which sends pieces of a vector.  ``Builder`` turns them into
-transfers that know which earlier ones they wait for.  ``play`` times them first in, first out, and ``play_fair`` lets
-them share the sides.  ``critical`` finds the chain of waits that ends last.
 """
 
 from __future__ import annotations
