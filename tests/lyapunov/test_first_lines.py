@@ -2,6 +2,7 @@
 
 import pytest
 from click.testing import CliRunner
+from screen import in_full
 
 import verify_rates as vr
 from verify_rates.cli import main
@@ -57,6 +58,6 @@ def test_no_advice_in_python_names_an_option():
 )
 def test_advice_in_the_shell_names_options(command, hint):
     in_python, in_shell = hint.value
-    output = CliRunner().invoke(main, [*command.split(), "--details"]).stdout
+    output = CliRunner().invoke(main, in_full(command.split())).stdout
     assert in_shell in output
     assert in_python not in output

@@ -272,7 +272,7 @@ def test_the_commands_take_a_reading(run, tmp_path):
         "import optax\nimport verify_rates as vr\nvr.read(optax.sgd(1.0, 0.5, True), 'read_optax', steps=12)\n"
     )
     assert "0.031024" in run(f"worst-case read_optax --steps 5 --workers 1 --from {file}").stdout
-    assert "Read from 12 steps" in run(f"rate read_optax --mu 0.1 --workers 1 --from {file}").stdout
+    assert "Read from 12 steps" in run(f"rate read_optax --details --mu 0.1 --workers 1 --from {file}").stdout
     assert run(f"prove read_optax --steps 1 --workers 1 --lean {tmp_path / 'proof.lean'} --from {file}").exit_code == 0
 
 
