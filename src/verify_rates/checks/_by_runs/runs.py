@@ -489,7 +489,7 @@ def slack_of(plan: Point, values: Point, value: float, size: float) -> float:
     return accuracy(plan, value, unit) if math.isfinite(value) else 0.0
 
 
-def lowered(values: np.ndarray, slack: float) -> np.ndarray:
+def lowered(values: np.ndarray, slack: float | np.ndarray) -> np.ndarray:
     """The values less their rounding.  One that is not negative stays so."""
     return np.where(values < 0, values - slack, np.maximum(values - slack, 0.0))
 

@@ -197,8 +197,10 @@ class _Builder:
             x0 = np.clip(np.where(term.low == 0, abs(x0), x0), term.low, term.high)
         form = {ONE_SIDED: Form.NEGATIVE, TOP: Form.TOP}.get(int(self.gene("the form")[0]), Form.ALL)
         knots, curvatures = self.knots_and_curvatures()
-        parts = (knots, curvatures, self.apart(), self.tilt(others), x0, others)
-        problem = Small(self.kinds(), *parts, form=form, **self.surroundings(x0))
+        numbers = self.surroundings(x0)
+        problem = Small(
+            self.kinds(), knots, curvatures, self.apart(), self.tilt(others), x0, others, **numbers, form=form
+        )
         if np.isinf(self.limits.slope).all():
             return problem
         factor = self.limits.slope / problem.functions.steepest()  # so that the steepest gradient is at its limit

@@ -18,7 +18,6 @@ from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.last_resort.genes import Candidate, Genes, columns_of
 from verify_rates.checks._attacks.last_resort.problems import SHAPES, START, shapes_of
 from verify_rates.checks._attacks.last_resort.space import Crowd, Space
-from verify_rates.checks._base.arrays import on_arrays
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.pieces.world import ONE_BY_ONE, Sampling
 from verify_rates.checks._base.records import Numbers, Values
@@ -35,6 +34,7 @@ from verify_rates.checks._by_runs.small.check import (
     has_graphs,
     sampling_of,
 )
+from verify_rates.checks._by_runs.small.premises import value_of
 from verify_rates.checks._by_runs.small.run import Job, Measured
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._inferred import sample_hypers
@@ -169,7 +169,7 @@ class Scout:
 
     def _job(self, crowd: Crowd, sampling: Sampling, pace: Pace | None) -> Job:
         def at_step(text: str, t: int) -> ndarray | float:
-            numbers = np.zeros(len(crowd.columns)) + on_arrays(text)(crowd.values | {"t": t})
+            numbers = np.zeros(len(crowd.columns)) + value_of(text, crowd.values | {"t": t})
             return float(numbers[0]) if pace is Pace.SAME_PARAMETERS else numbers
 
         plain = self.alike if pace is not Pace.SAME_PARAMETERS else crowd.values.keys() - {"N"}
@@ -182,7 +182,7 @@ class Scout:
         """How workers are sampled, and whether the runs are random.  Raises UsageError if the parameters are wrong."""
         first = {name: values[0].item() for name, values in crowd.values.items()}
         with np.errstate(all="ignore"):
-            first |= {name: float(on_arrays(text)(first | {"t": 0})) for name, text in self.space.schedules.items()}
+            first |= {name: float(value_of(text, first | {"t": 0})) for name, text in self.space.schedules.items()}
         hyper = self.method.hypers(**{name: first[name] for name in self.method.hyper._fields})
         check_kinds(self.method, hyper)
         sampling, problem = sampling_of(self.claim, first, hyper), crowd.problem
@@ -238,7 +238,7 @@ class Scout:
         crowd = crowd._replace(values=letters)
         ratios = np.nan_to_num(needed(self.claim, values, letters))
         ones = dict.fromkeys(("C", *self.claim.unknown_constants), 1.0)
-        sizes = np.array([np.zeros(len(values)) + on_arrays(text)(ones | letters) for text in self.terms])
+        sizes = np.array([np.zeros(len(values)) + value_of(text, {**ones, **letters}) for text in self.terms])
         largest = np.nan_to_num(sizes).argmax(axis=0)
         telling = np.flatnonzero(ratios > 0)
         self._note(crowd, telling, ratios, largest, sizes.max(axis=0) / abs(sizes).sum(axis=0))
@@ -253,7 +253,7 @@ class Scout:
                 crowd,
                 k,
             )
-            for k in telling
+            for k in telling.tolist()
         }
 
     def _note(self, crowd: Crowd, telling: ndarray, ratios: ndarray, largest: ndarray, shares: ndarray) -> None:

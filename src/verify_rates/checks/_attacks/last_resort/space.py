@@ -55,8 +55,8 @@ class Crowd(NamedTuple):
     problem: Small
 
     def take(self, chosen: ndarray) -> Crowd:
-        arrays = (columns_of(one, chosen) for one in (self.genes, self.given, self.values))
-        return Crowd(self.columns[chosen], *arrays, self.problem.take(chosen))
+        genes, given, values = (columns_of(one, chosen) for one in (self.genes, self.given, self.values))
+        return Crowd(self.columns[chosen], genes, given, values, self.problem.take(chosen))
 
 
 class Space:

@@ -53,6 +53,10 @@ class Limits(NamedTuple):
     diameter: Number = math.inf
 
 
+def value_of(text: str, values: Letters) -> ndarray:
+    return np.asarray(on_arrays(text)(values), float)
+
+
 def limits_of(kind: str, L: Number, mu: Number) -> Limits:
     """Every function of a few pieces that keeps within these limits lies in the class."""
     if get_class(kind).indicator:
@@ -138,7 +142,7 @@ class Premises:
 
     def limits(self, term: Written, values: Letters) -> Limits:
         """Those of a term at these letters.  An L or a mu that its class lacks restricts the first one too."""
-        L, mu = (on_arrays(str(text))(values) for text in (USUAL | term.options).values())
+        L, mu = (value_of(str(text), values) for text in (USUAL | term.options).values())
         low, high, slope, diameter = limits_of(term.kind, L, mu)
         if term is self.first and "mu" in self.assumed:
             low = np.maximum(low, values["mu"])
@@ -192,7 +196,7 @@ class Premises:
         ):
             raise Unsupported(f"the assumption {assumption.name} needs {late[0]}, which follows from the problem")
         zeros = np.zeros(problem.count)
-        keywords = {keyword: zeros + on_arrays(text)(known) for keyword, text in assumption.keywords.items()}
+        keywords = {keyword: zeros + value_of(text, known) for keyword, text in assumption.keywords.items()}
         w2 = (problem.weights**2).sum(axis=0)
         workers = Workers(problem.functions, w2, problem.sigma2, problem.mixing, bool(self.others))
         single = {keyword: value.item() for keyword, value in keywords.items()} if problem.count == 1 else keywords
@@ -217,7 +221,9 @@ class Premises:
             ]
         )
 
-    def conditions(self, problem: Small, actual: Letters, values: Letters) -> Iterator[tuple[str, ndarray | bool]]:
+    def conditions(
+        self, problem: Small, actual: Letters, values: Letters
+    ) -> Iterator[tuple[str, ndarray | np.bool_ | bool]]:
         """Each assumption by the text of its failure, and where it holds.  ``actual`` has the problem's constants."""
         yield from self._of_the_functions(problem, values)
         yield from self._of_the_workers(problem)
@@ -225,7 +231,7 @@ class Premises:
             if name in EXACT:
                 yield f"the problem has another {name}", np.isclose(value, values[name], rtol=RTOL_RUN, atol=0)
             elif name in AT_LEAST:
-                yield f"the problem does not reach {name}", values[name] <= value + RTOL_RUN * abs(value)
+                yield f"the problem does not reach {name}", values[name] <= value + RTOL_RUN * np.abs(value)
             else:
                 yield f"the problem exceeds {name}", np.isfinite(value) & (value <= values[name] * ROOM)
         if "kappa" in self.assumed:
@@ -234,7 +240,7 @@ class Premises:
             if part in values:
                 yield f"{part} exceeds {whole}", values[part] <= values[whole]
 
-    def _of_the_functions(self, problem: Small, values: Letters) -> Iterator[tuple[str, ndarray | bool]]:
+    def _of_the_functions(self, problem: Small, values: Letters) -> Iterator[tuple[str, ndarray | np.bool_ | bool]]:
         limits, curvatures = self.limits(self.first, values), problem.curvatures
         outside = f"{self.first.name} is not of its class"
         yield outside, _within(curvatures, limits).all(axis=(0, 1, 2))
@@ -258,7 +264,7 @@ class Premises:
         is_finite = np.isinf(simple.low) & np.isinf(simple.high)
         return _within(simple.curvature, limits) & (slope <= limits.slope * ROOM) & may_bend & is_finite
 
-    def _of_the_workers(self, problem: Small) -> Iterator[tuple[str, ndarray | bool]]:
+    def _of_the_workers(self, problem: Small) -> Iterator[tuple[str, ndarray | np.bool_ | bool]]:
         setting = self.claim.setting
         yield f"the claim is about n = {setting.n}", setting.n in ("any", problem.n)
         yield "the claim is about exact gradients", (problem.sigma2 == 0) | setting.noise
@@ -279,4 +285,4 @@ class Premises:
 
 
 def _within(curvatures: ndarray, limits: Limits) -> ndarray:
-    return (curvatures >= limits.low - RTOL_RUN * abs(limits.low)) & (curvatures <= limits.high * ROOM)
+    return (curvatures >= limits.low - RTOL_RUN * np.abs(limits.low)) & (curvatures <= limits.high * ROOM)

@@ -6,7 +6,7 @@ import functools
 import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import NamedTuple, get_type_hints
+from typing import NamedTuple, cast, get_type_hints
 
 import numpy as np
 from numpy import ndarray
@@ -99,7 +99,7 @@ class _Run:
         claim, problem = job.claim, job.problem
         self.world = SideBySide(problem, rng, claim.setting.terms[0].name, job.sampling, cleans)
         self.letters = {name: self._wide(number) for name, number in job.letters.items()}
-        self.world.delta = self.letters.get("delta", math.nan) if claim.setting.compressor else 1.0
+        self.world.delta = cast(float, self.letters.get("delta", math.nan)) if claim.setting.compressor else 1.0
         self.ends = np.broadcast_to(job.letters["N"], problem.count).astype(int)
         self.hints = get_type_hints(job.method.hyper)
         constant = (name for name in job.method.hyper._fields if name not in job.schedules)
