@@ -617,6 +617,7 @@ def simulate(
     objective: object = ...,
     zeta2_star: object = ...,
     sigma2: object = ...,
+    weights: object = ...,
 ) -> History:
     """Run a method on a problem, once per seed, and return what it measured on the way."""
 
