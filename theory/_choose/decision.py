@@ -1,4 +1,15 @@
-"""From a network to a decision: which method, H, outer step, compression and delay reach a target soonest."""
+"""From a network to a decision: which method, H, outer step, compression and delay reach a target soonest.
+
+The time of a way to train is its rounds to the target times the seconds of a round.  The seconds come from the network.
+The rounds are found three times: a *forecast* on quadratics guides the search, a *run* on a small convex problem
+measures them, and a *guarantee* proves them for every problem with the same constants.
+
+A *row* is a method with all its settings but the step size.  Rows of one *kind* differ only in the local steps H, the
+batches B of a gradient, and the outer step.  A kind is *walked* if it is proved for growing H while that pays.
+
+``decide`` reads the question, and ``Task`` finds the rounds of a row.  ``_Comparison.options`` times the rows, and runs
+and proves the promising ones.  ``with_settings`` proves the answer and its rivals for an easier and a harder problem.
+"""
 
 from __future__ import annotations
 

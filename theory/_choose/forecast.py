@@ -1,7 +1,11 @@
 """What a method does on quadratics, for all step sizes at once.  It guides the searches of a plan and proves nothing.
 
-One round is read at the step size 1/L, on many curvatures.  The other step sizes follow by scaling, since most methods
-depend only on the product of step size and curvature.
+After k rounds the squared distance is about ``factor^k D + floor``.  The *factor* is a round's squared spectral radius,
+and the *floor* is the variance that noise leaves in the long run, each at its worst curvature between mu and L.  So the
+target takes ``log((target - floor)/D)/log(factor)`` rounds, and ``Forecast.best`` minimises that over the step size.
+
+``forecast`` computes the matrix of one round at the step size 1/L, on many curvatures.  The other step sizes follow by
+scaling, since most methods depend only on the product of step size and curvature.
 """
 
 from __future__ import annotations

@@ -1,9 +1,12 @@
 """The guaranteed rounds of a method: :func:`verify_rates.rate` at a tuned step size.
 
-A plan needs dozens of rates, so each gets only a few programs.  Quadratics forecast the factor and the floor from
-noise.  Every program then shows how much the class adds to that floor, and the next step size allows for it.
-The search is local and only proposes.  The independent checker must accept its best proposal, so every number that
-is returned was proved.
+A rate bounds the squared distance after k rounds by ``factor^k start + floor``, on a whole class of functions.  Each
+attempt at one solves a semidefinite *program*, and a plan needs dozens of rates, so each gets only a few programs.
+Quadratics forecast the factor and the floor from noise.  Every program then shows the *drift*, which is what the class
+adds to that floor.  A power law through the last two drifts gives the next step size.
+
+The search is local and only proposes.  The independent checker must accept its best proposal, so every number that is
+returned was proved.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""The answer of :func:`verify_rates.plan` without a method."""
+"""The answer of :func:`verify_rates.plan` without a method: the ways to train that were compared, and their text.
+
+An ``Option`` is a method with its settings and two times to the target.  Its ``guarantee`` is proved for all convex
+problems with the given constants, and its ``run`` is that of one simulation.  Options of one *kind* share the method,
+the compression and the delay.  A ``Decision`` holds them all.  Its ``answer`` is, of those within 25 % of the best
+guarantee, the one whose workers compute most.  ``str`` gives one screen, and ``details`` adds the rivals and the
+assumptions.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The seconds of a step, for the rows of a plan on one network."""
+"""The seconds of a step, for the rows of a plan on one network.
+
+A *row* is a method with all its settings but the step size.  Its *pace* is the seconds of a step in the steady state of
+its time line, the simulated schedule of computations and transfers.  The *carrier* is the collective that carries out
+its averages, such as a ring.  H local steps without a message take as long as one step with H batches, so
+``_shortened`` replaces a long round by a short one, and rows with the same time line are timed once.
+"""
 
 from __future__ import annotations
 

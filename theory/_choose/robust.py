@@ -1,4 +1,10 @@
-"""The few settings of a plan that stay near the best guarantee, although nobody knows mu and the noise well."""
+"""The few settings of a plan that stay near the best guarantee, although nobody knows mu and the noise well.
+
+A guarantee is a proved time to the target.  It is found in three *cases*: at the given constants, and at the easier and
+the harder ones of ``other_cases``.  ``nearness`` divides each time by the best one of its case.  ``to_try`` starts from
+the recommended setting, and adds at most two, each of which is more than 1.1 times as fast as those before in some
+case.
+"""
 
 from __future__ import annotations
 

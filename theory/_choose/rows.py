@@ -1,4 +1,9 @@
-"""The ways to train that a plan compares."""
+"""The ways to train that a plan compares.  Each is a ``Row``: a method with all its settings but the step size.
+
+The settings are the local steps H of a round, the compression, the delay tau of an average, and the *outer step*: the
+rate alpha and the momentum beta with which the averaged change of a round is applied.  ``built_in`` lists the rows of
+the methods that every plan has, and ``joining`` those of a method that the user adds.
+"""
 
 from __future__ import annotations
 

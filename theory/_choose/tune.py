@@ -1,4 +1,13 @@
-"""Step sizes and other parameters with the best worst case, contraction, or rate on quadratics: :func:`tune`."""
+"""Step sizes and other parameters with the best worst case, contraction, or rate on quadratics: :func:`tune`.
+
+The value to minimise is the worst case after some steps, the factor by which a round shrinks a Lyapunov function, or
+the largest squared spectral radius on quadratics.  ``_evaluator`` computes it for given parameters, as a ``Trial``.  A
+*place* is a point in the coordinates of the search, in which gamma has a logarithmic scale.
+
+``_search`` looks at a grid first.  It refines one parameter by a line search (``_along``).  It refines several by a
+descent that follows the dual solution, or else by Nelder-Mead (``_simplexes``).  ``tune`` widens a default range while
+its top is best, and solves once more at the result.  The search is local, so better parameters may exist.
+"""
 
 from __future__ import annotations
 

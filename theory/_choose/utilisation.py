@@ -1,4 +1,10 @@
-"""The share of the time that workers spend computing.  It needs no assumption on the function that is minimised."""
+"""The share of the time that workers spend computing.  It needs no assumption on the function that is minimised.
+
+The share is the compute time of a batch over the seconds of a step.  If H local steps take c each and their average
+takes T, that is about ``H c/(H c + T)``.  With *overlap* the workers compute during the transfer, so the share reaches
+1 at about ``H = T/c``: the link is *hidden*.  ``utilisation`` times each kind of message without and with overlap,
+finds the least H for a share of 90 % and of 100 %, and advises one way to exchange.
+"""
 
 from __future__ import annotations
 

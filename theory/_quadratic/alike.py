@@ -1,4 +1,13 @@
-"""Runs of equal workers on one parabola, step by step.  A state is a few numbers, so its delay may be long."""
+"""Runs of equal workers on one parabola, step by step.  A state is a few numbers, so its delay may be long.
+
+All workers have ``f(x) = high x^2/2`` and the compressor ``v -> scale v + bias``.  So each vector of the method is one
+number, and averages and gossip change nothing.  ``_Alike`` gives the step's operations this meaning, and ``Walk`` takes
+the steps.  It measures as the run's ``take`` says: the last step, the best, the mean, or the average iterate.
+
+``enclose_alike`` walks with *balls*, which are numbers with a rigorous bound on their rounding error, and adds digits
+until the result is narrow.  With noise it gives only a lower bound for the best step, since noise can only add a
+variance.  V0 is the value of the run's initial measure at the start.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,12 @@
-"""Estimates of the expected error along a whole run on parabolas, from one reading of the step.
+"""Estimates of the expected error along a whole run on scalar parabolas, from one reading of the step.
 
-The second moments after 1, 2, 3, ... rounds, and later after 1.5 times as many each, come from squares of the map of a
-round.  They are quadratic in the start, so the start can be chosen afterwards.  No verdict rests on these values.
+A linear step maps the second moments of the state linearly, and the error is a *row* times these moments.  The moments
+after 1, 2, 3, ... rounds, and later after at most 1.5 times as many each, come from squares of the map of a round.
+They are quadratic in the start, so ``Curve`` keeps the coefficients of 1, x0 and x0^2, and ``errors`` puts in any x0.
+
+In floats, each map has a *twin* that differs by a rounding error, and a value counts only if both agree.  The run's
+``take`` says whether the last, the best or the mean error counts, or that of the average iterate.  The *reach* tells
+how far the models get from x*.  No verdict rests on these values.
 """
 
 from __future__ import annotations

@@ -1,4 +1,14 @@
-"""A step function on one eigenvector: values are linear forms in the state, measures are quadratic ones."""
+"""A step function on one eigenvector: values are linear forms in the state, and measures are quadratic ones.
+
+On an eigenvector (a *mode*) of the common Hessian, with the eigenvalue lam, worker i's gradient is
+``lam (x_i - x*) + grad f_i(x*) + noise``.  A ``Form`` holds the coefficients of a value twice: for the workers' mean,
+and for a worker's deviation from that mean.  An ``Energy`` is a weighted sum of squares of forms.
+
+A step function calls its operations (*words*), such as grad, mean and gossip, on a *world* that gives them their
+meaning.  In ``QuadraticWorld`` they act on forms, so one call of the step yields the rows of its matrix.  For example,
+``x - gamma*mean(grad(x))`` has the coefficient ``1 - gamma*lam`` on x.  ``MeasureWorld`` turns a measure into an
+energy.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,16 @@
 """Second moments of a run on two halves of the workers, with coins, for any number of workers and steps.
 
-``moments.py`` follows the linear forms of ``forms.py`` step by step, on one Hessian and with additive noise.  Here the
-same forms have a coefficient for each half, and a coin adds a centred draw whose variance is a second moment itself.
-So a step is a linear map of the second moments, whatever n is, and equal steps are a power of that map.
-Shared coins are enumerated.
+The workers of a *half* share one scalar parabola.  A *coin* is a random choice, such as whether a worker is sampled or
+its message is sent.  Every value of a linear step is a linear form in the state, with a part for the mean of each half
+and one for a worker's deviation from that mean.  A coin that picks a with the probability p, and else b, gives
+
+    b + p (a - b) + a centred draw with the variance p (1 - p) E (a - b)^2.
+
+That variance is a second moment itself.  So a step is a linear map of the second moments, whatever n is, and equal
+steps are a power of that map.  The outcomes of coins that all workers share are enumerated.
+
+``_Halves`` carries out one step on forms, and ``HalvesMoments`` makes the maps of a whole run.  ``estimate`` gives the
+expected measure in floats, and ``enclose`` in *balls*, which are numbers with a rigorous bound on their rounding error.
 """
 
 from __future__ import annotations

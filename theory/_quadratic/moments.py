@@ -1,4 +1,14 @@
-"""Second moments of a run on quadratics, in numbers."""
+"""The exact expectation of a measure along a run on quadratics with a common Hessian and additive noise.
+
+On each eigenvector of the Hessian (a *mode*), a step is ``z <- A z + B noise``, where the last coordinate of z is a
+constant.  So the expectation m and the covariance P follow ``m <- A m`` and ``P <- A P A' + B B'`` for unit noise.  A
+measure is a weighted sum of squares ``(r . z)^2``, each of which has the expectation ``(r . m)^2 + r' P r``.
+
+The workers' mean and their deviations from it are two *parts* that evolve apart.  The mean gets noise of variance
+``sigma2/(d n)`` on each mode.  With gossip, the deviations split further into *channels*, one for each eigenvector of
+the mixing matrix but the constant one.  ``_Setup`` checks the input, ``_chosen`` writes the measures as rows r,
+``_Moments`` takes the steps or finds their limit, and ``Moments`` is the answer.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Scalar problems on which each source of error can be set alone, and runs of a step function on them."""
+"""Scalar problems on which each source of error can be set alone, and runs of a step function on them.
+
+In the plain case, worker i has ``f_i(x) = a_i x^2/2 + u_i x``, and the u_i have the mean 0, so that x* = 0.  The
+workers form two *halves*, each with its own a and u.  ``Parabolas`` adds noise, a compressor, gossip, a *kink* at which
+the curvature changes, and a *box* outside which it is lower.  A run on such a problem can refute a bound.
+
+A ``Run`` names the method, the problem and the measure.  Its ``take`` says how the measure is taken: at the last step,
+at the best one, in the mean, at the average iterate, or from all states.  A step function calls its operations on a
+*world*; that of ``_Trials`` carries them out on arrays, for many trials side by side.  ``sample`` runs independent
+trials with all n workers.  ``scout`` is a cheap estimate, in which a fixed number of rows stands for the workers.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""A step on quadratics as a linear recursion.  Transfer matrices and moments both rest on it."""
+"""A step on quadratics as a linear recursion.  Transfer matrices and moments both rest on it.
+
+On one eigenvector of the Hessian, a linear step is ``z <- A z + b c + B noise``.  There are two such recursions: one
+for the workers' means, where the constant c is x*, and one for a worker's deviation from them, where c is its gradient
+at x*.  z has a coordinate for each field of the method's state, and tau of them for a queue.  The compressor multiplies
+by ``share``, and gossip multiplies the deviations by an eigenvalue of the mixing matrix.
+
+``Recursion._step`` runs the step function on linear forms, and ``_rows`` reads A, b and B from the result.
+``round_of_means`` composes the steps of a round, and takes equal steps by repeated squaring.
+"""
 
 from __future__ import annotations
 

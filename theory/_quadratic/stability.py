@@ -1,4 +1,12 @@
-"""Exact conditions and limits for all roots of a polynomial to lie inside the unit circle."""
+"""Exact conditions and limits for all roots of a polynomial to lie inside the unit circle.
+
+A recursion ``z <- A z`` tends to 0 from every start exactly if that holds for the characteristic polynomial p of A.
+``schur_stable`` decides it for fractions.  ``_jury`` gives it for symbols, as expressions that must be positive.
+
+``_limit`` finds the least ``g = gamma*lam`` at which it fails, for the step size gamma and the curvature lam.  A root
+leaves the circle at 1, at -1, or in a pair with the product 1.  So the candidates are the zeros in g of p(1), p(-1) and
+one of Jury's determinants, and those of the leading coefficient.  For gradient descent, ``p = z - 1 + g`` gives g = 2.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,12 @@
 """The page of a rate: the theorem, and the one-step inequality from which it follows.
 
-All constants are formulas in LaTeX, so that a bound at numbers and a theorem in letters fill the same page.
+A proof has a Lyapunov function V, and one of two forms.  ``Descent`` holds its constants.
+
+1. ``V+ <= factor V + cost`` and ``measure <= V + slack`` bound the last iterate by a geometric series (``_Last``).
+2. ``V+ + measure <= V + cost`` and ``0 <= V + slack`` telescope into a bound on the mean over the rounds (``_Mean``).
+
+``theorem`` and ``proof`` write the two halves of the page, for a ``Setting``: the method with its assumptions.  All
+constants are formulas in LaTeX, so that a numerical bound and a theorem for all parameters fill the same page.
 """
 
 from __future__ import annotations

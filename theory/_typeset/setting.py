@@ -1,4 +1,10 @@
-"""The first part of a theorem: the method, its parameters, and what is assumed of the problem."""
+"""The first part of a theorem: the method, its parameters, and what is assumed of the problem.
+
+A ``Statement`` is the record of what an answer is about: the method, its hyper-parameters, the class of functions and
+the measure.  ``Setting`` writes it as *blocks*, which are paragraphs, lists and displayed formulas.  It also names
+quantities in LaTeX, such as the distance after t steps.  ``rule_latex`` writes the update rule alone, from the step
+function.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Work that other processes do ahead of the studies.  It only fills the cache, so it has no part in any answer."""
+"""Work that other processes do ahead of the studies.  It only fills the cache, so it has no part in any answer.
+
+A *study* is the comparison's work on one *subject*, which is one method on one problem.  ``compiling`` returns jobs
+that compile the simulator and the problem's kernels.  ``proving`` returns jobs that find a subject's theorem (its
+*law*) and search for a run that contradicts it (the *verdict*).
+"""
 
 from __future__ import annotations
 

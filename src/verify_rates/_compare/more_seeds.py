@@ -1,7 +1,10 @@
 """More seeds measure the times on which an open first place depends.
 
-One run after another gets twice the seeds, the most uncertain first, until the place is decided.  If that is not
-enough, they get four times the seeds.  Nothing is tuned again, and the earlier seeds stay among them.
+A *subject* is one method on one problem, and its *studies* have a *point* of seconds, with an interval, for each
+network (a *link*).  A first place is *open* if distant times have overlapping intervals, or if a contender's interval
+spans more than a factor of 2.  One run after another gets twice the seeds, the most uncertain first, until the place is
+decided.  If that is not enough, they get four times the seeds.  Nothing is tuned again, and the earlier seeds stay
+among them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""One method on one task, over all networks: its runs, their prediction, and its worst case."""
+"""One method on one task, over all networks: its runs, their prediction, and its worst case.
+
+The *subject* is the method with its task, which is a problem and a target.  A *link* is one network, and an *axis* a
+range of them.  A *choice* gives values to the tuned settings, such as H, the delay and the batch.  A *lattice* holds
+all choices on one link, and turns their steps into seconds.
+
+``Studying.results`` first predicts the best choice on each link from a quadratic model.  It then tunes real runs, which
+begin at that choice.  Last it adds the *band* of the worst case, from what a hard function forces up to what a bound
+promises.  The result is a ``Study`` for each axis, with a ``Point`` (seconds) and a ``Trace`` (errors) for each link.
+"""
 
 from __future__ import annotations
 

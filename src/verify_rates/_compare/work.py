@@ -1,4 +1,10 @@
-"""The studies of a comparison are kept, and shared out among the cores."""
+"""The studies of a comparison are kept, and shared out among the cores.
+
+A *subject* is one method (an *entry*) on one problem (a *task*).  Its *studies* are its results, one for each range of
+networks.  ``subject_of`` gives it a cache, ``Kept``, whose *stamp* identifies the method's code.  ``studies_of`` takes
+finished studies from there, and computes the others in processes.  Compilation, predictions and proofs may go ahead as
+pieces of their own, which fill the cache.  ``announce`` warns of a long tuning before it begins.
+"""
 
 from __future__ import annotations
 

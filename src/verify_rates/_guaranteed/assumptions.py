@@ -1,4 +1,11 @@
-"""The class of problems that a run is known to lie in, as arguments of :func:`verify_rates.rate`."""
+"""The class of problems that a run is known to lie in, as arguments of :func:`verify_rates.rate`.
+
+``class_of`` reads the constants that the run's problem, compressor and graph declare: the largest L and the least mu of
+the workers' functions, the noise's variance sigma2 at every x, the heterogeneity zeta2, the compressor's constant, and
+the range of the mixing matrix's eigenvalues.  Each is rounded so that the class grows, so a rate for the class covers
+the run.  If a needed constant is missing or wrong, ``Unmet`` says which.  A *word* is an operation of the step, such as
+gossip.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""The bound of a claim at the constants of a run."""
+"""The bound of a claim at the constants of a run, so that the two can be drawn together.
+
+A *claim* is a published or proposed theorem: a bound, written in *letters* such as L, mu and the number of steps N,
+with its conditions.  ``require_comparable`` refuses one that is no upper bound on this method's run.
+``claimed_bounds`` gives the letters their values in the run, and evaluates the bound for each N.  V0 is the claim's
+initial quantity, such as the first squared distance.  A claim that sets ``gamma = c/L`` gets the c that matches the
+run's step size.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""``vr.guarantee``: the proved rate at the constants of a run, beside what the run measured."""
+"""``vr.guarantee``: the proved rate at the constants of a run, beside what the run measured.
+
+``guarantee`` finds the class of problems that the run lies in.  ``_rate`` proves a bound on the expected error for that
+class, in terms of the *start*: ``D = ||x_0 - x*||^2``, or ``F0 = f(x_0) - inf f`` without convexity.  ``_beside_runs``
+evaluates it at the ends of rounds, and repeats the runs with their seeds if a record is missing.  On request, the bound
+of a claim (a published theorem) and exact worst cases are added.  If an assumption fails, the answer says which.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Estimates of L, sigma2, zeta2 and the compressor's error at some points of a run."""
+"""Estimates of L, sigma2, zeta2 and the compressor's error at some points of a run.
+
+``along`` repeats the run of the first seed, and stops at evenly spaced steps.  At the workers' mean model x it measures
+
+    L       the largest curvature of any worker's function near x, by power iteration on differences of gradients,
+    sigma2  mean_i E||g_i - grad f_i(x)||^2, for the stochastic gradients g_i,
+    zeta2   mean_i ||grad f_i(x) - grad f(x)||^2.
+
+Up to the next stop, it also adds up ``||C(v) - v||^2`` and ``||v||^2`` over all messages v of the compressor C.
+"""
 
 from __future__ import annotations
 

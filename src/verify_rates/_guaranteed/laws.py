@@ -1,4 +1,10 @@
-"""The law of a method: its stored theorem, one that is searched, or the bound of a claim."""
+"""The law of a method: its stored theorem, one that is searched, or the bound of a claim.
+
+A *law* is a bound on the error after k rounds, with a limit on the step size.  It is a formula in *letters*, such as L,
+sigma2, gamma and H, so it serves all their values.  A *claim* is a published or proposed theorem.  ``law_for`` takes
+the claim if one is named, and else the first stored theorem that fits the fixed hyper-parameters.  If none fits,
+``_searched`` proves a rate at one set of numbers, and tries to extend its proof to all parameters.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""What a run has met, beside what its method's theorem assumes.  Estimates along one path prove nothing."""
+"""What a run has met, beside what its method's theorem assumes.  Estimates along one path prove nothing.
+
+``measured_assumptions`` makes a table with a row for some steps of the run.  It has the curvature L, the noise's
+variance sigma2, the heterogeneity zeta2, and the compressor's delta or omega.  The method's *law* is its theorem for
+smooth nonconvex functions, as a formula in these constants.  ``_limit`` puts the estimates into its condition
+``gamma <= limit``, so the table shows by which factor the run's step size lies above or below what the theorem would
+allow.
+"""
 
 from __future__ import annotations
 

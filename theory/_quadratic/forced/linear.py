@@ -1,7 +1,13 @@
-"""Exact errors of a step without coins.  It is ``z <- A z + noise``, where z has the constant 1, means and deviations.
+"""Exact errors of a step without random choices (*coins*), on the hard quadratics of a family (its *shapes*).
 
-Some steps in a row have four parts: their matrix A, the covariance Q that their noise adds, the form O that sums their
-errors from the state before them, and the sum w of the errors that their own noise causes.
+The step is ``z <- A z + noise``, where z has the constant 1, the workers' means, and their deviations from these.  Some
+steps in a row (a *stretch*) have four parts: their matrix A, the covariance Q that their noise adds, the form O that
+sums their errors from the state before them, and the sum w of the errors that their own noise causes.  Two join into
+
+    A = A2 A1,   Q = Q2 + A2 Q1 A2',   O = O1 + A1' O2 A1,   w = w1 + w2 + trace(O2 Q1).
+
+``_World`` carries out the step on linear forms, ``Linear`` reads its matrices, and ``_Runs`` joins them.  The errors of
+a unit of start, noise and heterogeneity are multiplied by the *budgets*, the amounts of each that the class allows.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""The steps that the family forces at the best step size."""
+"""A lower bound on a method's steps: those that hard quadratics of the class force, even at the best step size.
+
+The hard function has separate blocks of coordinates for its sources of error: start, noise and heterogeneity.  Each
+block may take one of a few *shapes*, such as flat or steep.  So the error after k rounds is the sum over the blocks of
+the largest error of any shape.  It is computed from a *stretch*, the matrices of k rounds in a row, and not sampled.
+
+``_Search.best`` doubles k until some step size stays accurate, and then finds the lower binary digits of k.  ``zoomed``
+does that on ever finer grids of the *place* ``log2(gamma L)``.  ``Forced.steps`` repeats the best run with slightly
+perturbed (*shaken*) matrices, and refuses if rounding errors would decide the answer.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,15 @@
-"""The expected error over time, from the map of a round.
+"""The expected error over time, from the linear map that a round applies to the second moments.
 
-The map is squared again and again, which gives the error at times that grow geometrically.  A channel's strength in
-a round is the size of its input, which earlier rounds have raised.  That is a renewal equation, solved on these times.
+``responses`` squares the map again and again.  At times that grow geometrically, that gives what the start causes, and
+what each source of noise causes at the strength 1.  The first source is the noise at x*, and the others are *channels*,
+such as a compressor.  A channel's strength s(t) in round t is the expected square of its input, which earlier noise has
+raised.  If free(t) comes from the start and the first source, and k(j) is the effect of a unit after j rounds, then
+
+    s(t) = free(t) + sum over the rounds u < t of k(t - u) s(u).
+
+``with_channels`` solves this renewal equation on the computed times, and adds the channels' effect to the error.
+``needed_rounds`` doubles the time until the error stays accurate (``arrival``), settles above the accuracy, or
+diverges.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""The quadratic model of a problem.  A small one has its whole Hessians measured."""
+"""The quadratic model of a problem: each worker's second-order expansion at the minimiser x*.
+
+Worker i's gradient at ``x* + y`` becomes ``u_i + H_i y`` plus noise.  ``dense_model`` measures each H_i by finite
+differences of gradients, and writes everything in the *modes*, the eigenvectors of the mean Hessian.  It also measures
+the noise at x*, its *growth* with the distance from x*, and the *bends*, which are third derivatives along the modes.
+``quadratic_model`` takes this way for a small problem.  For a large one it uses only products with the Hessians.
+"""
 
 from __future__ import annotations
 

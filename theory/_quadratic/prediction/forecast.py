@@ -1,4 +1,14 @@
-"""The steps that a method needs on a quadratic model, and its best step size there."""
+"""The steps that a method needs on a quadratic model of a problem, and its best step size there.
+
+The model replaces each worker's function by its second-order expansion at x*.  On each eigenvector of the mean Hessian,
+a linear step then maps second moments to second moments, so the expected error follows without a run.  Only some
+curvatures, the *nodes*, are computed; the others are interpolated.  A *channel* is noise whose variance grows with the
+state, as a compressor's error does.  *Responses* are the errors over time that the start and each noise cause.
+
+``Forecast._read`` turns the steps into matrices, and ``_responses`` composes them into a round and follows it in time.
+``steps`` says when the error reaches an accuracy.  ``best`` searches over the *place*
+``log2(gamma * largest curvature)``.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,14 @@
-"""Steps as maps of second moments.
+"""Linear steps on a quadratic, as maps of the second moments of the state.
 
-Without coins a step maps a covariance P to ``A P A'``, on the mean and on the deviations apart.  With coins it is a
-general linear map of all second moments of a node, as in ``halves.py``.  That is exact too, but far larger.
+The state is split by *nodes*, which are curvatures, and by *blocks*: the workers' mean, and their deviations from it.
+Without coins (random choices, such as a sample of workers), a step maps the moments P of each node and block to
+``A P A' + Q``.  With coins it is a general linear map of all second moments of a node.  That is exact too, but far
+larger.
+
+Q is kept apart for each *source* of noise, at the strength 1.  The sources are the noise at x* and the *channels*, such
+as a compressor, whose true strength is the expected square of their input.  A *reading* is one step as linear forms,
+for one outcome of its shared coins.  ``Layout`` turns it into a matrix.  ``Blocks`` (without coins) or ``AllMoments``
+(with them) makes a ``Map`` of that, and ``Map.then`` and ``Map.times`` compose maps.
 """
 
 from __future__ import annotations

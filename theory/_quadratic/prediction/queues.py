@@ -1,8 +1,9 @@
-"""The responses of a round that mostly moves a queue along.
+"""The errors over time (the *responses*) of a linear round that mostly moves a queue of delayed vectors along.
 
-Squaring its matrix costs the cube of the delay.  But an item of a queue is only an earlier value of another
-coordinate, so a round costs a few products for any delay.  The moments have a low rank, and their factors are followed
-round by round.
+Squaring its matrix costs the cube of the delay.  But an item of a queue is only an earlier value of another coordinate.
+``_chains`` finds these copies, so that a round costs a few products for any delay.  The second moments have a low rank,
+so ``_factor`` writes them as sums of a few outer products.  Each such vector, on each curvature (a *node*), is one
+*lane* of a compiled recurrence, whose *tape* keeps the earlier values.
 """
 
 from __future__ import annotations

@@ -1,13 +1,15 @@
-"""One step on all nodes at once, as linear forms in the state and in centred draws.
+"""One step of a method on a quadratic model, as linear forms in the state and in centred random draws.
 
-A draw gets its variance in one of three ways:
+A *mode* is an eigenvector of the mean Hessian.  The step is read at once on several curvatures, the *nodes*, and on all
+*blocks*: the workers' mean, and their deviations from it.  A draw gets its variance in one of three ways:
 
 1. The noise of a gradient at x* has a fixed one.
-2. A worker's coin multiplies a form, so its variance is a second moment on the same mode.
+2. A worker's coin keeps v with the probability p.  That is ``p v`` plus a draw with the variance ``p (1 - p) E v^2``,
+   which is a second moment on the same mode.
 3. A compressor, and the noise that grows with the distance from x*, mix the modes.  Their variance is one number, the
    size of their input over all modes.  Such a path from an input to a draw is a *channel*.
 
-The coins that all workers share are enumerated.
+``Reading`` carries out the step's operations on forms.  ``branches`` makes one for each outcome of the shared coins.
 """
 
 from __future__ import annotations

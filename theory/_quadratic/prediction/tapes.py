@@ -1,4 +1,9 @@
-"""The compiled loop of ``queues``."""
+"""The compiled loop of ``queues``: a linear recurrence with long lags, at a cost that does not grow with the lags.
+
+A *chain* is a coordinate whose earlier values are kept, and a *row* is an output whose squares are wanted.  The *tape*
+holds their latest values.  Each round computes ``new[target] = sum of weight * chain[now - lag]`` over the terms of
+that target.  *Lanes* are independent copies of the recurrence, each with its own weights.
+"""
 
 from __future__ import annotations
 

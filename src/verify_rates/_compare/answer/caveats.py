@@ -1,4 +1,9 @@
-"""What a short answer must add, because it can change the choice of a method.  The notes have the rest."""
+"""What a short answer must add, because it can change the choice of a method.  The notes have the rest.
+
+A *race* is all methods on one problem, a *study* is one method in it, and a *sweep* is the result over one range of
+networks.  ``caveats`` returns sentences on warnings and missing times, on the *split* (how the samples were dealt to
+the workers), on a lead that momentum alone may explain, and on tuning that ended at the edge of its range.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The answer of ``vr.compare``."""
+"""The answer of ``vr.compare``: its text, figures and table, and its form as plain data.
+
+A ``Comparison`` covers one *axis*, a range of latencies, bandwidths or shares.  It has a *study* for each problem and
+method, with a *point* of seconds for each network.  If both the latency and the bandwidth vary, it holds a second
+comparison, and the two are its *sweeps*.  The *gap* and the exponents explain why a bound lies above the runs.  They
+need more runs, so they are ``Pending`` until they are read, and ``to_dict`` does not compute them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The opening of a short answer: which method is fastest, how often and by how much."""
+"""The opening of a short answer: which method is fastest, how often and by how much.
+
+A *race* is all methods on one problem, and a *case* is that problem on one network, with a *point* of seconds for each
+method.  A case's ``Finish`` is a win, a tie, or undecided if distant times have overlapping intervals.  ``headline``
+counts the finishes, as in "Local SGD is fastest in 5 of 8 cases, by 1.3 to 3.0 times."  It adds two possible causes:
+the *split*, which is how the samples were dealt to the workers, and what SGD gains from a tuned batch.
+"""
 
 from __future__ import annotations
 

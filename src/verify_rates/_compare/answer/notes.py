@@ -1,4 +1,8 @@
-"""What a reader must know to trust a comparison: what was tuned, what was modelled, and what is missing."""
+"""What a reader must know to trust a comparison: what was tuned, what was modelled, and what is missing.
+
+A *study* is one method on one problem, a *group* is the studies of one problem, and a *sweep* holds all of them over
+one range of networks.  ``sentences_of_notes`` collects the notes of all studies, and says each once.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""What a comparison has found, as plain data.  Seconds are inf if the accuracy is never reached, and NaN if unknown."""
+"""What a comparison has found, as plain data.  Seconds are inf if the accuracy is never reached, and NaN if unknown.
+
+A ``Study`` is one method on one problem, over a range of networks.  For each network it has a ``Point`` with the
+seconds of tuned runs, those predicted on a quadratic model, and the worst case.  That lies between what an explicit
+function forces and what a bound promises.  A ``Trace`` has the errors along the runs, and a ``Statement`` the bound as
+text.
+
+``Gap`` and ``Exponent`` explain why the bound lies above the runs.  They use the *hard function*, a test problem that
+is built to be slow, and a *letter* is a symbol of the bound, such as H.  They are costly, so they are ``Pending`` until
+read.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""A comparison in tables: the seconds, and the details of one study."""
+"""A comparison in tables: the seconds, and the details of one study.
+
+A *study* is one method on one problem, and has a *point* of seconds for each network.  A *sweep* holds all studies over
+one range of networks.  ``of_seconds`` writes a table for each problem.  Its rows are the measured and the predicted
+times, the time that an explicit hard function *forces*, and that of the bound.  ``details`` adds a study's theorem, its
+settings, and its *gap*: the bound's time over the measured one, as a product of three causes.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The verdict of a comparison, and what all its sentences share."""
+"""The verdict of a comparison, and what all its sentences share.
+
+A *study* is one method on one problem, with the test of its bound.  That bound is proved, or is a *claim* that the user
+has named.  The verdict is "disagrees" if a run contradicts some bound.  It is "consistent" if some bound was tested, no
+test has left a doubt, and no claim is untested.  Otherwise it is "inconclusive".  ``head`` says it with its reasons.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""The summary of a comparison: the fastest methods, and how well theory has predicted them."""
+"""The summary of a comparison: the fastest methods, and how well theory has predicted them.
+
+A *sweep* is the result over one range of networks.  It has a *study* for each method and problem, with a *point* of
+seconds for each network.  A *group* holds the studies of one problem.  Two methods tie if their times are within the
+factor 1.1, or within 1.25 with overlapping 95 % intervals.  If the intervals overlap at a larger distance, the first
+place is *undecided*.  ``summary`` writes the winners, the settings that did not pay, the quality of the prediction and
+the worst case.
+"""
 
 from __future__ import annotations
 

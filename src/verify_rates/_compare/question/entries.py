@@ -1,4 +1,12 @@
-"""The methods of a comparison, with the values that the user has fixed or listed."""
+"""The methods of a comparison, with the values that the user has fixed or listed.
+
+An ``Entry`` is one method as the user has written it.  ``"slowmo(H=8, beta=[0, 0.9])"`` fixes H, and lists two values
+among which beta is tuned; each gives a *variant*.  The comparison always tunes the step size, and also the length of a
+round and the delay unless they are fixed.  A *tie* is a hyper-parameter that follows from the compressor or the sample.
+A *claim* is a published or proposed bound, which takes the place of the method's own theorem.
+
+``entry_of`` reads and checks one method.  ``entries_of`` reads all, and gives them their claims and the compressor.
+"""
 
 from __future__ import annotations
 

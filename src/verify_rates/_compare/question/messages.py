@@ -1,4 +1,10 @@
-"""The compressor with which a method runs: on the problem, and on the model whose messages are timed."""
+"""The compressor with which a method runs: on the problem, and on the model whose messages are timed.
+
+The runs use a small problem, while the seconds are those of a large model.  So a sparsifier such as top-k is described
+by the *share* delta of the entries that it keeps, and not by k.  ``Messages.at`` makes the compressor for a dimension
+and a share, and ``timed`` the one whose messages the network carries.  ``share_in_bound`` gives the constant delta with
+which a theorem covers it.  ``messages_of`` chooses the compressor for one method of the comparison (an *entry*).
+"""
 
 from __future__ import annotations
 

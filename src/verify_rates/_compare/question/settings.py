@@ -1,4 +1,10 @@
-"""What is tuned beside the step size.  Each setting is declared here, and the searches know none by its name."""
+"""What is tuned beside the step size.  Each setting is declared here, and the searches know none by its name.
+
+A ``Setting`` is one such quantity with its possible values: the local steps, the delay, the share of the entries that
+is sent, the batches of a gradient, or a parameter whose values the user has listed.  A ``Choice`` gives each a value.
+The *mildest* value is the nearest to plain SGD, such as H = 1.  A search assumes that harsher local steps, delays and
+shares need no fewer steps, and that B times the batch saves at most the factor B.  ``least_ratio`` states these rules.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""A task is a problem with a start, an error and a target.  It needs none of the constants of a theorem."""
+"""A task is what the methods race for: a problem with a start, an error and a target.
+
+The error is usually the squared distance to the minimiser on a strongly convex problem, and else the squared gradient.
+The target is a share of its first value.  A *training* task asks for a value of the loss instead.
+
+Runs need none of a theorem's constants.  ``values`` has those that are known, under their *letters*: L, mu, sigma2,
+zeta2_star, zeta2_sup, and at the start the squared distance D, the gap F0 and the squared gradient G0.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""The seconds and the bits of a run.  A warm-up is followed step by step, and later steps have a steady pace."""
+"""The seconds and the bits of a run of one method, from its number of steps.
+
+A *link* is one network, and a *choice* gives values to the tuned settings, such as H and the share that is sent.  A
+method may begin with a *warm-up*, in which it sends other messages than later.  These early steps are timed one by one.
+The later ones take the *pace*, the seconds of a step in the steady state:
+
+    seconds = seconds of the early steps + (steps - early steps) * pace.
+
+Bits add up in the same way.  ``most_steps`` bounds the steps that fit into a time, so that a search can cut a run
+short.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""All choices of the tuned settings on one network, and the search for the fastest."""
+"""All choices of the tuned settings on one network, and the search for the fastest.
+
+A *choice* gives a value to each setting, such as H, the delay and the batch.  The choices form a grid, the ``Lattice``,
+whose *mildest* one is the nearest to plain SGD.  The seconds of a step (the *pace*) on the network (the *link*) are
+cheap to compute.  The number of steps is costly, and the caller supplies it.
+
+``descend`` moves to a faster neighbour while there is one.  It also tries *leaps*, values that a setting names as worth
+a try from anywhere.  It skips a choice if the known steps of others imply that it cannot win.  ``search`` first
+descends on two *sides*, one that tunes the batch but not the method's own settings and one that does the reverse, and
+then on all.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,12 @@
-"""The measured steps: runs on the problem, tuned for each network.
+"""The measured steps of one method on one problem (a *subject*): real runs, tuned for each network.
 
-A prediction says where the tuning starts.  Once runs have confirmed it, it also rules out choices that lie far behind.
+A *choice* gives values to the settings beside the step size, such as H and the batch, and a *lattice* holds all choices
+on one network.  ``Measured.tune`` searches it for the fewest seconds, and tunes the step size of each choice with few
+seeds.  That favours lucky runs, so *fresh* seeds, which had no part in the search, then measure the winner.
+``best_on`` gives the fastest measured choice.
+
+The prediction of a quadratic *model* says where the tuning starts.  Once runs have confirmed it, it also rules out
+choices that lie far behind.  Where the method is plain SGD, as local SGD is at H = 1, ``adopt`` takes over SGD's runs.
 """
 
 from __future__ import annotations

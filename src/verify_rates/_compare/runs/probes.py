@@ -1,4 +1,10 @@
-"""What a few steps on arrays show about a method, whatever its parameters are called."""
+"""What a few steps on arrays show about a method, whatever its parameters are called.
+
+The *subject* is the method with its problem, and a *choice* gives values to its tuned settings.  The *lag* is the
+number of steps until a gradient has reached every worker.  ``has_momentum`` gives the method a gradient at the start
+alone, and asks whether the model still moves on between 4 and 6 lags.  ``is_plain_sgd`` runs it beside SGD on a
+quadratic, with the same noise, for a tiny and a huge L, and asks whether both end at the same point.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,13 @@
 """Runs of one method to an accuracy, at one step size.
 
-The steps do not depend on the network, so every run serves all networks.
+A *task* is a problem with a start and a target, and *settings* are the values of all that is tuned but the step size.
+``Runner.arrival`` answers the main question: after how many steps does the mean error of a few seeds reach eps and stay
+there?  It lays out a ``Run`` for a *horizon*, the most steps worth waiting for.  ``record`` simulates that, and
+``curve`` turns the record into errors, of which it may take a running mean.
+
+A search uses one or two seeds, and so favours lucky step sizes.  Reported times therefore come from *fresh* seeds,
+which had no part in it.  The steps do not depend on the network, so every run is kept in a cache and serves all
+networks.
 """
 
 from __future__ import annotations

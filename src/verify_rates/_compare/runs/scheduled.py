@@ -1,7 +1,12 @@
 """The shortest schedule that ends at the accuracy, and its best step size.
 
-A step size that decays is accurate only at its end, so a run is never cut short.  The whole schedule is stretched
-until a shorter and a longer one lie on both sides of the accuracy.  The steps are interpolated between these two.
+A *schedule* raises the step size to gamma and then lowers it to 0.  Such a run is accurate only at its end, so it is
+never cut short.  The whole schedule is stretched until a shorter and a longer one lie on both sides of the accuracy.
+The steps are interpolated between these two, in the logarithm of the length.
+
+``searched`` doubles or halves the length, and tunes gamma at each with few seeds.  ``confirmed`` refines gamma, and
+measures the steps with *fresh* seeds, which had no part in the search.  The *level* is an error as a share of the
+first.
 """
 
 from __future__ import annotations

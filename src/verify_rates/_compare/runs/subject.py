@@ -1,4 +1,11 @@
-"""One method on one task: how it runs, what its steps cost, and what can be tuned in it."""
+"""One method on one task: how it runs, what its steps cost, and what can be tuned in it.
+
+A ``Subject`` joins an *entry* (the method with the user's fixed values), a *task* (a problem with a target) and the
+*plan* (the networks and all other options).  ``kept`` is its cache.  Its ``runner`` counts the steps to the target, and
+its ``costs`` turn steps into seconds.  A *choice* gives values to the tuned settings, such as H and the share that is
+sent.  ``lattice`` holds all choices on one network (a *link*), and ``complete`` adds the fixed hyper-parameters to a
+choice.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,11 @@
-"""The step size at which runs reach an accuracy soonest.
+"""The constant step size at which runs reach an accuracy soonest.
 
-The search climbs at one length of the runs.  Of two runs that fail, the more accurate one is the better.  If the best
-one fails too, the runs become longer.  It reads no theorem, so a wrong one cannot mislead it.
+``searched`` moves through the step sizes ``gamma * 2**place`` while the runs improve, at one length of the runs (the
+*horizon*).  Of two runs that fail, the better one has the lower *level*, its last error as a share of the first.  If
+the best one fails too, the horizon grows fourfold, until the runs arrive or an ``Ending`` says why they do not.
+
+The search has few seeds, and favours lucky runs.  So ``confirmed`` measures its result with *fresh* seeds, and tries
+shorter step sizes if these need clearly more steps.  No theorem is read, so a wrong one cannot mislead the search.
 """
 
 from __future__ import annotations

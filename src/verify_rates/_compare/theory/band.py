@@ -1,4 +1,11 @@
-"""Adds the worst case and its verdict to a measured study."""
+"""Adds the worst case and its verdict to a measured study, the results of one method on one problem.
+
+On each network (a *link*) the worst case is a *band* of seconds.  Its lower edge is what an explicit hard function
+*forces*.  Its upper edge is what a bound *promises* at its own best settings and step size.  That bound is a *law*, a
+theorem or claim for all parameters, or else a rate that is proved for given values.  ``Band`` finds both edges.
+``with_verdict`` adds the bound's statement and whether a run contradicts it, and ``on_axis`` fills in a range of
+networks.
+"""
 
 from __future__ import annotations
 

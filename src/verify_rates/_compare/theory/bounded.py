@@ -1,4 +1,9 @@
-"""A method as its bound sees it.  What the bound fixes or assumes stays here, and never reaches the measured runs."""
+"""A method as its bound sees it.  What the bound fixes or assumes stays here, and never reaches the measured runs.
+
+The *subject* is one method on one problem, and its *law* is a theorem or claim for all parameters.  A law may fix a
+hyper-parameter, need another compressor, or bound another error than the one that the runs measure.  So ``Bounded`` has
+its own ``costs`` of a step and its own ``lattice`` of settings.  Its ``judge`` evaluates the law and tests it by runs.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""The bound of a method for all parameters: a theorem or a claim."""
+"""The bound of a method for all parameters: a theorem or a claim.
+
+Such a bound is a *law*: a formula for the error after k rounds, with a limit on the step size.  Its symbols, such as L,
+sigma2 and delta, are its *letters*.  A *claim* is a published or proposed bound that the user wants to test.
+
+``bound_of`` finds the law for one method on one problem (a *subject*): the user's claim, a stored theorem, or one that
+is searched now.  It then makes sure that the problem, the compressor, the graph and the sample give every letter a
+value.  If not, it returns the reason without a law, or raises it for a claim.  ``statement_of`` writes a law as text
+and LaTeX.
+"""
 
 from __future__ import annotations
 

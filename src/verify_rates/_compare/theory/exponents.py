@@ -1,10 +1,12 @@
-"""How the steps of tuned runs on the hard function grow with one letter, beside the bound's steps.
+"""How the steps of tuned runs grow with one quantity, such as H or the noise, beside the steps that a bound promises.
 
-At the bound's own short step every run needs about 1/gamma steps, so it would copy the exponents of any bound.
-Tuned runs do not.  Their function is the same for all data, and has one obstacle at a time.
+A ``Probe`` names the quantity (a *letter*) and two sizes a < b of it.  Its exponent is
+``log(steps(b)/steps(a))/log(b/a)``.  The runs use our own *hard function*, which is the same for all data and has one
+obstacle at a time.  They are tuned: at the bound's own short step every run needs about 1/gamma steps, so it would copy
+the exponents of any bound.  The *judge* evaluates the bound, both at these two sizes (*near*) and far out, where its
+order shows (*far*).
 
-The exponents describe the gap between a bound and the runs.  Each comes from two sizes of its letter, so it
-contradicts no bound, and has no part in the verdict.
+An exponent from two sizes contradicts no bound.  It describes the gap to the runs, and has no part in the verdict.
 """
 
 from __future__ import annotations

@@ -1,6 +1,12 @@
 """Why a bound lies above the tuned runs: runs at its own step size, and the exponents of tuned runs.
 
-These take long, so a study has them only when somebody asks.
+The *twin* is our own hard function with the constants of the user's problem.  Let *hard* be the seconds of a run on it
+at the bound's step size, and *best* those at a tuned one.  On one network (a *point*), the gap then has three factors:
+
+    bound/measured = (bound/hard) * (hard/best) * (best/measured).
+
+They are due to the proof, the short step, and the easier data.  The runs take long, so ``with_gap`` gives the results
+of a method (its *study*) only ``Pending`` values, which are computed when they are first read.
 """
 
 from __future__ import annotations

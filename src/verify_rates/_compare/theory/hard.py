@@ -1,4 +1,10 @@
-"""Our own hard function as a task."""
+"""Our own hard function as a task, which is a problem with a start and a target.
+
+Real data lie far below a bound, so runs on them say little about it.  The problem ``Hard`` has flat and steep
+coordinates, and its noise and heterogeneity can be set at will.  ``twin_of`` builds it with the constants of a given
+task, so that the same bound applies.  Its start keeps within the task's squared distance D and gap F0, or another set
+of such limits.  ``hard_task`` builds one with L = 1, on which a bound can be tested without any data.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""A bound's letters at the values of a problem, and sampled runs that are held against it."""
+"""A bound at the constants of a problem, and sampled runs that are held against it.
+
+The *law* is a bound for all parameters, and its *letters* are its symbols, such as L, sigma2 and H.  ``Judge.letters``
+gives them their values; B batches in a gradient divide sigma2 by B.  ``promise`` returns a step size, and the steps
+within which the law says that it reaches the accuracy eps.  ``run`` tries that.  It records an *objection* only if the
+run is late and new seeds confirm that the error lies above eps.  ``unmet`` lists the law's conditions that do not hold.
+"""
 
 from __future__ import annotations
 

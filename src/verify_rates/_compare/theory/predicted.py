@@ -1,4 +1,11 @@
-"""The predicted steps: those of the method on the quadratic model of the problem.  No run has a part in them."""
+"""The predicted steps: those of the method on the quadratic model of the problem.  No run has a part in them.
+
+The *model* is each worker's second-order expansion at the minimiser, and the *subject* is the method with its problem.
+A *choice* gives values to the tuned settings, such as H and the batch; calling ``Predicted`` gives its best step size
+and steps.  ``search`` looks for the fastest choice on one network (in a *lattice*), and ``favourites`` names those at
+which real runs should begin.  If no runs follow, ``why_not_alone`` and ``doubts`` report known signs that the model
+misleads.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""What a bound promises at one step size, and runs that are held against it."""
+"""What a bound promises at one step size, and runs that are held against it.
+
+A ``Promise`` says that the expected error is at most eps after so many steps.  ``as_promised`` counts the steps that a
+few seeds need at that step size.  These may be late by chance, so ``excess`` decides with 32 new seeds.  It caps each
+error at 10 eps, and asks a one-sided t-test at the level 1e-6 whether the mean lies above eps.  Without randomness, one
+run decides.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""What ``rate`` proves for given parameter values, at the constants of a task."""
+"""What ``rate`` proves for given parameter values, at the constants of a task (a problem with a target).
+
+A rate bounds the error by a term that falls with the rounds, plus a *floor* that noise and heterogeneity leave.
+``promise_of_rate`` turns it into a *promise*: a step size, and the steps that provably reach the accuracy eps.  It
+first proves a rate at a short trial step.  If that floor is not below eps, ``_with_low_floor`` looks for a step size
+with a lower one.  From there ``rate`` tunes the step size for eps.  If no floor below eps is found, the steps are
+infinite.
+"""
 
 from __future__ import annotations
 

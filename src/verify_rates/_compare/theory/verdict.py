@@ -1,7 +1,11 @@
-"""The verdict on one bound.  It comes from the search that ``check`` uses, and not from the data.
+"""The verdict on one bound: whether a concrete run contradicts it.  "Consistent" is no proof.
 
-Real data lie far below every bound, true or false.  That search follows linear steps and bounds for all parameters.
-Any other bound is held against sampled runs on the hard function.
+Real data lie far below every bound, true or false, so the verdict does not come from them.  ``by_search`` uses the
+search for counterexamples of ``check``.  It needs a linear step and a *law*, which is a bound for all parameters.  Its
+results for the catalogue's theorems are stored in ``verdicts.json``.
+
+``_by_samples`` serves the other bounds.  It runs the method on our own hard function, at the step size that the bound
+asks for, and tests whether the error is as low as promised.  ``verdict_on`` chooses between the two.
 """
 
 from __future__ import annotations

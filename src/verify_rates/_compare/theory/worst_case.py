@@ -1,4 +1,15 @@
-"""The worst case of one study as a band: from what an explicit function forces, up to what is proved or claimed."""
+"""The worst case of one method on a class of problems, as a *band* of seconds with two edges.
+
+A *link* is one network.  A *choice* gives values to the tuned settings, such as H and the batch, and a *lattice* holds
+all choices on a link.
+
+The upper edge (``bound_on``) is the time that a bound *promises*.  A *law*, which is a theorem or claim for all
+parameters, is minimised over the choices and the step size.  Without one, ``rate`` proves a bound for at most two
+choices.
+
+The lower edge (``search_forced``, then ``forced_seconds``) is the time that an explicit function of the class *forces*,
+at the best step size and the best choice that a local search finds.  It is computed on grids, and is no proof.
+"""
 
 from __future__ import annotations
 
