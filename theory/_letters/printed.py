@@ -349,7 +349,8 @@ class Ordinary:
                 del self.limits[name]
             elif name in self.lets and name != "N":
                 raise UsageError(f"{name} is defined in lets, so it cannot be {self.limits[name]} enough.")
-        if "N" in self.lets and self.limits.pop("N", None):
+        if "N" in self.lets and "N" in self.limits:
+            del self.limits["N"]
             self.limits[ACCURACY] = SMALL
             self.implied = [ACCURACY if name == "N" else name for name in self.implied]
 

@@ -252,7 +252,7 @@ class Probe:
         """A term without the unknown constant may cover every run, so the control cannot be read from the ratios."""
         if self.claim.unknown_constants and not self.notices_damage:
             bound = on_arrays(spelt_out(self.claim.bound))(
-                values | dict.fromkeys(self.claim.unknown_constants, TOO_LARGE)
+                {**values, **dict.fromkeys(self.claim.unknown_constants, TOO_LARGE)}
             )
             self.notices_damage = bool(np.any((errors > 0) & (errors * damage(np.asarray(values["N"])) > bound)))
         return needed(self.claim, errors, values)

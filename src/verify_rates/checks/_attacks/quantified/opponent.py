@@ -52,7 +52,7 @@ class _Form(NamedTuple):
 
     face: Face
     slowness: float
-    compressor: int
+    compressor: float
     side: int
 
 

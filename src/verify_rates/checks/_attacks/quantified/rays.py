@@ -39,8 +39,8 @@ def threshold(opponent: Opponent) -> float:
 def against_every_value(opponent: Opponent, constants: Numbers) -> list[Sweep]:
     """The sweeps that show that no choice works, with the counterexample in the last one; empty if they do not."""
     if not opponent.claim.unknown_constants:
-        further = itertools.chain(*(itertools.islice(ray(opponent, constants), 2) for ray in (_powers, _longer)))
-        sweeps_in_turn = (swept(opponent, one, threshold(opponent)) for one in itertools.chain([constants], further))
+        beyond = itertools.chain(*(itertools.islice(ray(opponent, constants), 2) for ray in (_powers, _longer)))
+        sweeps_in_turn = (swept(opponent, one, threshold(opponent)) for one in itertools.chain([constants], beyond))
         return list(itertools.islice((sweep for sweep in sweeps_in_turn if sweep.ratio >= threshold(opponent)), 1))
     first = swept(opponent, constants, GROWTH)
     if first.ratio < GROWTH:
