@@ -45,7 +45,7 @@ class Studying:
         self._on_stage = on_stage
         special_case = special_case_of(subject)
         self._sgd = Studying(subject.sgd, on_stage=lambda _: None) if special_case else None
-        self.predicted = Predicted(subject, special_case, self._sgd.predicted if self._sgd else None)
+        self.predicted: Predicted = Predicted(subject, special_case, self._sgd.predicted if self._sgd else None)
         self.measured = Measured(subject, self.predicted, special_case=special_case)
         self._lattices = {link: subject.lattice(link) for link in subject.plan.links}
         self._expected: dict[Link, list[Choice]] = {}

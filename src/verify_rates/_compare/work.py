@@ -57,6 +57,9 @@ class _Studied(NamedTuple):
     why_uncompiled: str
 
 
+_Piece = Callable[[], _Studied | None]
+
+
 def subject_of(entry: Entry, task: Task, plan: Plan) -> Subject:
     """The method on the task, with a place for its finished work."""
     if hidden := _hidden_parts(entry, task, plan):
@@ -108,14 +111,14 @@ def _studied(subjects: Sequence[Subject], jobs: int, scheduler: str | None) -> I
         ahead = [*compiling(subjects[0]), *ahead]
     subjects = with_cores(subjects, jobs, processes, scheduler)
     logs = [Log(_weight(subject), _stages(subject)) for subject in subjects]
-    studies = [partial(_study, subject, log) for subject, log in zip(subjects, logs, strict=True)]
+    studies: list[_Piece] = [partial(_study, subject, log) for subject, log in zip(subjects, logs, strict=True)]
     with shown("compare"):
         preview = Preview(sorted(subjects, key=_weight))
         if not scheduler:
             preview.tell_first()
         compiled_first = ahead[:1] if processes > 1 else []
-        predictions = [partial(_predict, subject) for subject in preview.waiting]
-        pieces = [*compiled_first, *predictions, *ahead[len(compiled_first) :], *studies]
+        predictions: list[_Piece] = [partial(_predict, subject) for subject in preview.waiting]
+        pieces: list[_Piece] = [*compiled_first, *predictions, *ahead[len(compiled_first) :], *studies]
         with followed(logs) if len(pieces) > 1 else nullcontext():
             for number, studied in in_processes(_done, pieces, subjects, processes, scheduler):
                 if pieces[number] in predictions:
@@ -152,7 +155,7 @@ def _predict(subject: Subject) -> _Studied:
     return _Studied(Studying(subject).prediction(), "")
 
 
-def _done(piece: Callable[[], _Studied | None]) -> _Studied:
+def _done(piece: _Piece) -> _Studied:
     """The answer None would stand for a killed process."""
     return piece() or _Studied([], "")
 
