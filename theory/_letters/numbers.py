@@ -1,4 +1,9 @@
-"""The value of an expression or a condition: a float that is rounded correctly, or a fraction."""
+"""The value of an expression or a condition: a float that is rounded correctly, or a fraction.
+
+``number`` doubles the precision until two results agree.  ``exact`` computes in fractions, and refuses an irrational
+value.  ``holds`` decides a condition, and forgives rounding where it allows equality.  All three read a float as the
+number that was typed, so 0.1 is 1/10.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""A theorem in its paper's own letters and constants, and the same in ours."""
+"""A theorem in its paper's own notation, and the same in the standard letters of this package.
+
+With ``letters={"T": "N", "sigma": "sqrt(sigma2)"}``, the bound ``sigma/T`` becomes ``(sqrt(sigma2))/N``.  A claim has
+three kinds of formulas: its bound, its definitions (``lets``) and its conditions (``when``).  ``translated`` replaces
+the letters in all of them at once, and writes out the constants that the paper defines.  A letter that means N/H counts
+rounds, and adds the condition that H divides N.  An alias is another name for a method's parameter whose own name is a
+standard letter.
+
+The result keeps both versions.  ``point_in_our_letters`` translates parameter values, and ``renamings`` leads back.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""One claim is checked in all the ways that apply to it, and a sentence says what decided its verdict."""
+"""One claim is checked in all the ways that apply to it, and a sentence says what decided its verdict.
+
+``evidence`` picks the checks by the kind of claim: its own check function, a search over values that are said to exist,
+a search for an unknown constant, or worst cases and runs at listed or chosen points.  ``examined`` judges them, and
+tries to extend a pass to a proof for all parameters.  It also applies a control: evidence is blind if it would not
+refute even a grossly damaged bound, and then "consistent" becomes "inconclusive".
+"""
 
 from __future__ import annotations
 

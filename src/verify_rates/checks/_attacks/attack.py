@@ -1,7 +1,12 @@
 """The attack on one claim: a search of its whole domain for a point where it is false.
 
-The arenas (``arenas.py``) take turns.  A bound with noise or heterogeneity is also attacked term by term
-(``terms.py``).
+An arena is one way to measure a claim at a point, such as exact worst cases or runs.  A bound with noise, heterogeneity
+or unknown constants is also searched on faces: families of parabolas with chosen sources of error.  Each of these
+searches keeps its progress in a front.
+
+``attack`` always advances the search that has used the least of its share of the budget.  A counterexample from an
+arena is shrunk, and gets a border: a condition under which no violation was found.  If there is no counterexample, a
+first attack ends with a quick search far beyond the arenas' ranges.
 """
 
 from __future__ import annotations

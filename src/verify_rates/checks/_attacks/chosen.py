@@ -1,4 +1,10 @@
-"""Parameter points for a claim that lists none.  They follow from its conditions."""
+"""Parameter points for a claim that lists none.  They follow from its conditions.
+
+``at_chosen_points`` solves exact worst cases at a few usual parameter values.  Unless they refute the claim,
+``on_faces`` then searches the faces (families of parabolas with chosen sources of error) and further test problems.
+``with_chosen_letters`` serves a claim that names a problem to run but no parameters: it fills in values, such as gamma
+and N, that meet the conditions on that problem.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,10 @@
-"""Bounds with unknown constants, such as ``O(1/N)``.
+"""The check of a bound with unknown constants, such as ``O(1/N)``.
 
-The answer is the least constant that can work, or a direction in which none does.
+The answer is the least constant that the runs need, or a direction in which none works.  ``check_order`` puts a number
+in place of each O(...) in a condition, and a stricter one before it refutes.  It lets C depend on the constants that
+the bound never names, as papers do, and searches for runs that need a large C.  If a bound of one term does not pass,
+it may search again at large N only.  A constant that is large, but not seen to grow without end, leaves the claim
+inconclusive.  The witness of a refutation is its stored counterexample.
 """
 
 from __future__ import annotations

@@ -1,6 +1,11 @@
 """``O(...)`` as papers mean it: C may depend on the problem's constants that the bound never names, and N may be large.
 
-The reading adds conditions for the search.  So a run that refutes it refutes the claim with an absolute constant too.
+``OrderReading`` holds each such hidden constant near a plain value, by a further condition for the search.  So under
+the bound O(1/N), a run cannot need a larger C just because L grows.  The constants are held in this order: those of the
+function classes, the sizes of the start and of the errors, and, if the start is hidden too, the method's parameters.
+``large_n`` is a further condition that skips the early steps.
+
+Since the reading only adds conditions, a run that refutes it refutes the claim with an absolute constant too.
 """
 
 from __future__ import annotations

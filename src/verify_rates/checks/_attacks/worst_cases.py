@@ -1,4 +1,9 @@
-"""Exact worst cases at the points that are chosen for a claim without a grid."""
+"""Exact worst cases for a claim that lists no parameter values of its own.
+
+``usual_points`` picks a few values near ``USUAL`` that meet the conditions, with the longest step size that these
+allow, and ``worst_cases_at`` solves them.  ``further_refutation`` then tries L far from 1 and ever more steps, as long
+as the programs stay small.  Their size is counted in vectors: one for each gradient, message or similar call.
+"""
 
 from __future__ import annotations
 

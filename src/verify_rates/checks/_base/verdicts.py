@@ -1,4 +1,10 @@
-"""Turn the evidence on a claim into a verdict."""
+"""Turn the evidence on a claim into a verdict.
+
+A ``Check`` is one piece of evidence: an interval [lower, upper] for the measured value, beside the bound.  For an upper
+bound, ``outcome`` says "refuted" if lower exceeds it.  It says "holds" if the interval is that of the whole class and
+stays within the bound, and "consistent" if a mere run does not beat it.  A sample refutes only with an e-value of at
+least 1/LEVEL.  ``judge`` combines the outcomes of all checks of a claim.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Evidence from a problem of two parabolas: the exact expectation where gradients are linear, else a sample."""
+"""Evidence from a problem of two parabolas: the exact expectation where gradients are linear, else a sample.
+
+Each worker has one of two functions of one variable, with noise, a compressor and a graph as the claim allows.
+``check_parabolas`` first tests that the problem and the parameters meet every assumption of the claim.  It then
+encloses the expected error in ball arithmetic, or draws a sample that grows until it decides.  A sample refutes only
+through an e-value, divided by ``LOOKS`` because a search draws many samples.  The result holds a witness: the data from
+which ``check_witness`` repeats the run.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""A part of a claim's region, with the claim's bound there.  It says whether a theorem implies the claim."""
+"""A part of a claim's region of parameters, and whether a proved theorem implies the claim there.
+
+Both have a bound of the form ``factor^k * start + floor``, or ``start/k + floor`` in the mean.  Start and floor have
+one term for each size, such as the initial error or the variance.  ``Part.follows_from`` shows that the claim allows no
+longer step than the theorem, that its factor and floor are no smaller, and that its bound begins no lower.
+
+Each parameter is a function of a share between 0 and 1.  ``where`` substitutes for a parameter, ``in_roots`` removes
+its square roots, and ``around_scale`` and ``halves`` cut a part in two.
+"""
 
 from __future__ import annotations
 

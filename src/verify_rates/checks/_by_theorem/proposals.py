@@ -1,4 +1,11 @@
-"""Theorems that would imply a part of a claim, in forms that suit the search.  Nothing here has to be trusted."""
+"""Theorems that would imply a part of a claim, in forms that suit the search.  Nothing here has to be trusted.
+
+A part is a piece of the claim's region of parameters, each of which is a function of a share between 0 and 1.  A
+proposal is a bound for the prover to try there, with limits on the step size.  ``_fit`` computes the longest step that
+the claim allows at some shares, and the powers with which it vanishes.  ``_limits`` turns these into simple formulas,
+such as monomials, that are shown to lie above it.  ``_simplified`` replaces denominators by their value or tangent at a
+tiny step.  ``proposals`` prefers such a simpler bound if it still implies the claim.
+"""
 
 from __future__ import annotations
 

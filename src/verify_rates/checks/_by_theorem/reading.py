@@ -1,4 +1,15 @@
-"""A claim as a rate in letters.  Whatever is left out here, such as a condition, makes the statement stronger."""
+"""A claim as a rate with formulas for its parameters, in the form that the prover takes:
+
+    error after k rounds <= factor^k * start + floor,   or in the mean  start/k + floor.
+
+Start and floor are linear in the sizes: the initial error, the noise, the heterogeneity and the like.  ``read`` writes
+out the claim's definitions, splits its bound in this way, gives each parameter a range, and sets L = 1 after it has
+seen that the formulas scale.  A count, such as H or tau, has a given value or stays a letter.  For every H at once, a
+round counts as one step of size gamma*H.  The result is a list of parts that together cover the region of parameters.
+
+Whatever is left out here, such as a condition, makes the statement stronger.  Where the parts assume more than the
+claim, the ``Reading`` says so.
+"""
 
 from __future__ import annotations
 

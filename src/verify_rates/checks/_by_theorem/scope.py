@@ -1,7 +1,9 @@
-"""The scope of a claim's proof: all parameters, or all at some values of H.
+"""The proof of a claim for all parameters, or for all at some values of a count such as H or tau.
 
-Certificates come from the search, or from the folder ``kept``.  Either way the independent checker accepts them, the
-method is traced again, and their theorems are shown to imply the claim.
+``scope_of`` reads the claim as a rate, and covers its region of parameters with parts.  Each part needs a certificate,
+which is a proof in fractions.  It comes from the search, or from the folder ``kept``.  Either way the independent
+checker accepts it, the method is traced again, and its theorem is shown to imply the claim.  A part without one may be
+halved.  A face, on which one parameter is at an end of its range, gets its own proof if the certificate leaves it out.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""Signs of a claim's formulas on the ranges of its parameters.  Each answer is proved in fractions, or is "unknown"."""
+"""Signs of a claim's formulas on the ranges of its parameters.  Each answer is proved in fractions, or is "unknown".
+
+Each parameter is written as a function of a variable between 0 and 1, so a rational formula becomes a quotient of
+polynomials on a box.  ``Signs.of`` shows its sign there, if need be factor by factor.  A pick is a Max or a Min.
+
+``polynomial_conditions`` derives polynomial inequalities from a claim's conditions; so ``gamma <= Min(a, b)`` gives ``a
+- gamma >= 0`` and ``b - gamma >= 0``.  ``keep_below`` shows that these exclude every step size above a limit.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,13 @@
 """Evidence from exact worst cases: one parameter point of a claim, solved over the whole class.
 
-Only verified ends are evidence.  A lower end above the bound refutes the claim if its instance replays.  Where another
-question stands in for the claim's, :mod:`~verify_rates.checks._base.reductions` says what its answer may decide.
+The solver encloses the worst case between a lower and an upper end, and only verified ends are evidence.  An upper end
+within the bound proves the claim at this point.  A lower end above it refutes the claim if its instance replays, that
+is, if the method reaches this value when it is run on the worst functions.
+
+``check_worst_case`` solves, and ``_judged`` then accounts for every reduction: a way in which the solved question
+differs from the claim's, such as one size of the start, or L and mu for every worker.
+:mod:`~verify_rates.checks._base.reductions` says what such an answer may decide.  Last, a proof is certified in
+fractions if it is small enough.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
 """Quick runs that guard a verdict.  They call the user's own Python on a few members of the class.
 
-A verified upper bound covers all of them.  So a run that passes it shows that the analysis has misread the step or the
-question.
+A verified upper bound covers every member of the class.  So a run that exceeds it shows that the analysis has misread
+the step or the question, and the check is then disputed: it counts as no evidence, and the claim cannot pass.
+
+``guarded`` runs the step on each of ``SHAPES``, from the largest start that is allowed.  Its expectation is exact, with
+one run (a future) for each way in which the coins may fall.  ``guarded_contraction`` does the same for the fall of a
+Lyapunov function V, and ``beside_runs`` compares worst cases with the runs that the claim lists.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""A few problems that lie in the class of a worst case, and the words of a step on them.
+"""A few concrete problems in the class of a worst case, on which a step function can run.
+
+``Member`` is such a problem.  It gives the step its operations (the "words", such as ``grad``, ``mean`` and
+``compress``) in plain NumPy.  Its functions are quadratic in each coordinate, with one curvature near x* and another
+beyond a knee, and a ``Shape`` picks these curvatures and the direction of the errors.
 
 Nothing here knows the tracer, the symbols or the engines, so that runs on these problems can contradict them.
 """

@@ -1,4 +1,10 @@
-"""The worst case that a claim asks for at one point of its grid: the letters, and the arguments of the question."""
+"""The arguments of the worst case that a claim asks for, at one point of its grid of parameter values.
+
+``values_at`` gives every letter (L, gamma, N and so on) its value there.  The initial measure V0 is 1, and so is R2, F0
+or G0 if it is that measure.  ``start_of`` turns these values into the steps, the initial conditions, the measure and
+the assumptions.  The start is "standard" for the method's own first state; a claim with ``free`` is about later states
+too.  ``start_of_size`` asks the same for another size of the start, and ``contraction_at`` for a factor of contraction.
+"""
 
 from __future__ import annotations
 

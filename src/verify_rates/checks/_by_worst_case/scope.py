@@ -1,4 +1,13 @@
-"""A worst case starts at step 0, with initial measures of a given size.  This file says when that covers a claim."""
+"""Whether one worst case covers all the starts that a claim speaks of.
+
+A worst case starts at step 0, with an initial measure V0 of size 1.  That stands for every size if the question scales:
+when positions and gradients grow by s, all squared sizes (``SQUARES``) and the bound grow by s^2, and the method's
+parameters stay.  A clipping threshold breaks this, and so does any operation (a "word") with a size of its own.  A
+claim about any state (``claim.free``) also needs steps that repeat in time.
+
+``uncovered`` tests these points, and that the solved class is as wide as the claim's.  It returns what limits the
+answer, in words.  The other functions say how the bound changes with the size of the start.
+"""
 
 from __future__ import annotations
 

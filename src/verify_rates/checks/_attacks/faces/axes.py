@@ -1,4 +1,9 @@
-"""The letters of an attack by terms.  They move by factors, over much wider ranges than in worst cases and runs."""
+"""The ranges of a claim's parameters in the search on parabolas, which are much wider than in worst cases and runs.
+
+An ``Axis`` has two ends and a plain value between them, and a parameter moves along it by factors.  For a parameter
+such as the momentum beta, the odds beta/(1 - beta) move instead, so that it can come close to 1.  ``axis_of`` prefers
+the range that the claim declares, and then the table ``AXES``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""The search on one face: scattered points, climbs by factors, and the directions in which a ratio grows."""
+"""A random local search for the parameters at which a run comes closest to a bound.
+
+It works on one face: a family of test problems with one shape of function and chosen sources of error.  A point gives a
+value to each parameter, and parameters move by factors.  The ratio is measured/bound or, if the bound has unknown
+constants, the least constant that covers the run.  Work is counted and not timed, so the search is the same on every
+machine.
+
+``Climb.search`` scatters points and climbs from the best ones.  ``enlarged`` doubles a short run while its ratio grows.
+``simplest`` shrinks a counterexample to few workers, few steps and round numbers.  ``ray`` looks for a direction in
+which the ratio grows like a power.
+"""
 
 from __future__ import annotations
 

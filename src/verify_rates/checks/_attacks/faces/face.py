@@ -1,4 +1,15 @@
-"""The faces of a claim's domain: on each, some sources of error are present, and the problem has one shape."""
+"""Families of test problems for a claim, on which one term of its bound cannot hide behind another.
+
+A face is such a family.  It switches on some sources of error (the start, noise, heterogeneity, the compressor's
+error), and its functions are parabolas of one ``Shape``.  ``faces_of`` lists those that a claim admits.  A point of a
+face gives a value to each free parameter: from a range (an axis), or from a list (a choice).  A tie is a parameter that
+an equation fixes.
+
+``Face.case`` builds the problem at a point and tests the claim's conditions.  ``measured`` estimates the error, from
+exact moments or, on a stepwise face, by running the steps.  Where the claim limits the gradients or their spread,
+``fitted`` makes the region in which that matters (a box or a radius) as small as the run allows.  ``estimate`` compares
+the error with the bound, and only guides the search.  ``confirm`` is the full check, which alone can refute.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The measured value near a point as a product of powers.  At a violation it is the term that the bound lacks."""
+"""The measured value near a point as a product of powers.  At a violation it is the term that the bound lacks.
+
+A face is a family of test problems, and a point gives its parameters.  ``monomial`` scales one parameter at a time, and
+takes the slope of log(error) over log(parameter) as its power, rounded to a multiple of 1/2.  The result is a text such
+as ``0.5*sigma2*gamma/n``.  It is a hint for the reader, and no verdict rests on it.
+"""
 
 from __future__ import annotations
 

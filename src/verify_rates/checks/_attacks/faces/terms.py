@@ -1,7 +1,11 @@
 """The stage of an attack that looks for a missing term.
 
 A wrong term hides behind the others unless they vanish.  So start, noise and heterogeneity are attacked one at a time,
-with up to a million workers and very many steps.  A turn searches one face, and the faces take turns.
+with up to a million workers and very many steps.  A face is a family of parabolas with such a source of error, and a
+turn is one search of one face for the highest measured/bound.
+
+``take_turn`` searches, shrinks a violation, and gives it to the full check.  ``largest_terms`` tells the reader which
+terms of the bound were never the largest, and so were not tested.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Families of problems in the plane.  In each, one number says how steep its member is."""
+"""Families of problems in the plane.  In each, one number says how steep its member is.
+
+A ``Bowl`` is a function or an operator with its solution at 0.  It has a curvature up to its knee, and may have a
+corner like |x|, a fall of the gradient, or a turn that makes it a rotation.  ``families_of`` lists the families that
+the classes of a sum admit.  ``members`` builds one bowl for each term of the sum, within that term's L and mu.
+"""
 
 from __future__ import annotations
 

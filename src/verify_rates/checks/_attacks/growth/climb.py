@@ -1,4 +1,14 @@
-"""The places of a face where runs come closest to each term of the bound."""
+"""Local search for the parameters at which runs come closest to each term of a bound.
+
+A face is a family of test problems with one shape of function and chosen sources of error, such as noise alone.  A
+place gives each parameter its distance from a plain value, in powers of ten.  A probe runs the method at a place, and
+returns the ratios as a reading.  The ratio is measured/bound or, if the bound has unknown constants, the least constant
+that covers the run.
+
+``tops`` first reads scattered places in a box around the plain values.  For each term of the bound it then climbs from
+the best of them, with a score that counts the other terms many times, so that they cannot hide this one.  ``climbed``
+moves one or two parameters at a time while the score rises, and the place where it ends is a top.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""What the runs of a search have and have not tested."""
+"""What the runs of a search have and have not tested, so that a pass claims no more than they show.
+
+A reading holds the ratios of one run, and a probe holds the readings on one family of problems.  The ratio is
+measured/bound or, if the bound has unknown constants, the least constant that covers the run.  A run needs a term if
+that term is the largest, and the other terms alone would not cover the error.  The term is tested if such a run has a
+ratio of at least ``CLOSE``.  A parameter of the term is tested if it varies widely among these runs, and one of them
+would notice the loss of one power of it.
+
+``coverage_of`` makes the record.  Its ``notices_damage`` says that the runs would refute a grossly reduced bound.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,11 @@
-"""Long delays.  A condition that forgets the delay admits divergent runs, but only where queues are too long for
-second moments.  So equal workers run step by step, at the longest step size that the conditions allow."""
+"""Runs with long delays, which expose a condition on the step size that forgets the delay.
+
+Such a condition admits divergent runs, but only at delays that are too long for exact second moments.  So equal workers
+run step by step on a parabola, at the longest step size that the conditions allow.  ``tested_delays`` tries each of
+``DELAYS`` on a face (a family of test problems) whose only error is the start.  Where the error grows, it lengthens the
+run until the full check puts it above the bound.  If the claim is about the best step and allows noise, a faint noise
+keeps that run away from x*.
+"""
 
 from __future__ import annotations
 

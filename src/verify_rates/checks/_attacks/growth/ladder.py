@@ -1,6 +1,13 @@
 """Follow the ratio of runs in the plane to ever larger N, until it crosses the bound or levels off.
 
-Each rung has ten times the rounds of the one before.  The hardest problem changes with N, so each is searched anew.
+A ladder belongs to one family of problems, and each of its rungs has ten times the rounds of the one before.  The
+hardest problem changes with N, so each rung is searched anew, and its best run is its top.  The ratio is measured/bound
+or, if the bound has unknown constants, the least constant that covers the run.  A place gives each parameter its
+distance from a plain value, in powers of ten.
+
+A bound with known constants is refuted by one confirmed run above it.  An order, such as O(1/N), is refuted only if the
+constant is large and still grows.  ``refutations`` shares the work among the ladders, ``Ladder.climb_to`` adds rungs,
+and ``_confirmed`` repeats a run with the full check.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""A bound of ``compare`` as a claim, so that it gets the search and the witnesses of ``check``."""
+"""A bound of ``compare`` as a claim, so that it gets the search and the witnesses of ``check``.
+
+A ``Law`` is a convergence bound in rounds, with a limit on the step size and further conditions.  ``claim_of_law``
+restates it for N steps, and wraps it in O(...) if its constants are unknown.  ``examine`` fixes the given
+hyper-parameters and searches that claim.  Its finding is "untested" if the runs cannot follow the method, or if the
+bound is silent on the graph or on sampling.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,11 @@
 """Which limits on the step size the runs have tested.
 
 Runs that stay far from where the bound fails would pass under a wrong limit too.  So a limit counts as tested only if
-the bound fails clearly once this limit alone is loosened.
+the bound fails clearly once this limit alone is loosened by the factor ``LOOSER``.
+
+``limits_of`` splits a condition such as ``gamma <= Min(1/L, p/mu)`` into its limits, and loosens each in turn.  A probe
+runs the method on one family of problems.  It does so here at plain parameter values, and at the tops: the places
+(parameter values, in powers of ten) where the search came closest to the bound.
 """
 
 from __future__ import annotations

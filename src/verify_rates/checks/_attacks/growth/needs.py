@@ -1,4 +1,8 @@
-"""The unknown constant that runs need."""
+"""The unknown constant that runs need, and the sizes at which it counts against a bound.
+
+Under the bound O(1/N), a run with the error e needs C >= e*N.  ``suspect_constant`` gives the size from which the bound
+no longer passes, and ``needs_in_words`` reports the largest constant that was needed.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""The rule of growth: follow a place along its own direction until the ratio stops growing."""
+"""Whether the ratio of runs to a bound keeps growing as the parameters become more extreme.
+
+The ratio is measured/bound or, if the bound has unknown constants, the least constant that covers the run.  A place
+gives each parameter its distance from a plain value, in powers of ten.  A probe runs the method at a place, and returns
+the ratios as a reading.  A path multiplies the distances by ``STRETCH`` again and again, so that n = 100 becomes 1000
+and then about 30,000.  It goes on while each step raises the ratio by the factor ``GROWTH``.  A cut is an end of a
+range that the search sets, and not the claim; growth up to a cut counts as growth.
+
+``followed`` first returns the parameters that do not matter to plain values, and then builds the path.
+``judged_far_out`` tests a huge constant beyond the path's end.  ``smallest`` walks back to a simple counterexample.
+"""
 
 from __future__ import annotations
 

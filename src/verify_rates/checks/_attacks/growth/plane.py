@@ -1,4 +1,11 @@
-"""The face and the probe for runs of equal workers in the plane."""
+"""Runs of equal workers on problems in the plane, in the form that the search of a bound needs.
+
+``PlaneFace`` turns parameter values into one member of a family, such as Huber's functions or rotations.  The further
+parameter ``STEEPNESS`` says which member it is.  ``PlaneProbe`` runs the method on it step by step, and returns a
+reading: the ratios at several lengths of the run.  The ratio is measured/bound or, if the bound has unknown constants,
+the least constant that covers the run.  The reading is empty if the problem breaks an assumption of the claim.
+``plane_probes`` makes a probe for each family that the claim admits.
+"""
 
 from __future__ import annotations
 

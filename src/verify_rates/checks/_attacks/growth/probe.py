@@ -1,4 +1,14 @@
-"""The runs at one place of a face: how close they come to the bound after each number of steps."""
+"""How close the run at given parameters comes to a bound, after each number of steps.
+
+A face is a family of test problems with one shape of function and chosen sources of error, such as noise alone.  A
+place gives each parameter its distance from a plain value, in powers of ten.  The ratio is measured/bound or, if the
+bound has unknown constants, the least constant that covers the run.
+
+``Probe.read`` turns a place into a problem, computes its expected errors, and returns their ratios as a ``Reading``.
+Where the claim needs bounded gradients, the problem is quadratic only inside a box, which is fitted to the run.
+``read_closely`` uses many digits if rounding hides the largest ratio.  A reading only guides the search: ``confirmed``
+gives one run, a ``Spot``, to the full check, which alone can refute the claim.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,20 @@
-"""The whole search on a claim: long delays, the faces with exact expectations, and then random climbs."""
+"""The search for a run above a claim's bound, on parabolas and on problems in the plane.
+
+A face is a family of test problems with one shape of function and chosen sources of error, such as noise alone.  A
+probe runs the method on a face at a place, which gives the parameters in powers of ten.  The ratio is measured/bound
+or, if the bound has unknown constants, the least constant that covers the run.  A top is a place where a local search
+for a high ratio ends, and a path leads from it to more extreme parameters.
+
+``finding_on`` goes through these stages, and stops at the first refutation that the full check confirms:
+
+    1. long delays;
+    2. tops and their paths, on the faces with exact expectations;
+    3. random local searches, also on faces that must be run step by step;
+    4. in a wide search, ladders: runs in the plane at ever larger N.
+
+An order, such as O(1/N), is refuted only if its constant is large and keeps growing.  Growth that no run confirms is a
+doubt, and makes the finding inconclusive.
+"""
 
 from __future__ import annotations
 

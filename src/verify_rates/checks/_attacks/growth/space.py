@@ -1,7 +1,13 @@
-"""The parameters of a face as powers of ten, inside the claim's conditions.
+"""The parameters of a search as powers of ten, inside the claim's conditions.
 
-A place gives each parameter its distance from a plain value, in decades.  The step size is a share of the longest one
-that the conditions allow.  Errors and bounds are about products of powers, so a multiple of a place keeps its trend.
+A face is a family of test problems with one shape of function and chosen sources of error, such as noise alone.  A
+place gives each of its parameters a distance from a plain value, in decades, so that 2 stands for 100 times that value.
+The step size is a share of the longest one that the conditions allow.  Errors and bounds are about products of powers,
+so a multiple of a place keeps its trend.
+
+``Space.point`` turns a place into parameter values.  Where a condition fails, it moves one parameter until the
+condition holds, and it sets the step size last.  ``place_of`` goes the other way.  A tie is a parameter that an
+equation fixes, and the box is the range in which a local search moves.
 """
 
 from __future__ import annotations

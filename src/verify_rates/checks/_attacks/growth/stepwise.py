@@ -1,6 +1,12 @@
-"""Unknown constants on faces without exact expectations: with a kink, a schedule, or gradients bounded along a run.
+"""Growth of an unknown constant where runs have no exact expectation.
 
-Their runs go step by step, so a random climb finds the top, and a sample confirms it.
+That is so with a kink, a schedule, or gradients that are bounded only along a run.  Such runs go step by step, so a
+random local search (a climb) finds the worst point of a face, which is one family of test problems.  The ratio at a
+point is the least constant with which the bound covers its run.
+
+``growth_on_a_ray`` looks for a ray, on which parameters move like powers of one number and the ratio grows steadily.
+It then tries to confirm a far point with the full check.  ``growth_in_long_rounds`` lets H grow instead, and gives only
+an estimate.  ``need_at`` gives the constant that a single point needs.
 """
 
 from __future__ import annotations

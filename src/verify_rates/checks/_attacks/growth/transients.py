@@ -1,6 +1,10 @@
 """Growth of an unknown constant that comes to an end, and so refutes no order.
 
-Either the claim limits the parameter with which it grows, or the method has only begun to converge.
+An order is a bound such as O(1/N), and the ratio of a run is the constant that it needs.  A place gives each parameter
+its distance from a plain value, in powers of ten.  A probe runs the method there.  ``is_limited`` says whether the
+claim stops the parameter with which the ratio grows.  ``is_transient`` says whether the method has only begun to
+converge: over three lengths of run, its error falls with an ever higher power of N, while the growth of the ratio does
+not speed up.
 """
 
 from __future__ import annotations

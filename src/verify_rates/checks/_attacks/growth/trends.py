@@ -1,4 +1,11 @@
-"""What a path says about the cause of a refutation."""
+"""The cause of a refutation in words, from the way in which its parameters move.
+
+A path is a sequence of runs at ever more extreme parameters, and a reading holds the ratios of one run.  The ratio is
+measured/bound or, if the bound has unknown constants, the least constant that covers the run.  ``direction_of``
+compares the first run with the last, and ``growth_in_words`` turns that into a sentence such as "the left side outgrows
+the bound as H grows".  ``family_of`` gives the same as exponents, for the stored counterexample.  Where they can, both
+add the error as a product of powers, which suggests the missing term.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,11 @@
 
 With the step sizes 5/(mu (t + 1)), the error rises by many powers of ten before it falls like 1/N.  So the parameters
 move on from the run as far as it can be computed, and the growth is judged at the far end.
+
+A place gives each parameter its distance from a plain value, in powers of ten.  A probe runs the method there, and the
+ratio of that run is the least constant with which the bound covers it.  ``endless_growth`` tests for divergence, then
+for growth with N, and then for growth along other parameters.  Growth is steady if the slope of log(ratio) over the
+decades is at least ``LEAST_POWER`` on the last stretch but one, and keeps ``STEADY_SHARE`` of that on the last.
 """
 
 from __future__ import annotations

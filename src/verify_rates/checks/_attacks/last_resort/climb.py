@@ -1,4 +1,13 @@
-"""The candidates that come closest to a bound, among the runs of about one length."""
+"""An evolutionary search for the small problems and parameters that come closest to a bound, at about one run length.
+
+A gene is a number that the search moves, and a candidate has a value for each gene.  A scout runs many candidates at
+once and estimates their ratios.  The ratio is measured/bound or, if the bound has unknown constants, the least constant
+that covers the run.  A niche groups the candidates with the same largest term of the bound, the same kind of start, and
+runs that are random or not.  Its best candidate is its top.
+
+``Climb.rounds`` first lengthens the tops of shorter runs, then draws fresh candidates, and then tries neighbours of the
+most promising top.  ``simplest`` resets the genes of a counterexample to plain values while its ratio stays high.
+"""
 
 from __future__ import annotations
 

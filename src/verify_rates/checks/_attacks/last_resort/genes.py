@@ -1,4 +1,9 @@
-"""A gene is a number that the search moves, by powers of ten.  Candidates are the columns of its array."""
+"""The numbers that the search on small problems moves, such as a step size or a curvature.
+
+Each is a ``Gene``, with a list of options or an axis: a range with a plain value, along which it moves by powers of
+ten.  A candidate has one value for each gene.  ``Genes`` holds many candidates, as one array for each gene.  ``places``
+and ``at`` convert between values and their logarithms, ``drawn`` gives fresh values, and ``near`` gives neighbours.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""When the search on small problems follows the others, and the finding of both."""
+"""When the search on small problems follows the others, and the finding of both.
+
+``widest_finding`` first searches parabolas and problems in the plane.  Small problems have a few unequal workers, and
+run the step function itself.  They follow if the first searches refuted nothing and left something out: noise, unequal
+workers, compression, negative curvature, or an operation of the step (a "word") that parabolas do not test.  A finding
+is the outcome with its sentence, and its coverage lists what was and was not tried.
+"""
 
 from __future__ import annotations
 

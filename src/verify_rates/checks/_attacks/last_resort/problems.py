@@ -1,4 +1,13 @@
-"""The genes that make a problem.  Their names have a space, so that no letter of a claim can take one."""
+"""How the numbers that the search moves become a small problem with two kinds of workers.
+
+Each such number is a gene.  The names of these genes have a space, so that no letter of a claim can take one.  In each
+coordinate a function is quadratic between four knots.  The knee is where its central parabola ends, and the dip sets
+how far its gradient falls after that.  "Flatter" divides the curvature of the second kind of workers, and "apart" sets
+how much the two kinds' gradients differ at x*.
+
+``problem_genes`` lists the genes that the claim's assumptions (its premises) leave free.  ``problem_of`` builds the
+problems of many candidates at once, with their start, noise, compressor, graph and weights.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Whether an unknown constant grows without end.  A large one refutes nothing; only its growth does."""
+"""Whether an unknown constant grows without end.  A large one refutes nothing; only its growth does.
+
+A candidate is a small problem with parameter values, and the numbers that describe it are its genes.  Its ratio is the
+least constant with which the bound covers its run.  ``growth_from`` starts from the best candidate, the top.  Unless no
+constant covers even that run, it looks for one of three causes:
+
+    divergence   the error explodes when the run gets longer
+    standstill   the method stops short of x*, while the bound falls with N
+    a ray        at fixed N, the ratio grows steadily along a straight line in the logarithms of the genes
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Estimates of measured/bound for many candidates at once, and the full check of one."""
+"""Estimates of measured/bound for many candidates at once, and the full check of one.
+
+A candidate is a small problem with parameter values, and the numbers that describe it are its genes.  A crowd is a
+group of candidates that meet the claim and can run side by side, as the columns of arrays.
+
+``Scout.estimates`` forms a crowd, finds once how much of it the step function can take at a time (its pace), runs it,
+and records what was covered.  If the bound has unknown constants, the estimate is the least constant that covers the
+run.  Estimates only guide the search.  ``Scout.checked`` gives one candidate to the full check, which alone can refute.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""The whole search on small problems, from short runs to long ones."""
+"""The whole search on small problems, from short runs to long ones.
+
+A small problem has a few unequal workers with piecewise quadratic functions, and any step function can run on it.  For
+each length in ``WORK``, a climb (an evolutionary search) looks for the problems and parameters with the highest ratios,
+its tops.  A scout estimates these ratios.  The ratio is measured/bound or, if the bound has unknown constants, the
+least constant that covers the run.
+
+With known constants, a top above the bound is simplified and given to the full check.  With unknown ones, the constant
+must also grow without end.  ``searched`` does all of this, and ``worst_run`` does one climb at fixed parameters.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""All genes of a claim, and the candidates that its conditions admit."""
+"""All that the search on small problems may vary for a claim, and the values that its conditions admit.
+
+A gene is a number that the search moves, and a candidate has a value for each gene.  Genes describe the problem and the
+claim's free letters.  A tied letter is set by an equation, and a measured one, such as sigma2, is read from the
+problem.
+
+``Space.admitted`` moves the genes that break a condition, builds the problems, and measures their constants.  It then
+repairs the conditions again without changing the problems.  Of the candidates that meet the claim, it returns the
+largest group that can run side by side.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,15 @@
-"""Where a claim is attacked: exact worst cases, runs, or the claim's own check at any of its arguments."""
+"""The ways to measure a claim at any parameter values, each with the ranges in which it is searched.
+
+Each way is an arena.  Its ``scout`` is a quick check that guides the search, and its ``confirm`` is the full one.
+
+    Exact          exact worst cases of a few steps
+    NoisyWorkers   the same with much noise and several workers
+    Runs           runs on a family of problems, or on those that the author lists
+    Formula        the function that the claim brings as its own check
+
+``arenas`` picks those that apply.  A parameter has the range that the claim declares for it.  Otherwise it has its
+usual range, widened to the author's values and to the numbers in the conditions.
+"""
 
 from __future__ import annotations
 

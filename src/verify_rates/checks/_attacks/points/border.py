@@ -1,4 +1,11 @@
-"""Explain a counterexample: shrink it to round numbers, and look for the condition that the claim lacks."""
+"""Explain a counterexample: shrink it to round numbers, and look for the condition that the claim lacks.
+
+An arena is one way to measure a claim at a point, such as exact worst cases or runs.  ``Inquiry.shrunk`` tries simpler
+values for one parameter after the other, and keeps those at which the claim stays false.  ``Inquiry.border`` bisects
+along each parameter to where the violation ends.  That gives a border, such as ``gamma <= 1/L``.  A second search then
+tries the points behind the border, which are those that meet it, and a violation there moves it.  The result is a
+tested suggestion, and no proof.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""The domain of a claim: its free letters with their ranges, and the points that its conditions admit."""
+"""The domain of a claim: its free letters with their ranges, and the points that its conditions admit.
+
+A letter is a parameter or a constant, such as gamma or L.  Its ``Range`` has marks: the ends, and special values such
+as mu = 0 that a random sample would miss.  ``NATURAL`` holds the usual ranges.  A point gives each letter a value in
+units where L = 1, and ``Domain.actual`` converts it for a check.
+
+``Domain.opening`` yields the first points of a search, and ``neighbour`` a point near a good one.  ``has`` tests the
+conditions, and ``admitted`` moves a point that breaks them to the edge of the domain.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""What an attack has found so far.  It is plain data, so that a result can hold it and a later attack can resume it."""
+"""What an attack has found so far.  It is plain data, so that a result can hold it and a later attack can resume it.
+
+An attack searches a claim's parameters for a counterexample in several arenas.  An arena is one way to measure a claim
+at a point, such as exact worst cases or runs.  A ``Front`` records the progress in one of them, and an ``Attack`` holds
+all fronts with the counterexample, if there is one.
+"""
 
 from __future__ import annotations
 

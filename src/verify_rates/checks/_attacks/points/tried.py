@@ -1,7 +1,11 @@
 """The points that an attack tries in one arena.
 
-Corners and edges come first, then a low-discrepancy sequence.  Between them the search climbs from the worst point so
-far.  The order depends on the claim and the seed alone, so an attack continues where an earlier one stopped.
+An arena is one way to measure a claim at a point, such as exact worst cases or runs.  Its front records the points so
+far, and the peaks: those with the highest measured/bound.
+
+``candidates`` yields edges and corners of the domain first, and then a low-discrepancy sequence.  Between them come
+neighbours of the peaks.  The order depends on the claim and the seed alone, so an attack continues where an earlier one
+stopped.  ``tried`` checks a point quickly, and repeats a violation with the full check.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""Choices and counterexamples take turns, until a choice passes or a counterexample survives all of them."""
+"""The check of a claim such as "there is a step size for which the bound holds", or "it holds for N large enough".
+
+A choice gives a formula for each value that is said to exist.  A limit, such as "N large enough", is replaced by a
+concrete condition.  Together they make an ordinary claim, and if that passes, so does this one.
+
+A counterexample refutes only that choice.  So its constants go to a sweep, which tries a grid of all allowed values
+against an opponent that picks the worst problem for each.  The claim is refuted if every value fails, also far into the
+limits.  Otherwise the next choice or a stricter condition is tried, and after ``MOST_SEARCHES`` the claim stays
+undecided.  ``check_quantified`` plays this game, and ``answer_of`` puts its result into words.
+"""
 
 from __future__ import annotations
 

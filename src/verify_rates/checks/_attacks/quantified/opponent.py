@@ -1,4 +1,11 @@
-"""The worst problem at given values of all letters.  The problem's constants are upper limits there."""
+"""The worst problem that can be found for given parameters, with the claim's constants as upper limits.
+
+A claim may say that a good step size exists.  To refute it, every step size needs a bad problem of its own, and the
+``Opponent`` supplies it.  ``Opponent.worst`` tries a few forms of parabolas, and the problems of earlier
+counterexamples.  A form has a face (one shape of function and one source of error) and a curvature.  Each problem is
+scaled until one of its constants, such as R2 or sigma2, reaches its limit.  If none can be run and the bound's
+constants are known, a short search on small piecewise quadratic problems takes their place.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,12 @@
 """Whether a counterexample survives every choice of the values that exist, and every limit.
 
-An unknown constant must grow along a ray of constants, with the best choice at each of them.  A limit such as
-"N large enough" may begin anywhere, so the run must stay as bad when N alone grows by many powers of ten.
+A sweep tries a grid of the values that the claim says exist, such as step sizes, and an opponent picks the worst
+problem for each.  The sweep's ratio is that of the best value.  The ratio is measured/bound or, if the bound has
+unknown constants, the least constant that covers the run.
+
+``against_every_value`` needs one sweep above the bound or, with unknown constants, a ratio that keeps growing along a
+ray: at ever larger N, or at ever higher powers of all constants.  A limit such as "N large enough" may begin anywhere,
+so ``in_the_limit`` asks that the run stay as bad over many more powers of ten.
 """
 
 from __future__ import annotations

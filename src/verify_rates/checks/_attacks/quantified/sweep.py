@@ -1,6 +1,9 @@
-"""The best of all allowed values, at given constants.
+"""The best of the values that a claim says exist, such as a step size, at given constants.
 
-The values lie on a grid that reaches far beyond all scales of the problem, and on a finer one near the best.
+For each value an opponent picks the worst problem that it knows, and the best value has the lowest ratio there.  The
+ratio is measured/bound or, if the bound has unknown constants, the least constant that covers the run.  ``swept`` tries
+a logarithmic grid that reaches far beyond all scales of the problem, with the ends that the conditions leave.  It then
+refines the grid around the best value.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""A few workers of two kinds, with everything that a step can meet.  The only minimiser is 0."""
+"""A few workers of two kinds, with everything that a step can meet.  The only minimiser is 0.
+
+``Small`` holds many such problems, along the last axis of each array.  Each kind of worker has a function that is a sum
+over the coordinates, with five curvatures that change at four knots.  The kinds' gradients at 0 differ by ``apart``,
+and their mean there is ``tilt``, which the further terms of a sum must balance.  ``rules`` says which numbers make a
+valid problem, and ``to_dict`` and ``in_words`` give a single one as data and as text.
+"""
 
 from __future__ import annotations
 

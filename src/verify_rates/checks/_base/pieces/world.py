@@ -1,8 +1,12 @@
-"""The array engine on many small problems at once.
+"""The operations of a step (``grad``, ``mean``, ``compress`` and so on) on many small problems at once.
+
+A step function calls these operations, its "words", on an object called its world.  ``SideBySide`` is the world for
+problems of a few workers with piecewise quadratic functions.  An operation that it cannot do on all problems together
+goes to the usual NumPy world, the array engine, one problem at a time.
 
 A vector holds the first coordinate of every problem, then the second, and so on.  So an operation that acts entry by
-entry needs no change, and a single problem has the shapes of any other run.  A number that differs between the
-problems is repeated for each coordinate.
+entry needs no change, and a single problem has the shapes of any other run.  A number that differs between the problems
+is repeated for each coordinate.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""The compiled loops over the steps of a table.  ``bowls`` has a row with the numbers of each function."""
+"""The compiled loops that run a method in the plane, where a point is a complex number.
+
+A step is given as a table.  Row r of ``rows[t]`` holds the weights of the state's fields and of the results of earlier
+calls.  The first rows give the argument of each call, and the last ones the new state.  ``oracles``, ``terms`` and
+``gammas`` say for each call what it is (such as a gradient or a prox), of which function, and with which step size.
+``bowls`` has a row with the numbers of each function.  ``follow`` computes the states, and ``follow_moments`` their
+second moments under noise.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Whether a problem in the plane meets what a claim assumes."""
+"""Whether a problem in the plane meets what a claim assumes.
+
+Such a problem has equal workers and a sum of bowls: simple functions or operators with their solution at 0.
+``Premises.constants`` computes what it really has, such as R2 and F0.  ``violation`` tests the class of each term, and
+these constants against the declared ones.  Under strong convexity, gradients need to be bounded only within the run's
+reach, which is its largest distance from 0.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""One run on a small problem, or a sample of runs, beside the bound of a claim."""
+"""One run on a small problem, or a sample of runs, beside the bound of a claim.
+
+A small problem has a few unequal workers with piecewise quadratic functions.  A witness is the plain data of such a
+problem and of the parameters.  ``case_at`` rebuilds the run from it, and tests every assumption of the claim.
+``check_small`` runs it twice, once from a nudged start, and keeps the lesser error, so that rounding cannot refute a
+claim.  A sample refutes only through an e-value, which needs a measure that is never negative.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Whether small problems meet what a claim assumes.  Where a constant has several readings, they meet all of them."""
+"""Whether small problems meet what a claim assumes.  Where a constant has several readings, they meet all of them.
+
+A small problem has a few unequal workers with piecewise quadratic functions, and an array holds many such problems.
+``Premises.limits`` gives the curvatures and the slope that a function class allows.  ``constants`` computes what a
+problem really has, such as R2, sigma2 or G2.  ``conditions`` compares these with the values that the claim declares,
+and yields each assumption with the problems that meet it.  The step's operations (its "words") decide whether weights,
+graphs and corners are allowed.
+"""
 
 from __future__ import annotations
 
