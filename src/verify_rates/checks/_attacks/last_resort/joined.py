@@ -107,6 +107,8 @@ def _both(earlier: Coverage, small: Coverage) -> Coverage:
     ends = {
         name: (*earlier.ranges.get(name, ()), *small.ranges.get(name, ())) for name in earlier.ranges | small.ranges
     }
+    if "N" not in earlier.ranges:  # one exact run serves every N
+        ends.pop("N", None)
     long_delays = [text for text in earlier.not_tried if "delays" in text]
     left_out = [text for text in small.not_tried if text not in GAPS or text in earlier.not_tried]
     return replace(
