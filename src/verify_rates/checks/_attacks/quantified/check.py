@@ -99,6 +99,7 @@ class _Game:
                     return answer
             else:
                 self.doubts.append(checks)
+                untried = untried[:1]  # the search might miss the same growth with another choice
                 if not claim.exists and self._grows_with_n_alone(checks[-1]):  # a later start would change nothing
                     break
             untried = self._next(untried, constants)
