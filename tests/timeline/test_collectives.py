@@ -885,7 +885,6 @@ def test_two_unlike_neighbours_by_hand():
 @pytest.mark.parametrize(
     ("more", "error", "word"),
     [
-        ({"collective": None}, UsageError, "collective='ring'"),
         ({"n": 3}, UsageError, "of 2 workers, but n = 3"),
         ({"bandwidth": np.ones((3, 3))}, UsageError, "of 2 and 3 workers"),
         ({"latency": [[0, -1], [1, 0]]}, UsageError, "at least 0"),
@@ -897,6 +896,11 @@ def test_unlike_links_of_a_time_line_are_checked(more, error, word):
     given = {"method": "gd", "compute": 1, "latency": [[0, 1], [2, 0]], "bandwidth": 8, "size": 1, "collective": "ring"}
     with pytest.raises(error, match=word):
         timeline(**given | more)
+
+
+def test_a_table_of_links_has_a_ring_by_default():
+    given = {"method": "gd", "compute": 1, "latency": [[0, 1], [2, 0]], "bandwidth": 8, "size": 1}
+    assert timeline(**given).seconds_per_step == timeline(**given, collective="ring").seconds_per_step
 
 
 def test_the_command_of_time_lines_takes_a_table_of_links(tmp_path):

@@ -382,7 +382,7 @@ def test_a_users_term_refutes_a_claim_and_the_witness_replays(tmp_path, monkeypa
     monkeypatch.chdir(tmp_path)
     (tmp_path / "my_sum.py").write_text(OWN)
     try:
-        assert "refuted" in command("check", "--from", "my_sum.py", "--jobs", 1, code=1)
+        assert "REFUTED  mine.1" in command("check", "--from", "my_sum.py", "--jobs", 1, code=1)
         command("replay", "mine.1", "--from", "my_sum.py")
         assert "indicator" in command("show", "below", "--from", "my_sum.py")
     finally:

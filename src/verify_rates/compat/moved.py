@@ -224,6 +224,7 @@ HOMES = {
 }
 # Old module -> a file of the folder retired, and the names that it keeps for that module: "a=b" is called b there.
 RETIRED = {
+    "browse.listing": "classes Reading=Applicability",
     "browse.readings": "classes Reading=Applicability",
     "proofs_check.lean.expectation": "classes RandomReading=RandomRunInLean",
     "proofs_check.lean.reading": "classes Reading=RunInLean",

@@ -21,7 +21,7 @@ from typing import Self
 import numpy as np
 
 from verify_rates.theory._quadratic.forms import OFFSET, STAR, Form
-from verify_rates.theory._quadratic.prediction.reading import FIXED, POINTS, Reading, Setup
+from verify_rates.theory._quadratic.prediction.reading import FIXED, POINTS, Setup, StepOnModel
 from verify_rates.theory._quadratic.recursion import repeated
 
 CONSTANTS = (OFFSET, STAR)
@@ -82,7 +82,7 @@ class OfMoments(Map):
 class Layout:
     """The coordinates of a run: the constants, the fields, the channels' inputs, and last the sum of the points."""
 
-    def __init__(self, setup: Setup, readings: list[Reading]) -> None:
+    def __init__(self, setup: Setup, readings: list[StepOnModel]) -> None:
         self.setup = setup
         self.channels = {name: weights for reading in readings for name, weights in reading.channels.items()}
         self.sources = (FIXED, *self.channels)
@@ -93,7 +93,7 @@ class Layout:
         self.has_coins = any(reading.coins or reading.tosses for reading in readings)
         self.hears_deviations = bool(own)
 
-    def rows(self, reading: Reading, forms: list[Form]) -> np.ndarray:
+    def rows(self, reading: StepOnModel, forms: list[Form]) -> np.ndarray:
         """(nodes + 1, blocks, forms, coordinates and draws)"""
         columns = {name: place for place, name in enumerate((*self.names, *reading.draws))}
         rows = np.zeros((self.shape[0] + 1, self.shape[1], len(forms), len(columns)))
@@ -104,11 +104,11 @@ class Layout:
                 rows[:, 1:, place, columns[name]] = coefficient
         return rows
 
-    def matrix(self, reading: Reading) -> np.ndarray:
+    def matrix(self, reading: StepOnModel) -> np.ndarray:
         """The rows of all coordinates after the step."""
         return self.rows(reading, [reading.values.get(name) or Form({name: 1}, {name: 1}) for name in self.names])
 
-    def variances(self, reading: Reading) -> np.ndarray:
+    def variances(self, reading: StepOnModel) -> np.ndarray:
         """(sources, nodes, blocks, draws)"""
         variances = np.zeros((len(self.sources), *self.shape, len(reading.draws)))
         for place, by_source in enumerate(reading.draws.values()):
@@ -134,7 +134,7 @@ class Layout:
         return [mean, deviations] if self.hears_deviations else [mean]
 
 
-Branches = list[tuple[Reading, np.ndarray]]  # of a step, each with its matrix
+Branches = list[tuple[StepOnModel, np.ndarray]]  # of a step, each with its matrix
 
 
 @dataclass(frozen=True)
@@ -196,7 +196,7 @@ class AllMoments:
         of_moments, of_sources = np.split(self.moments(np.asarray(after)), [len(self.block)])
         return OfMoments(np.ascontiguousarray(np.moveaxis(of_moments[..., 0], 0, -1)), of_sources)
 
-    def _after(self, reading: Reading, matrix: np.ndarray) -> np.ndarray:
+    def _after(self, reading: StepOnModel, matrix: np.ndarray) -> np.ndarray:
         """The covariances that each moment, and then each source, leaves after the step."""
         layout, count, columns = self.layout, len(self.block), matrix.shape[-1]
         before = np.zeros((count + len(layout.sources), *layout.shape, columns, columns))

@@ -9,7 +9,7 @@ A *mode* is an eigenvector of the mean Hessian.  The step is read at once on sev
 3. A compressor, and the noise that grows with the distance from x*, mix the modes.  Their variance is one number, the
    size of their input over all modes.  Such a path from an input to a draw is a *channel*.
 
-``Reading`` carries out the step's operations on forms.  ``branches`` makes one for each outcome of the shared coins.
+``StepOnModel`` carries out the step on forms.  ``branches`` makes one for each outcome of the shared coins.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ class Coins(NamedTuple):
     transfer: np.ndarray
 
 
-class Reading(QuadraticWorld):
+class StepOnModel(QuadraticWorld):
     """One step, for one outcome of its shared coins.  The coins beyond ``script`` show tails.
 
     Attributes
@@ -249,11 +249,11 @@ class Reading(QuadraticWorld):
         return transfer
 
 
-def branches(setup: Setup, hyper: Hyper, t: int) -> Iterator[Reading]:
+def branches(setup: Setup, hyper: Hyper, t: int) -> Iterator[StepOnModel]:
     """The readings of step t, one for each outcome of its shared coins."""
     scripts: list[tuple[bool, ...]] = [()]
     for script in scripts:
-        reading = Reading(setup, hyper, t, script)
+        reading = StepOnModel(setup, hyper, t, script)
         scripts += [(*script, *[False] * tails, True) for tails in range(reading.tosses - len(script))]
         if len(scripts) > MOST_BRANCHES:
             raise Unsupported(f"a prediction takes steps whose coins fall in at most {MOST_BRANCHES} ways.")

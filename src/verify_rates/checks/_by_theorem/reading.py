@@ -8,7 +8,7 @@ seen that the formulas scale.  A count, such as H or tau, has a given value or s
 round counts as one step of size gamma*H.  The result is a list of parts that together cover the region of parameters.
 
 Whatever is left out here, such as a condition, makes the statement stronger.  Where the parts assume more than the
-claim, the ``Reading`` says so.
+claim, the ``ClaimInParts`` says so.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ NEVER_ZERO = (STEP_SIZE, "L", "N", "n", "delta")
 Numbers = Mapping[str, sp.Expr]
 
 
-class Reading(NamedTuple):
+class ClaimInParts(NamedTuple):
     """The parts that cover a claim at some values of its whole numbers.
 
     Attributes
@@ -313,7 +313,7 @@ def _bound(texts: _Texts, steps_per_round: sp.Expr) -> tuple[sp.Expr, Terms, Ter
     return factor, *({letter: term for letter, term in terms.items() if term != 0} for terms in (start, floor))
 
 
-def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
+def read(claim: Claim, numbers: Numbers, name: str) -> ClaimInParts:
     """With these values of some parameters of the method.  NoProof if the claim is no such rate.
 
     A count without a value stays a letter, above its least value.
@@ -380,7 +380,7 @@ def read(claim: Claim, numbers: Numbers, name: str) -> Reading:
     whole = _summed(whole) if "H" in counts else whole
     divisor_of_n = texts.read(H) if any(map(asks_for_whole_rounds, claim.when)) else sp.S.One
     has_every_n = steps_per_round == 1 or (divisor_of_n / steps_per_round).is_Integer
-    return Reading(_simplest(whole, texts.hyper), assumed_ranges, further, steps_per_round, has_every_n, scaled)
+    return ClaimInParts(_simplest(whole, texts.hyper), assumed_ranges, further, steps_per_round, has_every_n, scaled)
 
 
 def _summed(whole: Part) -> Part:

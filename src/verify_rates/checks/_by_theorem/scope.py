@@ -28,8 +28,8 @@ from verify_rates.checks._by_theorem.reading import (
     COUNTS,
     LEAST,
     UNITS,
+    ClaimInParts,
     Numbers,
-    Reading,
     has_form_of_a_rate,
     numbers_of,
     read,
@@ -171,7 +171,7 @@ class _Proof:
     source: Source
     numbers: Numbers
     proved: list[Proved] = field(default_factory=list)
-    readings: dict[str, Reading] = field(default_factory=dict)
+    readings: dict[str, ClaimInParts] = field(default_factory=dict)
     constants: dict[str, sp.Expr] = field(default_factory=dict)
     places: list[str] = field(default_factory=list)
 
@@ -214,7 +214,7 @@ def _listed(texts: Sequence[str]) -> str:
     return " and ".join(filter(None, (", ".join(texts[:-1]), *texts[-1:])))
 
 
-def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> list[Proved]:
+def _covered(part: Part, reading: ClaimInParts, source: Source, depth: int = 0) -> list[Proved]:
     """Theorems that imply the claim on this part.  NoProof if there are none."""
     if part.is_empty:
         return []
@@ -232,7 +232,7 @@ def _covered(part: Part, reading: Reading, source: Source, depth: int = 0) -> li
     return [one for half in halves for one in _covered(half, reading, source, depth + 1)]
 
 
-def _accepted(part: Part, reading: Reading, certificate: Json) -> Proved:
+def _accepted(part: Part, reading: ClaimInParts, certificate: Json) -> Proved:
     """Refused unless the certificate proves a theorem that implies the claim on this part, for every L."""
     said = accepted(certificate)
     steps_per_round = symbol(said.every_H.count) if said.every_H else int(said.steps)

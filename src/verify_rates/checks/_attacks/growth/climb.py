@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.growth.needs import TOO_LARGE
-from verify_rates.checks._attacks.growth.probe import Probe, Reading
+from verify_rates.checks._attacks.growth.probe import Probe, Ratios
 from verify_rates.checks._attacks.growth.space import Place, Space
 from verify_rates.checks._attacks.points.domain import START
 from verify_rates.checks._base.records import Numbers
@@ -30,7 +30,7 @@ GAIN = 1.03  # a move counts if it raises the score by this factor
 FAR = 2.0  # decades at which each parameter of a term is tried
 HOPELESS = 4  # refused runs, after which a face without any result is given up
 
-Score = Callable[[Reading], float]
+Score = Callable[[Ratios], float]
 
 
 class Effort(NamedTuple):
@@ -61,7 +61,7 @@ def tops(probe: Probe, effort: Effort, seed: str, enough: float) -> Iterator[Pla
     if probe.read(best).ratio >= enough or not terms:
         yield climbed(probe, best, _ratio, effort, enough)
     for term in terms:
-        score = partial(Reading.towards, term=term)
+        score = partial(Ratios.towards, term=term)
         ranked = sorted(places, key=lambda place: -score(probe.read(place)))
         for start in ranked[: effort.starts]:
             top = climbed(probe, start, score, effort, enough)
@@ -75,12 +75,12 @@ def tops(probe: Probe, effort: Effort, seed: str, enough: float) -> Iterator[Pla
 
 def _isolate(probe: Probe, top: Place, term: int) -> None:
     """Look for a run that would refute the order without this term.  The other terms must all but vanish in it."""
-    alone = partial(Reading.towards, term=term, others=TOO_LARGE * 100)
+    alone = partial(Ratios.towards, term=term, others=TOO_LARGE * 100)
     if alone(probe.read(top)) < probe.read(top).towards(term) / 2:
         climbed(probe, top, alone, ISOLATING, math.inf, in_box=False)
 
 
-def _ratio(reading: Reading) -> float:
+def _ratio(reading: Ratios) -> float:
     return reading.ratio
 
 

@@ -21,7 +21,7 @@ from verify_rates._support.rounded import rounded
 from verify_rates.checks._attacks.faces.axes import Scale
 from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.growth.needs import TOO_LARGE
-from verify_rates.checks._attacks.growth.probe import Probe, Reading
+from verify_rates.checks._attacks.growth.probe import Probe, Ratios
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.records import Json
@@ -127,7 +127,7 @@ def coverage_of(probes: list[Probe]) -> Coverage:
     )
 
 
-def _term(runs: list[tuple[Probe, Reading]], number: int, level: float) -> Term:
+def _term(runs: list[tuple[Probe, Ratios]], number: int, level: float) -> Term:
     first = runs[0][0]
     text = first.terms[number]
     ratios = [_where_needed(reading, number, level) for _, reading in runs]
@@ -149,7 +149,7 @@ def _term(runs: list[tuple[Probe, Reading]], number: int, level: float) -> Term:
     return Term(text, closest, closest >= CLOSE, tested, untested)
 
 
-def _notices_factor(close: list[Reading], number: int, name: str, probe: Probe) -> bool:
+def _notices_factor(close: list[Ratios], number: int, name: str, probe: Probe) -> bool:
     """Whether some run beats the bound once the term loses one power of a parameter.
 
     With unknown constants, that run must need a much larger constant than any of them needs now.
@@ -165,7 +165,7 @@ def _notices_factor(close: list[Reading], number: int, name: str, probe: Probe) 
     return False
 
 
-def _where_needed(reading: Reading, number: int, level: float) -> float:
+def _where_needed(reading: Ratios, number: int, level: float) -> float:
     """The highest ratio where the term is the largest, and the others times ``level`` would not cover the error."""
     share = reading.shares[number]
     is_needed = (share >= reading.shares.max(axis=0)) & (share > 0) & (reading.ratios > NEEDED * level * (1 - share))

@@ -23,7 +23,7 @@ from verify_rates.checks._attacks.growth.climb import Effort, climbed, tops
 from verify_rates.checks._attacks.growth.needs import DOUBLED, LONG_RUN, LONGEST_RUN, SUSPECT, TOO_LARGE
 from verify_rates.checks._attacks.growth.paths import Path, followed, judged_far_out, smallest
 from verify_rates.checks._attacks.growth.plane import STEEPNESS, STEPS_A_UNIT, PlaneProbe
-from verify_rates.checks._attacks.growth.probe import Reading
+from verify_rates.checks._attacks.growth.probe import Ratios
 from verify_rates.checks._attacks.growth.space import Place
 from verify_rates.checks._attacks.growth.transients import is_transient
 from verify_rates.checks._attacks.growth.unbounded import HIGHEST_POWER, STEADY_SHARE, UNCOVERED
@@ -44,7 +44,7 @@ MOST_WORK = 6000  # of all ladders of a claim, after which no further one goes b
 
 class Top(NamedTuple):
     place: Place
-    reading: Reading
+    reading: Ratios
 
 
 class Refutation(NamedTuple):

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 
 from verify_rates.checks._attacks.faces.face import NO_BOUND
 from verify_rates.checks._attacks.growth.climb import Effort, climbed
-from verify_rates.checks._attacks.growth.probe import Probe, Reading
+from verify_rates.checks._attacks.growth.probe import Probe, Ratios
 from verify_rates.checks._attacks.growth.space import Place
 from verify_rates.checks._attacks.growth.transients import is_limited
 from verify_rates.checks._attacks.growth.unbounded import LEAST_GROWTH, endless_growth
@@ -36,7 +36,7 @@ class Path:
     """Places with rising ratios.  If it ``grows``, the ratio has not settled at the last one."""
 
     places: list[Place]
-    readings: list[Reading]
+    readings: list[Ratios]
     grows: bool
     limit: str = ""  # the parameter whose range ended it
     cause: str = ""  # why a huge constant grows without end
@@ -121,7 +121,7 @@ def _stretched(probe: Probe, top: Place, goal: float, effort: Effort) -> Path:
     return Path(places, readings, grows=True)
 
 
-def _further(probe: Probe, place: Place, effort: Effort, is_growing: bool) -> tuple[Place, Reading]:
+def _further(probe: Probe, place: Place, effort: Effort, is_growing: bool) -> tuple[Place, Ratios]:
     """The next place.  All far parameters move on, or only the furthest; on a path that has grown, a climb helps."""
     read = probe.read_closely if effort.is_thorough else probe.read
     wanted = GROWTH * read(place).ratio

@@ -18,7 +18,7 @@ import numpy as np
 from verify_rates.checks._attacks.faces.axes import WIDE, Axis, axis_of
 from verify_rates.checks._attacks.faces.face import LARGEST_VALUE, SOURCES, Case, Face, Shape, _require_plain_points
 from verify_rates.checks._attacks.growth.bowls import Family, families_of, members
-from verify_rates.checks._attacks.growth.probe import Probe, Reading
+from verify_rates.checks._attacks.growth.probe import Probe, Ratios
 from verify_rates.checks._attacks.growth.space import Ends, Place, Space
 from verify_rates.checks._attacks.points.summands import spelt_out
 from verify_rates.checks._base.arithmetic import NoLetter, formula, names_in
@@ -156,25 +156,25 @@ class PlaneProbe(Probe):
     def error_of(self, run: Run, case: Case) -> float:
         return float(end_of(run, self.face.plane(*case)).errors[-1])
 
-    def _reading(self, place: Place, point: Numbers, precise: bool) -> Reading:
+    def _reading(self, place: Place, point: Numbers, precise: bool) -> Ratios:
         face = self.face
         case = face.case(point)
         self.work += 1
         if case is None or case.values["N"] > self.most_steps:
-            return Reading()
+            return Ratios()
         plane = face.plane(*case)
         run = run_on(self.claim, plane, case.values)
         self.work += run.steps / STEPS_A_UNIT
         errors = self._errors(run, plane, self.space.period(point))
         if face.premises.violation(plane, case.values, errors.reach) or (face.small_start and errors.V0 > 1):
-            return Reading()
+            return Ratios()
         values = self._at_all_steps(case, errors)
         counts = errors.values > TELLING * rounding_of(self.claim, run, plane)
         for condition in self.space.least_steps if self.has_every_n else ():
             counts &= np.asarray(on_arrays(condition)(values), bool)
         ratios = self._ratios(np.where(counts, errors.values, 0.0), values)
         shares = self._shares(values, len(ratios))
-        return Reading(point, case.problem, errors.steps, ratios, shares, V0=errors.V0, last_error=errors.values[-1])
+        return Ratios(point, case.problem, errors.steps, ratios, shares, V0=errors.V0, last_error=errors.values[-1])
 
     def _errors(self, run: Run, plane: Plane, period: int) -> Errors:
         """The last error, and the largest one in each of some groups of rounds, so that no peak is missed."""

@@ -4,7 +4,7 @@ A face is a family of test problems with one shape of function and chosen source
 place gives each parameter its distance from a plain value, in powers of ten.  The ratio is measured/bound or, if the
 bound has unknown constants, the least constant that covers the run.
 
-``Probe.read`` turns a place into a problem, computes its expected errors, and returns their ratios as a ``Reading``.
+``Probe.read`` turns a place into a problem, computes its expected errors, and returns their ``Ratios`` to the bound.
 Where the claim needs bounded gradients, the problem is quadratic only inside a box, which is fitted to the run.
 ``read_closely`` uses many digits if rounding hides the largest ratio.  A reading only guides the search: ``confirmed``
 gives one run, a ``Spot``, to the full check, which alone can refute the claim.
@@ -65,7 +65,7 @@ class Spot(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Reading:
+class Ratios:
     """For each of ``steps``, the error over the bound, or the constant that is needed.
 
     ``shares`` has a row for each term, with its share of the bound.  ``is_blurred`` says that rounding may hide more.
@@ -113,7 +113,7 @@ class Probe:
         self.by_steps = {
             name: text for name, text in face.claim.lets.items() if "N" in letters_behind(face.claim, [text])
         }
-        self.readings: dict[tuple[object, ...], Reading] = {}
+        self.readings: dict[tuple[object, ...], Ratios] = {}
         self.work = 0.0
         self.refusals: list[str] = []
         self.is_long = False  # every run is as long as many digits allow
@@ -130,7 +130,7 @@ class Probe:
         """A probe of the same problems for another claim."""
         return Probe(Face(claim, self.sources, self.face.shape), self.is_sure)
 
-    def is_cut_short(self, reading: Reading) -> bool:
+    def is_cut_short(self, reading: Ratios) -> bool:
         """Whether a run has ended while its ratio still grew like a power of N, as over a tiny error floor."""
         if self.is_long or not self.space.has_every_n or len(reading.steps) < 3:
             return False
@@ -151,14 +151,14 @@ class Probe:
             raise Unsupported("rounding hides the error")
         return float(errors[-1])
 
-    def read(self, place: Place, precise: bool = False) -> Reading:
+    def read(self, place: Place, precise: bool = False) -> Ratios:
         """The reading is empty if the place lies outside of the claim, or if its run cannot be computed."""
         precise |= self.is_long
         trials = self.space.trials
         point = self.space.point(place)
         self.work += TRIAL_WORK * (1 + self.space.trials - trials)
         if point is None:
-            return Reading()
+            return Ratios()
         key = (precise, *sorted(point.items()))
         if key not in self.readings:
             try:
@@ -167,11 +167,11 @@ class Probe:
             except FAILURES as reason:
                 raise_if_fault(reason)
                 self.work += 1
-                self.readings[key] = Reading()
+                self.readings[key] = Ratios()
                 self.refusals.append(str(reason).rstrip("."))
         return self.readings[key]
 
-    def read_closely(self, place: Place, like: Place | None = None) -> Reading:
+    def read_closely(self, place: Place, like: Place | None = None) -> Ratios:
         """With many digits, if rounding hides the largest ratio.  Beside a place that needs none, none are used."""
         reading = self.read(place)
         if not reading.is_blurred or (like is not None and not self._was_precise(like)):
@@ -181,14 +181,14 @@ class Probe:
     def _was_precise(self, place: Place) -> bool:
         return (True, *sorted((self.space.point(place) or {}).items())) in self.readings
 
-    def _reading(self, place: Place, point: Numbers, precise: bool) -> Reading:
+    def _reading(self, place: Place, point: Numbers, precise: bool) -> Ratios:
         face, space = self.face, self.space
         case = face.case(point)
         if case is None:
-            return Reading()
+            return Ratios()
         run = face.run(*case)
         if self.is_sure and face.is_random(case._replace(problem=replace(case.problem, sigma2=0.0))):
-            return Reading()
+            return Ratios()
         if space.has_every_n:
             run = replace(run, steps=space.period(point) * 2 ** self._doublings(place, case, precise))
         curve = Curve(run, precise)
@@ -206,7 +206,7 @@ class Probe:
             reach = float(f"{self._room(case) * errors.reach:.2g}")
         fitted = face.case(point, reach) if space.settles or reach is not None else case
         if fitted is None or face._of_the_run(fitted) != face._of_the_run(case) or (face.small_start and errors.V0 > 1):
-            return Reading()
+            return Ratios()
         if not space.has_every_n:
             errors = errors._replace(steps=errors.steps[-1:], values=errors.values[-1:])
         return self._beside_the_bound(point, fitted, errors)
@@ -226,11 +226,11 @@ class Probe:
                 errors = Errors([int(case.values["N"])], np.ones(1), case.values.get("V0", 1.0), 0.0)
                 with np.errstate(all="ignore"), suppress(*FAILURES):
                     shares = self._shares(self._at_all_steps(case, errors), 1)
-                    self.readings[key] = Reading(point, case.problem, errors.steps, np.array([estimate.ratio]), shares)
+                    self.readings[key] = Ratios(point, case.problem, errors.steps, np.array([estimate.ratio]), shares)
 
     def forget_above(self, ratio: float) -> None:
         """Drop the estimates that a full check has not confirmed."""
-        self.readings |= {key: Reading() for key, reading in self.readings.items() if reading.ratio > ratio}
+        self.readings |= {key: Ratios() for key, reading in self.readings.items() if reading.ratio > ratio}
 
     def _shares(self, values: Arrays, count: int) -> np.ndarray:
         sizes = np.array([np.full(count, on_arrays(term)(values), float) for term in self.terms]).clip(0)
@@ -247,7 +247,7 @@ class Probe:
             SPARE_DOUBLINGS + round(decades * math.log2(10)), MOST_PRECISE_DOUBLINGS if precise else MOST_DOUBLINGS
         )
 
-    def _beside_the_bound(self, point: Numbers, case: Case, errors: Errors) -> Reading:
+    def _beside_the_bound(self, point: Numbers, case: Case, errors: Errors) -> Ratios:
         values = self._at_all_steps(case, errors)
         least = TELLING * negligible(case.problem, case.values["L"]) * (FAR_OUT if self.claim.unknown_constants else 1)
         counts = (errors.values > least) & (errors.values < LARGEST_VALUE)
@@ -256,7 +256,7 @@ class Probe:
         ratios = self._ratios(np.where(counts, errors.values, 0.0), values)
         shares = self._shares(values, len(ratios))
         is_blurred = _is_blurred(errors.values, ratios)
-        return Reading(point, case.problem, errors.steps, ratios, shares, is_blurred, errors.V0, errors.values[-1])
+        return Ratios(point, case.problem, errors.steps, ratios, shares, is_blurred, errors.V0, errors.values[-1])
 
     def _ratios(self, errors: np.ndarray, values: Arrays) -> np.ndarray:
         """A term without the unknown constant may cover every run, so the control cannot be read from the ratios."""
@@ -287,13 +287,13 @@ class StepwiseProbe(Probe):
     def error_of(self, run: Run, case: Case) -> float:
         return self.face._stepped(run).value
 
-    def _reading(self, place: Place, point: Numbers, precise: bool) -> Reading:
+    def _reading(self, place: Place, point: Numbers, precise: bool) -> Ratios:
         fitted = self.face.fitted(point)
         if fitted is None:
-            return Reading()
+            return Ratios()
         case, expected = fitted
         ratios = np.array([self.face._estimate(case, expected).ratio])
-        return Reading(point, case.problem, [int(case.values["N"])], ratios, last_error=expected.value)
+        return Ratios(point, case.problem, [int(case.values["N"])], ratios, last_error=expected.value)
 
 
 def _is_blurred(errors: np.ndarray, ratios: np.ndarray) -> bool:

@@ -16,19 +16,19 @@ from verify_rates.checks._attacks.faces.face import NO_BOUND, OF_THE_SHAPE, Face
 from verify_rates.checks._attacks.faces.monomial import monomial
 from verify_rates.checks._attacks.growth.coverage import Ranges
 from verify_rates.checks._attacks.growth.paths import Path
-from verify_rates.checks._attacks.growth.probe import Probe, Reading
+from verify_rates.checks._attacks.growth.probe import Probe, Ratios
 from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
 from verify_rates.checks._base.records import Json
 
 LONGEST = 10**9  # steps of a run whose error is read as a product of powers
 
 
-def _first_and_last(path: Path) -> tuple[Reading, Reading]:
+def _first_and_last(path: Path) -> tuple[Ratios, Ratios]:
     readings = [reading for reading in path.readings if reading.ratio]
     return readings[0], readings[-1]
 
 
-def _steps(reading: Reading) -> float:
+def _steps(reading: Ratios) -> float:
     return reading.spot().point["N"]
 
 

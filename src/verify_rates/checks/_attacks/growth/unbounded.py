@@ -21,7 +21,7 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.checks._attacks.faces.face import FAILURES, LARGEST_VALUE, OF_THE_SHAPE
-from verify_rates.checks._attacks.growth.probe import Probe, Reading
+from verify_rates.checks._attacks.growth.probe import Probe, Ratios
 from verify_rates.checks._attacks.growth.space import FURTHEST, Place
 from verify_rates.checks._attacks.growth.transients import is_limited
 from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT
@@ -83,7 +83,7 @@ def _in_words(probe: Probe, moves: Numbers) -> str:
 # --- divergence ---
 
 
-def _diverges(probe: Probe, reading: Reading) -> bool:
+def _diverges(probe: Probe, reading: Ratios) -> bool:
     """Whether the error grows exponentially even with the step sizes at the end of a very long run."""
     point = reading.spot().point
     period = probe.space.period(point)
@@ -127,7 +127,7 @@ def _grows_with_n(probe: Probe, place: Place) -> bool:
     return _keeps_growing(samples, {"N": 1}) and (not probe.face.stepwise or _is_exponential(samples))
 
 
-def _last_doublings(reading: Reading) -> list[Sample]:
+def _last_doublings(reading: Ratios) -> list[Sample]:
     """The largest ratio in each of the last three doublings of a run.  Single steps may oscillate."""
     if not reading.ratio:
         return []
