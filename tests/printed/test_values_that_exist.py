@@ -89,7 +89,8 @@ PAIRS = {
         {"steps": "R = O(L*F0*(sigma2/(n*H*eps**2) + sqrt(sigma2/H)/eps**1.5 + 1/eps))"},
     ),
 }
-UNDECIDED = ("a condition number", "a small step", "a step that is not linear")  # their damaged copies
+# The damaged copies of these stay undecided.
+UNDECIDED = ("a step of the order of the accuracy", "a condition number", "a small step", "a step that is not linear")
 QUICK = ("an explicit count", "hidden logarithms")
 
 

@@ -9,14 +9,17 @@ for the sum of the accuracies at which each term equals N/C:
     a                         no accuracy, but the condition N >= O(a)
 
 ``size`` is large if any constant is far from 1: papers leave the constants out of their logarithms.
+All this needs one unknown constant before the whole count; ``require_one_order`` refuses any other use of it.
 """
 
 from __future__ import annotations
 
+import ast
 from typing import NamedTuple
 
 import sympy as sp
 
+from verify_rates.errors import UsageError
 from verify_rates.theory._letters.meanings import LETTERS
 from verify_rates.theory._letters.of_claims import parse
 from verify_rates.theory._letters.own import NAME
@@ -47,6 +50,71 @@ class _Term(NamedTuple):
     argument: sp.Expr
 
 
+def require_one_order(count: str) -> None:
+    """UsageError unless the unknown constants of a count, in which each order is written ``O``, only scale it."""
+    try:
+        root = ast.parse(count.strip(), mode="eval").body
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        raise UsageError(f"cannot read the count {count[:60]!r} as a formula.") from None
+    if any(map(_has_a_constant, filter(None, map(_beyond_a_factor, ast.walk(root))))):
+        raise UsageError(
+            "an unknown constant in steps must be a factor; write a number for one in an exponent or a difference."
+        )
+    if not _is_an_order(root):
+        raise UsageError(
+            "steps has explicit terms beside an unknown constant; put all terms into O(...), or give every constant."
+        )
+
+
+def _has_a_constant(node: ast.AST) -> bool:
+    return any(isinstance(part, ast.Name) and part.id in ("O", *CONSTANTS) for part in ast.walk(node))
+
+
+def _beyond_a_factor(node: ast.AST) -> ast.AST | None:
+    """The part of an operation in which a constant would change the order."""
+    match node:
+        case ast.BinOp(_, ast.Pow(), exponent):
+            return node if any(isinstance(part, ast.Name) for part in ast.walk(exponent)) else None
+        case ast.BinOp(_, ast.Sub(), _) | ast.Call(ast.Name("exp")):
+            return node
+    return None
+
+
+def _is_an_order(node: ast.expr) -> bool:
+    """Whether every term has an unknown factor."""
+    match node:
+        case ast.Name(name) | ast.Call(ast.Name("O" as name)):
+            return name in ("O", *CONSTANTS)
+        case ast.BinOp(left, ast.Add(), right):
+            return _is_an_order(left) and _is_an_order(right)
+        case ast.BinOp(left, ast.Mult() | ast.Div(), right):
+            return _is_an_order(left) or _is_an_order(right)
+        case ast.BinOp(base, ast.Pow(), _):
+            return _is_an_order(base)
+        case ast.Call(ast.Name("Max" | "Min" | "max" | "min" | "sqrt" | "ceiling" | "ceil" | "floor"), arguments):
+            return all(map(_is_an_order, arguments))
+    return False
+
+
+def require_whole_logarithms(count: str) -> None:
+    """UsageError for a factor that grows more slowly than log(1/eps), since a constant would make up for it in runs."""
+    for part in sp.preorder_traversal(_positive(count)):
+        is_slower = isinstance(part, sp.log) or (isinstance(part, sp.Pow) and not (part.exp - 1).is_nonnegative)
+        if is_slower and _has_a_logarithm(part.args[0]):
+            raise UsageError(
+                "no run can tell a root, an inverse or a logarithm of log(1/eps) from a constant; "
+                "write log(1/eps) or Õ(...) in steps to check a weaker claim."
+            )
+
+
+def _has_a_logarithm(expr: sp.Expr) -> bool:
+    return any(logarithm.has(EPS) for logarithm in expr.atoms(sp.log))
+
+
+def is_a_multiple_of_steps(counted: str) -> bool:
+    return not (_positive(counted) / STEPS).has(STEPS)
+
+
 def as_bound(count: str, target: str, counted: str, size: str, hides_logs: bool) -> Inverse | None:
     """None if a term of the count has another form.  The error is at most ``target``, a formula in the accuracy.
 
@@ -55,7 +123,7 @@ def as_bound(count: str, target: str, counted: str, size: str, hides_logs: bool)
     """
     terms = _terms_of(_positive(count))
     factor, power = _positive(target).as_coeff_exponent(EPS)
-    if not terms or factor.has(EPS) or not (power.is_Rational and power > 0):
+    if not terms or factor.has(EPS) or _positive(counted).has(EPS) or not (power.is_Rational and power > 0):
         return None
     errors, when = [], []
     for term in terms:
@@ -66,7 +134,7 @@ def as_bound(count: str, target: str, counted: str, size: str, hides_logs: bool)
     if not errors or None in errors:
         return None
     total = " + ".join(filter(None, errors))
-    bound = f"O({total})" if factor == 1 else f"O({factor}*({total}))"
+    bound = f"O({total})" if factor == 1 else f"O({_in_a_product(factor)}*({total}))"
     has_lower_terms = len({term.power for term in terms}) > 1 or not terms[0].power
     return Inverse(bound, when, has_lower_terms and any(map(_is_of_the_start, terms)))
 
@@ -108,7 +176,7 @@ def _terms_of(count: sp.Expr) -> list[_Term] | None:
                 return None
             if base == EPS:
                 power -= exponent
-            elif isinstance(base, sp.log) and exponent > 0:
+            elif isinstance(base, sp.log) and exponent > 0 and not _has_a_logarithm(base.args[0]):
                 logs, argument = logs + exponent, base.args[0]
             else:
                 return None
@@ -125,13 +193,14 @@ def _error(term: _Term, counted: str, size: str, hides_logs: bool, of_target: sp
         logs = f"*log(N + {size})" + f"**({term.logs})" * (term.logs != 1) if term.logs else ""
         return _to_the_power(f"{_with_steps(factor / STEPS, counted)}{logs}", of_target / term.power)
     start, power = term.argument.as_coeff_exponent(EPS)
-    if term.logs > 1 or (term.logs and (start.has(EPS) or not (power.is_Rational and power < 0))):
+    if term.logs not in (0, 1) or (term.logs and (start.has(EPS) or not (power.is_Rational and power < 0))):
         return None
     scale = "" if start == 1 else f"{_to_the_power(_in_a_product(start), -of_target / power)}*"
     return f"{scale}({size})**2*exp(-{_with_steps(STEPS / (sp.Symbol('C') * factor), counted)})"
 
 
 def _with_steps(expr: sp.Expr, counted: str) -> str:
+    """``counted`` is one letter, or stands in brackets."""
     return NAME.sub(lambda name: counted if name[0] == "N" else name[0], str(expr))
 
 

@@ -22,7 +22,12 @@ from verify_rates.theory._letters.meanings import LETTERS
 from verify_rates.theory._letters.own import NAME, OwnLetters, Quantifiers, Texts, with_our_keys
 
 with later():
-    from verify_rates.theory._letters.counts import as_bound
+    from verify_rates.theory._letters.counts import (
+        as_bound,
+        is_a_multiple_of_steps,
+        require_one_order,
+        require_whole_logarithms,
+    )
 
 ACCURACY, LOGS = "accuracy", "logs"
 NAMES_OF_THE_ACCURACY = ("epsilon", "eps")
@@ -279,7 +284,7 @@ class Ordinary:
     # --- a count of steps ---
 
     def _count(self, counted: str, relation: str, count: str) -> None:
-        counted = counted or "N"
+        counted = _as_one_factor(counted or "N")
         if "N" not in NAME.findall(counted) or "N" in (*self.lets, *NAME.findall(count)):
             raise UsageError(
                 "steps gives the number of steps N, or a letter such as T = N/H, in terms of the accuracy."
@@ -287,6 +292,8 @@ class Ordinary:
         elsewhere = [*self.lets.values(), *self.when, *(text for texts in self.exists.values() for text in texts)]
         shapes_the_run = ACCURACY in behind(self.lets, elsewhere)
         has_constant = bool(ORDER.search(count) or re.search(r"\bC[1-4]?\b", count))
+        if has_constant:
+            require_one_order(ORDER.sub("O(", count))
         if not has_constant and (relation == ">=" or not shapes_the_run):
             self.when.append(f"{counted} >= {count}")
         elif not has_constant:
@@ -314,15 +321,17 @@ class Ordinary:
     def _count_with_a_constant(self, counted: str, count: str) -> None:
         """The constant may stand in the count or before the accuracy, since the step size depends on that."""
         plain = re.sub(r"\bC[1-4]?\b", "1", ORDER.sub("(", count))
+        require_whole_logarithms(plain)
         if WITH_LOGS.search(count):
-            plain = f"{plain}*log({size_of(behind(self.lets, [plain]))})**2"
+            plain = f"({plain})*log({size_of(behind(self.lets, [plain]))})**2"
         constant = self._new_constant("steps", f"1 <= {{}} <= {LARGEST_COUNT_CONSTANT}")
         self._fix_steps(counted, f"{constant}*({plain})")
         self.bound = self.bound if ORDER.search(self.bound) else f"O({self.bound})"
         self._imply(ACCURACY, SMALL)
 
     def _fix_steps(self, counted: str, count: str) -> None:
-        """``counted`` is a multiple of N, such as N/H."""
+        if not is_a_multiple_of_steps(counted):
+            raise UsageError(f"this count must be about N or a multiple such as N/H, and not about {counted[:40]}.")
         per_step = NAME.sub(lambda name: "1" if name[0] == "N" else name[0], counted)
         whole = f"ceiling({count})"
         steps = {"1": whole, "(1/H)": f"H*{whole}"}.get(per_step.replace(" ", ""), f"ceiling(({count})/({per_step}))")
@@ -362,6 +371,16 @@ def _as_plain_order(text: str) -> str:
     if WITH_LOGS.search(text):
         raise UsageError(f"the condition {text[:40]!r} hides a logarithm; write it out, as in O(1/(L*log(N + 1))).")
     return ORDER.sub("O(", text)
+
+
+def _as_one_factor(text: str) -> str:
+    """In brackets, unless it is one letter or has them.
+
+    >>> _as_one_factor("N"), _as_one_factor("(N/H)"), _as_one_factor("(N/H)*(n)")
+    ('N', '(N/H)', '((N/H)*(n))')
+    """
+    has_brackets = text.startswith("(") and not _argument_and_rest(text, 1)[1]
+    return text if text.isidentifier() or has_brackets else f"({text})"
 
 
 def _argument_and_rest(text: str, start: int) -> tuple[str, str]:

@@ -21,9 +21,7 @@ from verify_rates.checks._attacks.faces.face import NO_BOUND, Face
 from verify_rates.checks._attacks.faces.terms import TURN_WORK, Turn, searched
 from verify_rates.checks._attacks.growth.finding import Finding
 from verify_rates.checks._attacks.growth.needs import (
-    DOUBLED,
     LONG_RUN,
-    LONGEST_RUN,
     SUSPECT,
     TOO_LARGE,
     Need,
@@ -211,6 +209,6 @@ def _at_points(claim: Claim, evidence: Evidence) -> list[Need]:
 def require_large_constants(claim: Claim, point: Point) -> None:
     """Raise UsageError if a witness against an order takes a constant that is merely too small."""
     steps = point.get("N", 0) if point.get("problem", {}).get("name") == "plane" else 0
-    least = DOUBLED if steps >= LONGEST_RUN else SUSPECT if steps >= LONG_RUN else TOO_LARGE
+    least = SUSPECT if steps >= LONG_RUN else TOO_LARGE
     if any(not point.get(name, 0) >= least for name in claim.unknown_constants):
         raise UsageError(f"the witness of {claim.id} must beat its bound with unknown constants of at least {least:g}.")

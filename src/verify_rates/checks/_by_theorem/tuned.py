@@ -62,7 +62,10 @@ def rate_behind(claim: Claim) -> Claim | None:
     if len(starts) != 1 or order.has(C, GAMMA, sp.log, sp.exp):
         return None
     parts = _limits_and_floors(order, starts[0])
-    if parts is None or not all(_is_no_stricter(text, parts[0]) for text in comparisons(claim.exists[STEP_SIZE])):
+    conditions = comparisons(claim.exists[STEP_SIZE])
+    if any(names_in(text) & defined & {*AT_LEAST_1, *AT_MOST_1} for text in conditions):
+        return None  # a defined letter need not lie in its usual range
+    if parts is None or not all(_is_no_stricter(text, parts[0]) for text in conditions):
         return None
     limit = f"{STEP_SIZE} <= O({1 / sp.Add(*parts[0])})"
     when = tuple(text for text in claim.when if text not in claim.exists[STEP_SIZE])

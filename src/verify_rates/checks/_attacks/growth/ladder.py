@@ -20,7 +20,7 @@ from typing import NamedTuple
 from verify_rates.checks._attacks.faces.climb import CLEAR
 from verify_rates.checks._attacks.faces.terms import VIOLATED
 from verify_rates.checks._attacks.growth.climb import Effort, climbed, tops
-from verify_rates.checks._attacks.growth.needs import DOUBLED, LONG_RUN, LONGEST_RUN, SUSPECT, TOO_LARGE
+from verify_rates.checks._attacks.growth.needs import LONG_RUN, SUSPECT, TOO_LARGE
 from verify_rates.checks._attacks.growth.paths import Path, followed, judged_far_out, smallest
 from verify_rates.checks._attacks.growth.plane import STEEPNESS, STEPS_A_UNIT, PlaneProbe
 from verify_rates.checks._attacks.growth.probe import Ratios
@@ -175,9 +175,6 @@ class Ladder:
         gains = self._gains
         if min(gains) < STEADY_GROWTH or self._may_level_off:
             return None
-        has_doubled = min(gains) >= 2 and self.rungs[-1].reading.spot().point["N"] >= LONGEST_RUN
-        if has_doubled and VIOLATED * DOUBLED < self.path.ratio <= VIOLATED * SUSPECT:
-            return self._confirmed(self.path, DOUBLED)
         if self.path.ratio <= VIOLATED * SUSPECT < self.path.ratio * gains[-1] ** HALF_RUNG:
             self._add_rung(self.rungs[-1].place["N"] + HALF_RUNG)
         reading = self.rungs[-1].reading

@@ -22,8 +22,6 @@ TOO_LARGE = 1e4  # a bound is refuted if the constant keeps growing along a path
 SUSPECT = 100.0  # a bound that needs a larger constant does not pass
 LONG_RUN = 10**6  # steps; a constant that grows steadily up to such a run in the plane only has to exceed SUSPECT
 
-LONGEST_RUN, DOUBLED = 9e6, 25.0  # one that doubles with every tenfold N up to such a run only has to exceed this
-
 
 @dataclass(frozen=True)
 class Need:

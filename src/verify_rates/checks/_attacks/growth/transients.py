@@ -3,13 +3,15 @@
 An order is a bound such as O(1/N), and the ratio of a run is the constant that it needs.  A place gives each parameter
 its distance from a plain value, in powers of ten.  A probe runs the method there.  ``is_limited`` says whether the
 claim stops the parameter with which the ratio grows.  ``is_transient`` says whether the method has only begun to
-converge: over three lengths of run, its error falls with an ever higher power of N, while the growth of the ratio does
-not speed up.
+converge: its error falls with an ever higher power of N, while the growth of the ratio does not speed up.  The power
+rises fast, or steadily as that of exp(-N**0.01) does.  That of log(N)/N rises too, but by less and less.
 """
 
 from __future__ import annotations
 
+import itertools
 import math
+from collections.abc import Sequence
 
 from verify_rates.checks._attacks.faces.axes import Scale
 from verify_rates.checks._attacks.growth.bowls import Family
@@ -19,6 +21,8 @@ from verify_rates.checks._attacks.growth.space import FURTHEST_ODDS, SHARES, Pla
 from verify_rates.checks._base.stated_ranges import FAR, excludes
 
 FASTER = 1.1  # an exponent has changed if it grows by this factor from one decade of N to the next
+LEAST_RISE = 1e-4  # of an exponent from one decade to the next, relatively; a smaller one is none
+STEADY_RISE = 0.75  # the share of the rise before it; a factor log(N) in the error keeps at most 0.7 up to N = 1e7
 LEAST_EXPONENT = 1e-12  # a smaller one is rounding
 TYPICAL = 0.01  # a run with this share of the largest ratio tells what causes that ratio
 
@@ -62,15 +66,24 @@ def is_transient(probe: PlaneProbe, top: Place) -> bool:
 
 def _speeds_up(probe: PlaneProbe, place: Place, least_ratio: float) -> bool:
     """Whether the error falls with an ever higher power of N, while the bound does not."""
-    readings = [probe.read(place | {"N": place["N"] - decades}) for decades in (2, 1, 0)]
-    ratios = [float(reading.ratios[-1]) for reading in readings]
+    readings = [probe.read(place | {"N": place["N"] - decades}) for decades in (3, 2, 1, 0)]
+    ratios = [float(reading.ratios[-1]) for reading in readings[1:]]
     if not all(ratios) or ratios[-1] < least_ratio:
         return False
-    earlier_fall, fall = _exponents([1 / reading.last_error for reading in readings])
+    errors = [reading.last_error for reading in readings if reading.ratios[-1]]
     earlier_growth, growth = _exponents(ratios)
-    return fall > FASTER * max(earlier_fall, LEAST_EXPONENT) and growth < FASTER * earlier_growth
+    return falls_ever_faster(errors) and growth < FASTER * earlier_growth
 
 
-def _exponents(values: list[float]) -> tuple[float, float]:
-    first, second, third = values
-    return math.log10(second / first), math.log10(third / second)
+def falls_ever_faster(errors: Sequence[float]) -> bool:
+    """Whether the exponent of three or four errors, a decade of N apart, rises fast or steadily."""
+    *first, earlier, last = _exponents([1 / error for error in errors])
+    if last > FASTER * max(earlier, LEAST_EXPONENT):
+        return True
+    rise = last - earlier
+    is_steady = all(rise > STEADY_RISE * (earlier - one) for one in first)
+    return is_steady and rise > max(LEAST_RISE * abs(earlier), LEAST_EXPONENT)
+
+
+def _exponents(values: Sequence[float]) -> list[float]:
+    return [math.log10(later / earlier) for earlier, later in itertools.pairwise(values)]

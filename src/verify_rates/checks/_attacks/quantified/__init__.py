@@ -4,6 +4,7 @@ Such a claim passes if it does for one choice of its values, as formulas in the 
 at constants where every value that was tried has a bad problem, also as N grows.
 
     choices    formulas for the values, and the claim with them
+    allowed    whether a choice meets its conditions wherever the claim applies
     opponent   the worst problem at given values of all letters
     sweep      the best of all allowed values against that opponent
     rays       whether a counterexample survives every choice, and every limit

@@ -11,6 +11,7 @@ undecided.  ``check_quantified`` plays this game, and ``answer_of`` puts its res
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -22,6 +23,7 @@ from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.growth.needs import SUSPECT, TOO_LARGE
 from verify_rates.checks._attacks.growth.trends import listed
 from verify_rates.checks._attacks.orders import at_its_strictest
+from verify_rates.checks._attacks.quantified.allowed import is_allowed
 from verify_rates.checks._attacks.quantified.choices import Choice, choices, hardness, with_choice
 from verify_rates.checks._attacks.quantified.opponent import MOST_WORK, Opponent, Spent
 from verify_rates.checks._attacks.quantified.rays import against_every_value, in_the_limit
@@ -85,7 +87,10 @@ class _Game:
     def checks(self) -> list[Check]:
         claim = self.claim
         untried = list(choices(claim))
-        for _ in range(MOST_SEARCHES if untried else 0):
+        for _ in range(MOST_SEARCHES):
+            untried = list(itertools.dropwhile(lambda choice: not is_allowed(claim, choice), untried))
+            if not untried:
+                break
             choice = untried[0]
             chosen = with_choice(replace(claim, when=(*claim.when, *self.conditions)), choice)
             checks = self.evidence(chosen) if chosen.unknown_constants else on_faces(chosen, self.seed)
@@ -222,12 +227,17 @@ class _Game:
     def _undecided(self) -> list[Check]:
         if self.doubts and not self.refuted:
             return self.doubts[0]
+        if not self.refuted:
+            reason = (
+                f"no formula was found for {listed(list(self.claim.exists))} that meets the conditions at all "
+                "parameters; if they can only be met at some, say at which in when"
+            )
+            return [_answer(reason, status=reason)]
         unshown = [f"for every choice of {listed(list(self.claim.exists))}"] if self.claim.exists else []
         unshown += [f"with {self._limits_in_words}"] if self.limits else []
         reason = f"no search passed, but the bound was not shown to fail {' and '.join(unshown)}"
-        if self.refuted:
-            run = self.refuted[-1]
-            reason += f"; the last search found a run above it at {shown((run.witness or {}).get('point', {}))}"
+        run = self.refuted[-1]
+        reason += f"; the last search found a run above it at {shown((run.witness or {}).get('point', {}))}"
         return [_answer(reason, status=reason)]
 
 

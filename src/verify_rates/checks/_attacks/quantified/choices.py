@@ -6,7 +6,7 @@ brings the start below the bound B in N steps:
     start/(N*B)               for convex and nonconvex functions
     log(start/B)/(mu*N)       for strongly convex ones
 
-Nothing here has to be trusted: a choice only has to meet the claim's conditions, which the search tests.
+Nothing here has to be trusted: a choice only has to meet the claim's conditions, which ``allowed.py`` tests.
 """
 
 from __future__ import annotations
@@ -134,10 +134,15 @@ def _sizes_of_the_start(claim: Claim, named: set[str]) -> tuple[str, str]:
     return start, f"L*{start}" if claim.measure != "distance" and start == "R2" else start
 
 
-def _conditions(claim: Claim, name: str) -> list[str]:
-    """Those that name the value, with numbers for O(...), and with the definitions that read it written out."""
+def conditions_of_choices(claim: Claim) -> list[str]:
+    """With numbers for O(...)."""
     texts = tuple(text for texts in claim.exists.values() for text in texts)
-    conditions = comparisons(with_strict_conditions(replace(claim, when=texts), HIDDEN_SHARE).when)
+    return comparisons(with_strict_conditions(replace(claim, when=texts), HIDDEN_SHARE).when)
+
+
+def _conditions(claim: Claim, name: str) -> list[str]:
+    """Those that name the value, with the definitions that read it written out."""
+    conditions = conditions_of_choices(claim)
     for defined, text in reversed(list(claim.lets.items())):
         if name in letters_behind(claim, [text]) and defined != "N":
             conditions = [_replaced(condition, {defined: f"({text})"}) for condition in conditions]
@@ -164,11 +169,18 @@ def _clamped(claim: Claim, name: str, wish: str, later: list[str]) -> str:
 
 
 def _lower_limit(condition: str, name: str) -> str:
-    """Empty unless the name stands alone on the larger side."""
+    """Empty unless the larger side is a positive multiple of the name."""
     match tree(condition):
         case ast.Compare(low, [ast.Lt() | ast.LtE()], [own]) | ast.Compare(own, [ast.Gt() | ast.GtE()], [low]):
             text = tight(ast.unparse(low))
-            return text if ast.unparse(own) == name and name not in names_in(text) and text != "0" else ""
+            if name in names_in(text) or text == "0":
+                return ""
+            if ast.unparse(own) == name:
+                return text
+            larger = parse(ast.unparse(own))
+            letters = {letter: sp.Symbol(letter.name, positive=True) for letter in larger.free_symbols}
+            factor = larger.xreplace(letters) / sp.Symbol(name, positive=True)
+            return f"({text})/({factor})" if factor.is_positive and name not in names_in(str(factor)) else ""
     return ""
 
 

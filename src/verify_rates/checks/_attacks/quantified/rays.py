@@ -19,11 +19,12 @@ from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
 from verify_rates.checks._attacks.quantified.choices import is_whole
 from verify_rates.checks._attacks.quantified.opponent import SQUARES, Opponent
-from verify_rates.checks._attacks.quantified.sweep import Sweep, swept
+from verify_rates.checks._attacks.quantified.sweep import Sweep, room_of, swept
 from verify_rates.checks._base.records import Numbers
 from verify_rates.theory._letters.printed import ACCURACY, LARGE, SMALL
 
-MARGIN, MARGIN_OF_SEVERAL = 1.05, 1.5  # of measured/bound; a value between two of a sweep gains less
+MARGIN, MARGIN_OF_SEVERAL = 1.05, 1.5  # of measured/bound, beyond what a value between two of a sweep may gain
+ROOM_OF_AN_ORDER, ROOM_IF_CUT_OFF = 100, 2  # such a gain is larger only if the value stands in an exponent
 GROWTH = 3  # of the constant from one point of a ray to the next, at least
 FACTORS = (10**4, 10**8, 10**16, 10**24)  # of N along a ray
 POWERS = (1.5, 2.25, 3.4)  # of all constants along a ray
@@ -41,12 +42,21 @@ def threshold(opponent: Opponent) -> float:
     return MARGIN if len(opponent.claim.exists) < 2 else MARGIN_OF_SEVERAL
 
 
+def covers_untried_values(opponent: Opponent, sweep: Sweep) -> bool:
+    """Whether a sweep above the threshold leaves no room for a good value between or beyond those that it tried."""
+    if opponent.claim.unknown_constants:
+        allowed: float = ROOM_OF_AN_ORDER
+    else:
+        allowed = ROOM_IF_CUT_OFF if sweep.ratio >= UNCOVERED else sweep.ratio / threshold(opponent)
+    return sweep.ratio >= threshold(opponent) and room_of(opponent, sweep, allowed) <= allowed
+
+
 def against_every_value(opponent: Opponent, constants: Numbers) -> list[Sweep]:
     """The sweeps that show that no choice works, with the counterexample in the last one; empty if they do not."""
     if not opponent.claim.unknown_constants:
         beyond = itertools.chain(*(itertools.islice(ray(opponent, constants), 2) for ray in (_powers, _longer)))
         sweeps_in_turn = (swept(opponent, one, threshold(opponent)) for one in itertools.chain([constants], beyond))
-        return list(itertools.islice((sweep for sweep in sweeps_in_turn if sweep.ratio >= threshold(opponent)), 1))
+        return list(itertools.islice((sweep for sweep in sweeps_in_turn if covers_untried_values(opponent, sweep)), 1))
     first = swept(opponent, constants, GROWTH)
     if first.ratio < GROWTH:
         return []
@@ -57,7 +67,7 @@ def against_every_value(opponent: Opponent, constants: Numbers) -> list[Sweep]:
             sweeps.append(swept(opponent, further, wanted))
             if sweeps[-1].ratio < wanted:
                 break
-            if len(sweeps) > 2 and sweeps[-1].ratio >= threshold(opponent):
+            if len(sweeps) > 2 and covers_untried_values(opponent, sweeps[-1]):
                 return sweeps
     return []
 
@@ -72,10 +82,11 @@ def in_the_limit(opponent: Opponent, constants: Numbers, limits: Mapping[str, st
         moved = _towards(opponent, constants, limits, factor)
         is_n_free = "N" in constants and "N" not in limits
         runs = [_with_steps(opponent, moved, factor**power) for power in (LONGER if is_n_free else (0,))]
-        ratio = max((swept(opponent, run, least).ratio for run in runs if run), default=0.0)
-        if ratio < least:
+        sweeps = [swept(opponent, run, least) for run in runs if run]
+        worst = max(sweeps, key=lambda sweep: sweep.ratio, default=None)
+        if worst is None or worst.ratio < least or not covers_untried_values(opponent, worst):
             return False
-        least = max(least, KEPT * ratio)
+        least = max(least, KEPT * worst.ratio)
     return True
 
 

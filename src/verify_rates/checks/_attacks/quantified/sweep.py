@@ -4,6 +4,9 @@ For each value an opponent picks the worst problem that it knows, and the best v
 ratio is measured/bound or, if the bound has unknown constants, the least constant that covers the run.  ``swept`` tries
 a logarithmic grid that reaches far beyond all scales of the problem, with the ends that the conditions leave.  It then
 refines the grid around the best value.
+
+A value that was not tried may still do better.  ``room_of`` says by how much: near its minimum the logarithm of the
+ratio is about convex, so it lies above the line through any two neighbouring values, beyond those two.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
+from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
 from verify_rates.checks._attacks.points.domain import last
 from verify_rates.checks._attacks.quantified.choices import is_whole
 from verify_rates.checks._attacks.quantified.opponent import MOST_WORK, Attempt, Opponent, Spent
@@ -25,6 +29,7 @@ from verify_rates.theory._letters.printed import LARGEST_COUNT_CONSTANT
 BEYOND = 3  # decades beyond the scales of the constants
 A_DECADE, A_DECADE_OF_AN_ORDER = 3, 1  # values
 ZOOMS = (3.2, 1.8, 1.35, 1.16, 1.08, 1.04)  # factors around the best value; an order needs the first two
+STEEPER = 2  # than the line through two values, the logarithm of a ratio may fall beyond them
 SMALL_COUNTS = range(9)
 MOST_VALUES = 400
 DIGITS = 3
@@ -71,10 +76,66 @@ def swept(opponent: Opponent, constants: Numbers, least: float = 0.0) -> Sweep:
     def is_inside(values: Numbers) -> bool:
         return all(low <= values[name] <= high for name, (low, high) in ends.items())
 
-    for factor in ZOOMS[: 2 if claim.unknown_constants else None]:
+    for factor in _zooms(opponent):
         while sweep.at and any(map(is_better, filter(is_inside, _around(opponent, sweep.at, factor)))):
             pass
     return sweep
+
+
+def _zooms(opponent: Opponent) -> tuple[float, ...]:
+    return ZOOMS[: 2 if opponent.claim.unknown_constants else None]
+
+
+def room_of(opponent: Opponent, sweep: Sweep, enough: float) -> float:
+    """The factor by which an untried value may beat the best one.  It looks no further for one below ``enough``."""
+    if any(_is_at_an_open_end(opponent, sweep, name) for name in sweep.at):
+        return math.inf
+    names = [name for name, value in sweep.at.items() if value and _is_continuous(opponent, name)]
+    total = 1.0
+    for name in names:
+        room = math.inf
+        for side in (2, 1):  # smaller values first, since larger ones may diverge
+            if room > enough ** (1 / len(names)):
+                room = min(room, _room_from(opponent, sweep, name, side))
+        total *= room
+    return total
+
+
+def _is_continuous(opponent: Opponent, name: str) -> bool:
+    return not (is_whole(opponent.claim, name) or isinstance(opponent.claim.domain.get(name), list))
+
+
+def _is_at_an_open_end(opponent: Opponent, sweep: Sweep, name: str) -> bool:
+    """Whether the claim allows values beyond the best one, and none of them was tried."""
+    value = sweep.at[name]
+    if name == "c_steps":  # its limit is ours
+        return value * _zooms(opponent)[-1] > LARGEST_COUNT_CONSTANT
+    if not _is_continuous(opponent, name):
+        return False
+    tried = [values[name] for values in sweep.tried]
+    beyond = [one for one in _neighbours(opponent, name, value, ZOOMS[0]) if not min(tried) <= one <= max(tried)]
+    past_the_best = [one for one in beyond if value == (max(tried) if one > value else min(tried))]
+    return any(opponent.allows(sweep.constants | sweep.at | {name: one}) for one in past_the_best)
+
+
+def _room_from(opponent: Opponent, sweep: Sweep, name: str, side: int) -> float:
+    """By the next two values on one side.  Where a ratio is cut off, the errors tell the slope."""
+    step = _zooms(opponent)[-1]
+    attempts = [sweep.best]
+    for factor in (step, step**2):
+        moved = _neighbours(opponent, name, sweep.at[name], factor)[side]
+        values = sweep.constants | sweep.at | {name: moved}
+        if moved == sweep.at[name] or not opponent.allows(values):
+            return math.inf
+        attempts.append(opponent.worst(values))
+    sizes = [attempt.ratio for attempt in attempts]
+    if max(sizes) >= UNCOVERED:
+        sizes = [attempt.check.lower if attempt.check else 0.0 for attempt in attempts]
+    if not all(0 < size < math.inf for size in sizes):
+        return math.inf
+    best, near, far = map(math.log, sizes)
+    fall = max(0, STEEPER * (near - best), STEEPER * (far - near) - (near - best))
+    return math.exp(fall) if fall < math.log(UNCOVERED) else math.inf
 
 
 def _coarse_first(grid: list[Numbers]) -> Iterator[Numbers]:
@@ -131,13 +192,19 @@ def _values(opponent: Opponent, known: Numbers, name: str, a_decade: int) -> lis
 
 def _around(opponent: Opponent, values: Numbers, factor: float) -> Iterator[Numbers]:
     """Each value moves up, moves down or stays."""
-    options = [_neighbours(opponent, name, value, factor) for name, value in values.items()]
+    options = [dict.fromkeys(_neighbours(opponent, name, value, factor)) for name, value in values.items()]
     return (dict(zip(values, moved, strict=True)) for moved in itertools.product(*options))
 
 
 def _neighbours(opponent: Opponent, name: str, value: float, factor: float) -> list[float]:
-    if name in opponent.claim.domain:
-        return [value]
+    """The value, the next one upwards or away from 1, and the next on the other side.  None leaves the domain."""
+    domain = opponent.claim.domain.get(name, (0, math.inf))
+    if isinstance(domain, list):
+        return [value] * 3
+    return [one if domain[0] <= one <= domain[1] else value for one in _moved(opponent, name, value, factor)]
+
+
+def _moved(opponent: Opponent, name: str, value: float, factor: float) -> list[float]:
     if is_whole(opponent.claim, name):
         return [value, math.ceil(value * factor), max(math.floor(value / factor), min(value, 1))]
     if 0.9 <= value < 1 and name != "gamma":
