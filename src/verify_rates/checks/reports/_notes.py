@@ -114,16 +114,25 @@ def answer(result: Result) -> str:
 def decisive(result: Result) -> str:
     """What decides a verdict, with the number first."""
     check = result.refutation
-    if result.claim.unknown_constants or check is None or check.bound is None or check.relation != "<=":
+    if result.claim.unknown_constants or check is None or check.bound is None:
         return result.message or result.verdict.sentence
-    if not check.bound:
-        sides = f"the left side is {check.lower:.3g} where the bound is 0; " * is_searched(result)
-        return sides + result.message
-    ratio = check.lower / check.bound
+    ratio = check.lower / check.bound if check.bound > 0 and check.relation == "<=" else math.nan
     if not 1 < ratio < math.inf:
-        return result.message
+        side = check.upper if check.upper < check.bound else check.lower
+        sides = f"{_sides(side, check.bound)}; " * (is_searched(result) or check.bound < 0)
+        return sides + (result.message or result.verdict.sentence)
     digits = max(3, 2 - math.floor(math.log10(ratio - 1)))
     return f"the left side is {ratio:.{digits}g} times the bound; {result.message}"
+
+
+def _sides(left: float, bound: float) -> str:
+    """Both sides, with enough digits to tell them apart.
+
+    >>> _sides(-1.0001, -1.0002)
+    'the left side is -1.0001 where the bound is -1.0002'
+    """
+    digits = next((count for count in range(3, 17) if f"{left:.{count}g}" != f"{bound:.{count}g}"), 3)
+    return f"the left side is {left:.{digits}g} where the bound is {bound + 0.0:.{digits}g}"
 
 
 def finding(result: Result) -> str:
@@ -164,7 +173,7 @@ def _at_listed_points_only(result: Result) -> bool:
 def on_open_step_sizes(results: Sequence[Result]) -> Iterator[str]:
     """A theorem that names no step size mostly means that there is one, and a claim means all of them."""
     for claim in (result.claim for result in results if result.claim.chooses_points):
-        texts = " ".join((*claim.when, *claim.lets, *claim.domain))
+        texts = " ".join((*claim.when, *claim.lets, *claim.domain, *claim.exists))
         method = methods().get(claim.method)
         if method and "gamma" in method.hyper._fields and not re.search(r"\bgamma\b", texts):
             yield (
