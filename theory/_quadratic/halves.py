@@ -246,6 +246,10 @@ class _Halves(MeasureWorld, _FirstOfASum):
         return Energy(((self.moments.weights @ self.lam / 2, x),))
 
 
+class TooManySteps(TooLarge):
+    """The steps differ too often, as when their coefficients depend on t.  A shorter run may have exact moments."""
+
+
 class HalvesMoments:
     """The second moments along a run on parabolas without a kink or a box.  A last entry adds up the measure.
 
@@ -324,7 +328,7 @@ class HalvesMoments:
         """The sum over all outcomes of the shared coins that begin with ``script``, weighted by their chances."""
         self.readings += 1
         if self.readings > MAX_READINGS:
-            raise TooLarge(f"the run has more than {MAX_READINGS} different steps")
+            raise TooManySteps(f"the run has more than {MAX_READINGS} different steps")
         world, layout = _Halves(self, script), self.layout
         try:
             after = self.run.step(self.state, world, hyper, t)

@@ -19,6 +19,7 @@ growing along a path.  The files, in the order in which they build on each other
     bowls      families of problems in the plane, for all classes
     plane      the face and the probe for those
     ladder     their runs at ever larger N
+    short_runs what stays open if exact runs cannot be long
     finding    the outcome and its sentence
     search     the whole search on a claim
     laws       a bound of ``compare`` as a claim

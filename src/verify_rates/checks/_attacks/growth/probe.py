@@ -44,6 +44,7 @@ from verify_rates.checks._base.verdicts import Check
 from verify_rates.checks._by_runs.parabolas import FAR_OUT, KIND, TELLING, check_parabolas, negligible
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._quadratic.curves import Curve, Errors
+from verify_rates.theory._quadratic.halves import TooManySteps
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory.claims import Claim
 
@@ -117,6 +118,7 @@ class Probe:
         self.work = 0.0
         self.refusals: list[str] = []
         self.is_long = False  # every run is as long as many digits allow
+        self.lacks_long_runs = False  # some run had too many different steps
         self.notices_damage = False  # some run refutes the damaged copy of the claim
 
     @property
@@ -169,6 +171,7 @@ class Probe:
                 self.work += 1
                 self.readings[key] = Ratios()
                 self.refusals.append(str(reason).rstrip("."))
+                self.lacks_long_runs |= isinstance(reason, TooManySteps)
         return self.readings[key]
 
     def read_closely(self, place: Place, like: Place | None = None) -> Ratios:

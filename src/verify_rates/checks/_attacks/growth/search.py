@@ -36,6 +36,7 @@ from verify_rates.checks._attacks.growth.needs import TOO_LARGE, Need, needs_in_
 from verify_rates.checks._attacks.growth.paths import Path, followed, judged_far_out, smallest
 from verify_rates.checks._attacks.growth.plane import PlaneProbe, plane_probes
 from verify_rates.checks._attacks.growth.probe import Probe, confirmed, where
+from verify_rates.checks._attacks.growth.short_runs import ShortRuns
 from verify_rates.checks._attacks.growth.space import LONGEST_DELAY, Place
 from verify_rates.checks._attacks.growth.stepwise import UNCONFIRMED, growth_in_long_rounds, growth_on_a_ray, need_at
 from verify_rates.checks._attacks.growth.trends import direction_of, family_of, growth_in_words, hint_at
@@ -123,6 +124,8 @@ class _Search:
                 yield self._order_turn(face, number)
         if self.is_wide:
             yield self._in_the_plane()
+            if self.is_order and (doubt := ShortRuns(self.probes).doubt(NOTICEABLE)):
+                self.doubts.append(doubt)
 
     # --- exact expectations ---
 
@@ -278,8 +281,9 @@ class _Search:
     # --- long runs of equal workers ---
 
     def _in_the_plane(self) -> Finding | None:
+        has_long_runs = bool(self.tops) and not any(probe.lacks_long_runs for probe in self.probes)
         try:
-            probes = plane_probes(self.claim, with_parabolas=not self.tops)
+            probes = plane_probes(self.claim, with_parabolas=not has_long_runs)
         except Unsupported as reason:
             self.refusals.append(str(reason).rstrip("."))
             return None
@@ -335,7 +339,7 @@ class _Search:
         if "tau" in coverage.ranges and self.delays.stable:
             coverage.ranges["tau"] = (coverage.ranges["tau"][0], self.delays.stable)
             not_tried.append(f"noise, heterogeneity or compression with delays above {LONGEST_DELAY}")
-        return replace(coverage, not_tried=not_tried)
+        return replace(coverage, not_tried=[*not_tried, *ShortRuns(self.probes).not_tried])
 
     def _contradicted(self, check: Check, reason: str, direction: Ranges | None = None) -> Finding:
         with_constant = f" with C = {constant_of(self.claim, check):g}" if self.is_order else ""

@@ -15,6 +15,7 @@ from verify_rates.checks._attacks.growth.coverage import Coverage, Term
 from verify_rates.checks._attacks.growth.finding import Finding, untested
 from verify_rates.checks._attacks.growth.needs import Need, needs_in_words, suspect_constant
 from verify_rates.checks._attacks.growth.search import finding_on
+from verify_rates.checks._attacks.growth.short_runs import BEYOND
 from verify_rates.checks._attacks.last_resort.search import Searched, searched
 from verify_rates.checks._attacks.points.arenas import has_heavy_tails
 from verify_rates.errors import UsageError
@@ -109,7 +110,7 @@ def _both(earlier: Coverage, small: Coverage) -> Coverage:
     }
     if "N" not in earlier.ranges:  # one exact run serves every N
         ends.pop("N", None)
-    long_delays = [text for text in earlier.not_tried if "delays" in text]
+    too_long = [text for text in earlier.not_tried if "delays" in text or text.startswith(BEYOND)]
     left_out = [text for text in small.not_tried if text not in GAPS or text in earlier.not_tried]
     return replace(
         earlier,
@@ -117,7 +118,7 @@ def _both(earlier: Coverage, small: Coverage) -> Coverage:
         terms=[_closer(*pair) for pair in zip(earlier.terms, small.terms, strict=True)],
         ranges={name: (min(pair), max(pair)) if pair else () for name, pair in ends.items()},
         instances=[*earlier.instances, *small.instances],
-        not_tried=[*left_out, *long_delays],
+        not_tried=[*left_out, *too_long],
         direction=earlier.direction or small.direction,
         runs=earlier.runs + small.runs,
         notices_damage=earlier.notices_damage or small.notices_damage,
