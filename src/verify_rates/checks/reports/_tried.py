@@ -34,7 +34,7 @@ ESSENTIAL = (  # how those clauses of a log begin that explain or qualify its ve
     "the count was read",
     "the search chose",
     "the search read",
-    "the last search",
+    "the last failed attempt",
     "each of the ",
     "the condition '",
 )

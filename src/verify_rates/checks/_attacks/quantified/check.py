@@ -82,7 +82,7 @@ class _Game:
         self.opponent = Opponent(OrderReading(at_its_strictest(claim)).for_large_n, seed)
         self.failures: list[Numbers] = []  # the constants at which choices have failed
         self.doubts: list[list[Check]] = []
-        self.refuted: list[Check] = []
+        self.refuted: list[str] = []  # how each attempt has failed
 
     def checks(self) -> list[Check]:
         claim = self.claim
@@ -99,7 +99,7 @@ class _Game:
             refutation = next((check for check in checks if outcome(check) is Verdict.REFUTED), None)
             constants = self._constants(chosen, refutation or (checks[-1] if checks else None))
             if refutation:
-                self.refuted.append(refutation)
+                self.refuted.append(self._of_a_failure(choice, checks, refutation))
                 if answer := self._refutation(checks, refutation, constants):
                     return answer
             else:
@@ -220,6 +220,17 @@ class _Game:
         if self.conditions and self.refuted and quantifiers_in(self.claim.letters).implied:
             yield "but without such a condition a run beats the bound, so the theorem should state one"
 
+    def _of_a_failure(self, choice: Choice, checks: list[Check], run: Check) -> str:
+        """One clause with the choice, the run above the bound, and the cause if it is known."""
+        parts = [*(f"{name} = {text}" for name, text in choice.items()), *self.conditions]
+        tried = f", with {listed(parts)}," if parts else ""
+        cause = (
+            f", and for this attempt {checks[-1].message.partition('; ')[0]}" if self.claim.unknown_constants else ""
+        )
+        sides = f"the left side is {run.lower:.4g} and the bound is {run.bound:.4g}"
+        where = shown((run.witness or {}).get("point", {}))
+        return f"the last failed attempt{tried} has a run where {sides} ({where}){cause}"
+
     @property
     def _limits_in_words(self) -> str:
         return listed([f"'{name} {way} enough'" for name, way in self.limits.items()])
@@ -236,8 +247,7 @@ class _Game:
         unshown = [f"for every choice of {listed(list(self.claim.exists))}"] if self.claim.exists else []
         unshown += [f"with {self._limits_in_words}"] if self.limits else []
         reason = f"no search passed, but the bound was not shown to fail {' and '.join(unshown)}"
-        run = self.refuted[-1]
-        reason += f"; the last search found a run above it at {shown((run.witness or {}).get('point', {}))}"
+        reason += f"; {self.refuted[-1]}"
         return [_answer(reason, status=reason)]
 
 
