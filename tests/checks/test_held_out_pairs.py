@@ -59,10 +59,14 @@ def test_a_number_for_kappa_is_assumed_although_no_formula_reads_it(factor, verd
 
 
 @pytest.mark.slow
-def test_a_noise_term_that_no_run_needs_is_not_called_tested():
+def test_a_wrong_power_of_n_that_no_run_shows_is_not_called_tested():
+    """Only the small problems need the noise term, and they have few workers."""
     bound = "O(R2/(gamma*N) + gamma*(L**2 + sigma2/n**2))"
-    result = checked(claim(bound, measure=GAP, take="average_iterate", setting=each("convex_lipschitz", noise=True)))
-    assert [term["is_tested"] for term in result.tested["terms"]] == [True, True, False]
+    setting = each("convex_lipschitz", noise=True)
+    report = vr.check([claim(bound, measure=GAP, take="average_iterate", setting=setting)], jobs=1)
+    (result,) = report.results
+    assert [list(term["untested_letters"]) for term in result.tested["terms"]] == [[], [], ["n"]]
+    assert "the dependence on n in gamma*sigma2/n**2" in " ".join(str(report).split())
 
 
 @pytest.mark.parametrize(

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field, replace
 from verify_rates.checks._attacks.faces.climb import CLEAR
 from verify_rates.checks._attacks.faces.terms import VIOLATED
 from verify_rates.checks._attacks.growth.coverage import CLOSE, Coverage, Ranges, Term
+from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.last_resort.climb import LONGER, Climb
 from verify_rates.checks._attacks.last_resort.problems import SHAPES, shapes_of
@@ -219,6 +220,12 @@ class _Search:
         ratio, check = checked
         return bool(ratio * damage(float(check.parameters["steps"])) > self.scout.level)
 
+    def _term(self, text: str, closest: float) -> Term:
+        """A few workers can show that a term is needed, but not that it has the right power of n."""
+        is_tested = closest >= CLOSE
+        names_n = self.claim.setting.n == "any" and "n" in letters_behind(self.claim, [text])
+        return Term(text, closest, is_tested, {}, {"n": ()} if is_tested and names_n else {})
+
     def _coverage(self, largest: float = math.inf) -> Coverage:
         seen, setting, premises = self.scout.seen, self.claim.setting, self.scout.space.premises
         closest = [min(ratio, largest) for ratio in seen.closest]
@@ -232,7 +239,7 @@ class _Search:
         }
         return Coverage(
             largest=largest if math.isfinite(largest) else max(closest, default=0.0),
-            terms=[Term(text, one, one >= CLOSE, {}, {}) for text, one in zip(self.scout.terms, closest, strict=True)],
+            terms=[self._term(text, one) for text, one in zip(self.scout.terms, closest, strict=True)],
             ranges=dict(seen.ranges),
             instances=[shape for shape in SHAPES if shape in seen.shapes],
             not_tried=[what for what, is_left_out in left_out.items() if is_left_out],
