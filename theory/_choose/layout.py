@@ -18,6 +18,7 @@ def duration(seconds: float | None, way: str = ROUND_HALF_EVEN) -> str:
 
     >>> duration(1.234), duration(3000), duration(1e6), duration(None)
     ('1.23 s', '50 min', '11.6 d', '-')
+    >>> from decimal import ROUND_CEILING
     >>> duration(1.234, ROUND_CEILING), duration(0.1 * 3, ROUND_CEILING)
     ('1.24 s', '0.3 s')
     """

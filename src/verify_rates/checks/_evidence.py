@@ -18,6 +18,7 @@ from verify_rates.checks._base.meanings import shared, unused, without_start
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, judge, kinds_in_words, outcome, undecided
 from verify_rates.checks._by_runs.formula import check_formula
+from verify_rates.checks._by_runs.small import check as small
 from verify_rates.checks._by_theorem.budget import seconds_for
 from verify_rates.checks.reports._first_verdict import announce
 from verify_rates.checks.reports.result import Result
@@ -212,6 +213,8 @@ def mutated(result: Result, factor: float) -> Result:
 def _unless_signed(check: Check, factor: float) -> Check:
     """The check, or no evidence if its sample would refute a bound on a measure that may be negative."""
     refutes = check.samples and outcome(replace(check, evidence_against=None), factor) is Verdict.REFUTED
+    if refutes and check.kind == small.CHECK:
+        return replace(check, status="this sample cannot refute the claim") if small.is_doubted(check) else check
     if refutes and "letters" in check.parameters and may_be_negative(check.parameters, check.parameters["letters"]):
         return replace(check, status="the measure may be negative, so a sample cannot refute the claim")
     return check

@@ -180,3 +180,8 @@ def _as_sample(check: Check, case: Case, values: ndarray, is_signed: bool) -> Ch
     seed, trials = check.seeds
     witness = check.witness | {"seed": seed, "trials": trials}
     return replace(check, evidence_against=evidence, witness=witness, message=f"{trials} runs, {check.message}{doubt}")
+
+
+def is_doubted(check: Check) -> bool:
+    """Whether the sample of a small problem can refute no bound, for a reason that its message gives."""
+    return SIGNED in check.message or CONFINED in check.message
