@@ -79,6 +79,36 @@ def _check_numbers(path: Path, h: Hyper) -> None:
         raise UsageError("a step has one sample, so all its calls of sample(w, v, p) need the same p.")
 
 
+def _stale_fields(method: Method, graph: Graph, call: int) -> tuple[set[str], set[str]]:
+    """The models whose old value a call of stale gets, and those whose new value it gets."""
+    (x,) = graph.nodes[call].args
+    old = {graph.nodes[x].value} if graph.nodes[x].op == "field" else set()
+    new = {name for name, result in zip(method.kinds, graph.results, strict=False) if result == x}
+    return old.intersection(method.start), new.intersection(method.start)
+
+
+def _check_stale(method: Method, graph: Graph) -> None:
+    """A run keeps one history of models, which begins at x0."""
+    calls = [i for i, node in enumerate(graph.nodes) if node.op == "stale"]
+    if "tau" not in method.hyper._fields:
+        sentence = "stale(w, x) needs the hyper-parameter tau, the largest age."
+    elif len(calls) > 1:
+        sentence = "a step calls stale(w, x) once; give its result a name, and use that twice."
+    elif not any(_stale_fields(method, graph, calls[0])):
+        sentence = "stale(w, x) takes a shared field that starts at x0, as the step gets it or as the step returns it."
+    else:
+        return
+    line = graph.lines.get(calls[-1])
+    raise UsageError(f"{line}: {sentence}" if line else sentence)
+
+
+def reads_new_model(method: Method, hyper: Hyper) -> bool:
+    """Whether stale gets the model that the step returns, and not the one that it was given."""
+    graphs = clock_of(method.program, at(hyper, 0)).graphs.values()
+    calls = ((graph, i) for graph in graphs for i, node in enumerate(graph.nodes) if node.op == "stale")
+    return not any(_stale_fields(method, graph, i)[0] for graph, i in calls)
+
+
 def _is_possible(path: Path) -> bool:
     """Whether no coin with the probability 1 shows tails."""
     graph, values = path
@@ -96,6 +126,8 @@ def paths_at(method: Method, hyper: Hyper, t: int, *, exact: bool = False) -> li
     possible = [path for path in paths if _is_possible(path)]
     for path in possible:
         _check_numbers(path, h)
+        if "stale" in path.graph.words:
+            _check_stale(method, path.graph)
     if exact:  # only now, since a call on arrays fails at a wrong index without a sentence
         method.program.exact_paths(h, t)
     return possible

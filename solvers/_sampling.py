@@ -106,10 +106,10 @@ def _check_means(method: Method, hyper: Hyper, words: set[str]) -> None:
 
 
 def _alike(graph: Graph) -> list[bool]:
-    """For each node, whether it is the same on all workers."""
+    """For each node, whether it holds nothing that a worker has computed for itself."""
     alike: list[bool] = []
     for node in graph.nodes:
-        is_own = node.type in (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE) and node.op != "spread"
+        is_own = node.type in (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE) and node.op not in ("spread", "stale")
         alike.append(not is_own or (node.op in LINEAR and all(alike[a] for a in node.args)))
     return alike
 

@@ -23,6 +23,7 @@ from numpy import ndarray
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._chunks import dct_basis, in_chunks, largest_divisor
+from verify_rates.solvers._engine.ages import Reads
 from verify_rates.solvers._engine.named import OnSums
 from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed, Trial, _LaterTwins, generators
 from verify_rates.solvers._engine.proximal import _IN_FLOAT32, MAX_SQUARED_RESIDUAL, proximal
@@ -95,6 +96,7 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     taking_part: ndarray | None = None  # (n, 1) in this step
     downlink: Compressor | None = None  # the server's compressor, if it has its own
     windows: Windows | None = None  # for a step that only passes messages through its queues
+    reads: Reads | None = None  # for a step that calls stale
 
     reading = "a run"
     keeps_queues: ClassVar[bool] = True  # the queue that ``delay`` returns is the one that its next call gets
@@ -227,6 +229,14 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
         items = self.xp.concat([q[:late, ...], joined, q[late + 1 :, ...], self.xp.zeros_like(joined)], axis=0)
         return items[1:, ...], items[0, ...]
 
+    def stale(self, x: ndarray) -> ndarray:
+        self._check("stale", x, 1)
+        if self.exact:
+            self.refuse("stale", "use it in a step, not in a measure")
+        if self.reads is None:
+            return super().stale(x)
+        return self.xp.stack(self.reads.read(1 * x))
+
     # --- compression ---
 
     def compress(self, v: ndarray) -> ndarray:
@@ -262,6 +272,8 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def drawn_workers(self, p: float) -> list[bool]:
         """Who takes part.  A sample of a fixed size takes each worker with the share of the places that are left."""
+        if self.reads and self.reads.has_arrivals:
+            return self.reads.arrivals
         if self.sampled is None:
             return [gen.random() < p for gen in self.gens]
         drawn: list[bool] = []
@@ -400,6 +412,7 @@ def world_of(plan: Plan, seed: Seed, xp: ModuleType = np) -> ArrayWorld:
         pushes=xp.asarray(pushes) if (pushes := getattr(plan.topology, "pushes", None)) is not None else None,
         early=plan.early(seed),
         sampled=plan.sampled,
+        reads=plan.ages.reads(seed, xp.asarray(plan.x0)) if plan.ages else None,
     )
 
 

@@ -28,6 +28,7 @@ from numba.core.dispatcher import Dispatcher
 from numba.core.typing import Signature
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.ages import Reads
 from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.compiler import machine
 from verify_rates.solvers._engine.compiler.assembler import Code, assemble
@@ -310,6 +311,19 @@ def _shared_members(plan: Plan, functions: _Functions, grad: Callable[..., None]
     }
 
 
+def _members_of_stale(reads: Reads | None) -> dict[str, object]:
+    """The ring and the ages, as the array engine has left them."""
+    table = reads.table if reads else None
+    return {
+        "past": np.stack(reads.models) if reads else np.zeros((0, 0)),
+        "ages": np.zeros(0, np.int64) if table is None else table.ravel(),
+        "age_draws": generator_rows([reads.generator] if reads else []),
+        "stale_calls": np.full(1, reads.calls if reads else 0, np.int64),
+        "first_row": reads.first_row if reads else 0,
+        "has_arrivals": int(bool(reads and reads.has_arrivals)),
+    }
+
+
 def _job(run: Run, shared: dict[str, object], functions: _Functions) -> Job:
     w = run.world
     assert w.twins is not None
@@ -339,7 +353,7 @@ def _job(run: Run, shared: dict[str, object], functions: _Functions) -> Job:
         "shared": generator_rows([w.shared]),
     }
     results = {name: getattr(run.out, name) for name in Trial._fields if name != "diverged"}
-    members = {**shared, **functions.code.members(), **own, **results}
+    members = {**shared, **functions.code.members(), **own, **_members_of_stale(w.reads), **results}
     for name, member in members.items():
         if isinstance(member, np.ndarray):
             members[name] = np.ascontiguousarray(member)

@@ -19,6 +19,7 @@ from typing import NamedTuple, cast, get_type_hints
 
 import numpy as np
 
+from verify_rates.solvers._engine.ages import Ages
 from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers._traced.measure import graphs_of
 from verify_rates.solvers._traced.messages import passing_queues
@@ -81,6 +82,7 @@ class Plan:
     delays: np.ndarray | str | None = None  # of the message of every step; "any": drawn; None: always tau
     until: float | None = None  # the accuracy at which the run stops
     running: frozenset[str] = frozenset()  # the measures whose curves are running means
+    ages: Ages | None = None  # for a step that calls stale
 
     @property
     def n(self) -> int:

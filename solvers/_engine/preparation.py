@@ -21,12 +21,13 @@ from numpy.typing import ArrayLike
 from verify_rates._support.later import later
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
+from verify_rates.solvers._engine.ages import Ages, TableOfTrial
 from verify_rates.solvers._engine.arrays import measure, state_of, world_of
 from verify_rates.solvers._engine.by_tensor import world_for
 from verify_rates.solvers._engine.named import WORDS_OF_SUMS
 from verify_rates.solvers._engine.plan import Measure, Plan, generators
 from verify_rates.solvers._engine.streamed import MIN_TOTAL_ENTRIES, streamed_world, streams
-from verify_rates.solvers._kinds import check_kinds, every_word, require_downlink, words_at
+from verify_rates.solvers._kinds import check_kinds, every_word, reads_new_model, require_downlink, words_at
 from verify_rates.solvers._losses import LOSSES, usual_measure
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._own import is_own, repeats
@@ -35,7 +36,7 @@ from verify_rates.solvers._sums import require_names
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._worker_weights import require_weighted_words
 from verify_rates.solvers.measures import MEASURES, get_measure
-from verify_rates.solvers.method import DEGREE, Method, get_method
+from verify_rates.solvers.method import DEGREE, Method, at, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
 from verify_rates.solvers.words import OF_WORST_CASES
 
@@ -56,6 +57,7 @@ _BYTES_A_LISTED_NUMBER = 40
 _BYTES_AN_ENTRY = 2 * 8  # a float and its copy
 
 HyperValues = Mapping[str, object] | tuple[object, ...] | None  # by name, or as the method's NamedTuple
+Delays = str | Sequence[int] | Sequence[Sequence[int]] | np.ndarray | TableOfTrial | None
 Measures = str | Measure | Iterable[str | Measure]
 
 
@@ -72,7 +74,7 @@ def make_plan(
     track: Iterable[str] = (),
     keep_states: bool = False,
     sampled: int | None = None,
-    delays: str | Sequence[int] | None = None,
+    delays: Delays = None,
     until: float | None = None,
 ) -> Plan:
     """Check everything that :func:`simulate` is given and put it in plain arrays."""
@@ -98,6 +100,11 @@ def make_plan(
     if "gossip" in words and topology is not None:
         _require_degree(method, h, topology)
     size = None if sampled is None else sample_size(sampled, problem.n)
+    ages = None
+    if "stale" in every_word(method, h):
+        is_of_queues = "delay" in every_word(method, h) and not _is_table(delays)
+        ages = _ages(None if is_of_queues else delays, method, h, steps, problem, size)
+        delays = delays if is_of_queues else None
     if size:
         method = with_sampled_means(method, h, size, problem.n, each_too=True)
     if links:
@@ -122,6 +129,7 @@ def make_plan(
         delays=None if delays is None else _varying_delays(delays, method, h, steps),
         until=None if until is None else _accuracy(until, functions),
         running=frozenset(filter(RUNNING_MEAN.fullmatch, functions)),
+        ages=ages,
     )
     _try_own(plan)
     _try_measures(plan)
@@ -239,9 +247,26 @@ def _delay(h: NamedTuple) -> int:
     return int(getattr(h, "tau", 0))
 
 
-def _varying_delays(delays: str | Sequence[int], method: Method, h: NamedTuple, steps: int) -> np.ndarray | str:
+def _is_table(delays: Delays) -> bool:
+    """Whether it has a row for each round, or makes such rows."""
+    rows = delays[:1] if isinstance(delays, (list, tuple, np.ndarray)) else ()
+    return callable(delays) or any(np.ndim(row) for row in rows)
+
+
+def _ages(delays: Delays, method: Method, h: NamedTuple, steps: int, problem: Oracle, sampled: int | None) -> Ages:
+    tau = _delay(h)
+    require_memory(_BYTES_AN_ENTRY * (tau + 1) * problem.d, f"the last tau = {tau} models", "make tau smaller")
+    rounds = math.ceil(steps / method.rounds(at(h, 0)))
+    ages = Ages(tau, problem.n, rounds, sampled, first_row=int(reads_new_model(method, h)))
+    if delays is None or (isinstance(delays, str) and delays == "any"):
+        return ages
+    require_memory(_BYTES_AN_ENTRY * rounds * problem.n, f"the ages of {rounds} rounds", "take fewer steps")
+    return replace(ages, given=delays if callable(delays) else ages.checked_table(delays))
+
+
+def _varying_delays(delays: Delays, method: Method, h: NamedTuple, steps: int) -> np.ndarray | str:
     if "delay" not in every_word(method, h):
-        raise UsageError(f"delays needs a step that calls delay; here {method.name} does not.")
+        raise UsageError(f"delays needs a step that calls delay or stale; here {method.name} does not.")
     if isinstance(delays, str) and delays == "any":
         require_memory(_BYTES_AN_ENTRY * steps, f"the delays of {steps} steps", "take fewer steps")
         return delays

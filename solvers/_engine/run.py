@@ -16,7 +16,7 @@ from verify_rates.solvers._engine.choice import ENGINES as ENGINES
 from verify_rates.solvers._engine.choice import run_on
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Progress
-from verify_rates.solvers._engine.preparation import HyperValues, Measures, require_room_for_results
+from verify_rates.solvers._engine.preparation import Delays, HyperValues, Measures, require_room_for_results
 from verify_rates.solvers._engine.preparation import make_plan as make_plan
 from verify_rates.solvers._engine.preparation import objects as objects
 from verify_rates.solvers._engine.summary import history_of
@@ -45,7 +45,7 @@ def simulate(
     jobs: int | None = None,
     progress: Progress = None,
     sampled: int | None = None,
-    delays: str | Sequence[int] | None = None,
+    delays: Delays = None,
     until: float | None = None,
 ) -> History:
     """Run a method on a problem, once per seed, and return what it measured on the way.
@@ -85,6 +85,9 @@ def simulate(
     sampled : every step draws so many workers.  ``sample`` and ``each`` see them, or else ``mean`` does.
     delays : by default every message arrives after tau steps.  "any" draws each step's delay uniformly from 0 to tau.
         A list gives it for every step; ``timeline(...).delays`` is such a list.
+        For ``stale`` it gives the ages, which are otherwise drawn uniformly from 0 to tau: a list by round, a table by
+        round and worker, or a function ``((seed, trial), rounds) -> table``.  In a table, -1 marks a worker that does
+        not arrive in that round; the others are then the ``sampled`` ones.
     until : stop before T once the seeds' mean of the first measure has stayed at most this large for the last third of
         the steps, or has grown by a factor of 1e30.  ``history.reached(until)`` is the step from which it stays there.
     engine : "auto", "numpy", "numba", "cupy" or an array-API namespace, as described above.

@@ -52,7 +52,7 @@ def streams(plan: Plan) -> bool:
     """Whether the job is large and can be done worker by worker."""
     if plan.d < MIN_DIMENSION or plan.n * plan.d < MIN_TOTAL_ENTRIES or hasattr(plan.problem, "terms"):
         return False
-    if plan.method.shapes or has_weights(plan.problem):
+    if plan.method.shapes or has_weights(plan.problem) or plan.ages:
         return False
     if "prox" in check_kinds(plan.method, plan.hyper(0)):  # it iterates on all workers together
         return False

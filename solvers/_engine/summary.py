@@ -84,10 +84,11 @@ def _settings(plan: Plan) -> dict[str, object]:
     compressor = _name(plan.compressor)
     versions = {package: _version(package) for package in ("numpy", "numba", "verify-rates")}
     delays = plan.delays.tolist() if isinstance(plan.delays, np.ndarray) else plan.delays
+    ages = None if plan.ages is None else "drawn" if plan.ages.given is None else "given"
     return {
         **{
             name: value
-            for name, value in (("sampled", plan.sampled), ("delays", delays), ("until", plan.until))
+            for name, value in (("sampled", plan.sampled), ("delays", delays), ("ages", ages), ("until", plan.until))
             if value
         },
         "method": plan.method.name,

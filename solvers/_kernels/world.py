@@ -46,6 +46,8 @@ MEMBERS: dict[str, Any] = {
     **{"room": VECTOR, "used": INTS},  # for :func:`fresh`
     **{"pushes": TENSOR, "early": INTS, "sampled": types.int64},
     **{"taking_part": INTS, "sampled_at": INTS},  # the latest sample, and its step
+    **{"past": MATRIX, "ages": INTS, "age_draws": GENERATORS},  # of stale; without a table the ages are drawn
+    **{"stale_calls": INTS, "first_row": types.int64, "has_arrivals": types.int64},
     # what the driver needs besides
     **{
         "step": ADDRESS,

@@ -55,6 +55,7 @@ ENCLOSED = {
     "optimum": r"x^\star",
     "gathered": "({0})",
     "seldom": "({0})",
+    "stale": r"\mathrm{{stale}}_i({0})",
 }
 MEANINGS = {
     "compress": r"$\mathcal C$ is the compressor",
@@ -67,6 +68,8 @@ MEANINGS = {
     "push": "$C$ is the mixing matrix whose columns add up to 1",
     "delay": r"$\operatorname{oldest}$ reads a queue of $\tau$ items, and $\operatorname{push}$ replaces that item "
     r"by a newest one (for $\tau = 0$ the new item is read at once)",
+    "stale": r"$\mathrm{stale}_i(x)$ is the argument of this call or of one of the $\tau$ calls before it, "
+    "as worker $i$ has read it; before the first call that is $x^0$",
     "times": r"$\odot$ is the product of entries",
     "outside": r"$\mathrm{outside}(m, v)$ has the entries of $v$ where $m$ is $0$, and is $0$ elsewhere",
     "uneven_grad": r"$\mathrm{uneven\_grad}(x, k, c)$ is a worker's gradient at $x$, with its noise, "

@@ -55,7 +55,7 @@ SIGNATURES = {
         ("rescale masked coordinate_mean dct idct part newton_schulz orthogonalise operate", (EITHER,), (EITHER,)),
         ("grad full_grad uneven_grad", (EITHER,), (PER_WORKER,)),
         ("mean mean_sent total tree_mean", (PER_WORKER,), (SHARED,)),
-        ("spread", (SHARED,), (PER_WORKER,)),
+        ("spread stale", (SHARED,), (PER_WORKER,)),
         ("gossip push gathered flip group_mean sample seldom", (PER_WORKER,), (PER_WORKER,)),
         ("line_search cut_rank", (SHARED,), (SHARED,)),
         ("times divide outside", (EITHER, EITHER), (EITHER,)),

@@ -9,6 +9,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.problems import get_problem
+from verify_rates.solvers._engine.ages import Ages
 from verify_rates.solvers._engine.arrays import ArrayWorld, SumWorld
 from verify_rates.solvers._engine.plan import generators, twins
 from verify_rates.solvers._kinds import words_that
@@ -59,7 +60,8 @@ def world(word, seed):
     if word in OF_SUMS:
         further = {"M": "linear_operator"} if word in ("apply", "adjoint") else {}
         return SumWorld(get_problem({"f": f"quadratic(n=1, d={D})"} | further), gens, shared, **parts)
-    return ArrayWorld(Zero(), gens, shared, **parts)
+    reads = Ages(tau=1, n=N, rounds=1, sampled=None).reads((seed, 0), np.zeros(D))
+    return ArrayWorld(Zero(), gens, shared, reads=reads, **parts)
 
 
 # Each gets per-worker vectors u and v.  Positions count from the minimiser.
@@ -68,6 +70,7 @@ CALLS = {
     "grad_pair": lambda w, v, u: w.grad_pair(v, u),
     "prox": lambda w, v, u: w.prox(v, 0.5),
     "spread": lambda w, v, u: w.spread(v[0]),
+    "stale": lambda w, v, u: w.stale(v[0]),
     "delay": lambda w, v, u: w.delay(u[None], v)[1],
     "low_rank_mean": lambda w, v, u: w.low_rank_mean(v, u[0], 1, 2),
     "dct": lambda w, v, u: w.dct(v, 3),

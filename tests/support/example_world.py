@@ -3,6 +3,7 @@
 import numpy as np
 
 import verify_rates as vr
+from verify_rates.solvers._engine.ages import Ages
 from verify_rates.solvers._engine.arrays import ArrayWorld
 from verify_rates.solvers._engine.plan import generators, twins
 from verify_rates.solvers.compressors import get_compressor
@@ -16,4 +17,5 @@ def within_a_step():
     gens, shared = generators(problem.n, 0, 0)
     mixing = np.array([[[0.75, 0.25], [0.25, 0.75]]])
     w = ArrayWorld(problem, gens, shared, get_compressor("topk:1"), mixing, twins=twins(gens))
+    w.reads = Ages(tau=1, n=2, rounds=1, sampled=None, given=np.array([[0, 1]])).reads((0, 0), np.zeros(2))
     return {"np": np, "vr": vr, "w": w}

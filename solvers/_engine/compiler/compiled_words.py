@@ -20,6 +20,7 @@ from numba.extending import register_jitable
 from verify_rates.errors import UsageError
 from verify_rates.solvers import words
 from verify_rates.solvers._chunks import largest_divisor
+from verify_rates.solvers._engine.ages import ABSENT
 from verify_rates.solvers._engine.arrays import TOO_MANY_FLIPS
 from verify_rates.solvers._engine.compiler.machine import (
     _early,
@@ -171,6 +172,31 @@ def _delay(w, q, v):
         return later, q[0] + v if _early(w) == tau else q[0].copy()
 
     return delay if _ndim(q) == _ndim(v) + 1 else None
+
+
+@word
+def _listed_age(w, i):
+    """That of worker i in the row of the latest call, as ``Reads`` finds it."""
+    row = min(max(w.first_row + w.stale_calls[0] - 1, 0), w.ages.size // w.n - 1)
+    return w.ages[row * w.n + i]
+
+
+@meaning(words.stale)
+def _stale(w, x):
+    def stale(w, x):
+        newest, size = w.stale_calls[0], w.past.shape[0]
+        for k in range(w.d):
+            w.past[newest % size, k] = x[k]
+        w.stale_calls[0] += 1
+        out = fresh(w, (w.n, w.d))
+        for i in range(w.n):
+            age = max(_listed_age(w, i), 0) if w.ages.size else int(generator(w.age_draws, 0).random() * size)
+            place = (newest - age) % size
+            for k in range(w.d):
+                out[i, k] = w.past[place, k]
+        return out
+
+    return stale if _ndim(x) == 1 else None
 
 
 @meaning(words.chance)
@@ -372,7 +398,9 @@ def _draw_workers(w, p):
     """As ``ArrayWorld.drawn_workers`` does."""
     wanted = w.sampled
     for i in range(w.n):
-        if w.sampled:
+        if w.has_arrivals:
+            w.taking_part[i] = _listed_age(w, i) != ABSENT
+        elif w.sampled:
             w.taking_part[i] = generator(w.shared, 0).random() * (w.n - i) < wanted
             wanted -= w.taking_part[i]
         else:

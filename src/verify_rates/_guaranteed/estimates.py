@@ -12,7 +12,7 @@ Up to the next stop, it also adds up ``||C(v) - v||^2`` and ``||v||^2`` over all
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import pairwise
 from types import ModuleType
 from typing import NamedTuple, cast
@@ -26,7 +26,7 @@ from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.by_tensor import world_for
 from verify_rates.solvers._engine.choice import Float32
 from verify_rates.solvers._engine.history import History, Setup
-from verify_rates.solvers._engine.preparation import make_plan
+from verify_rates.solvers._engine.preparation import Delays, make_plan
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.oracle import Compressor, Oracle
 
@@ -97,7 +97,7 @@ def _first_run(history: History, setup: Setup, steps: int) -> Run:
         setup.x0,
         every=steps,
         sampled=settings.get("sampled"),
-        delays=cast(str | Sequence[int] | None, settings.get("delays")),
+        delays=cast(Delays, setup.options.get("delays")),
     )
     xp = np if settings["dtype"] == "float64" else Float32(np)
     return Run(plan, (settings["seed"], settings["trials"][0]), xp, world_for)

@@ -362,6 +362,10 @@ class EventWorld(ThroughOperate):
     def delay(self, q, v):
         return ((*q[1:], v), q[0]) if q else (q, v)
 
+    def stale(self, x):
+        """A worker receives one model, whatever its age."""
+        return self.spread(x)
+
     def chance(self, p):
         """Follow ``coins``, and give heads after their end.  Probabilities 0 and 1 use no coin."""
         if p <= 0 or p >= 1:

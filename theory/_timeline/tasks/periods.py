@@ -59,7 +59,7 @@ def _tasks(graph: Graph) -> tuple[list[Any], list[int]]:
             places.append(args[-1 if op in ("sample", "part", "seldom") else 0])
         if op == "delay":
             costs += sorted(form & SHORTENING)
-        elif op in WORDS and op not in ("each", "sample", "spread"):
+        elif op in WORDS and op not in ("each", "sample", "spread", "stale"):
             form = frozenset([op if op in SHORTENING else "whole"]) | (
                 forms[args[0]] if op in KEEPING_ZEROS else frozenset()
             )

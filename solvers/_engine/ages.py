@@ -1,0 +1,114 @@
+"""The models that ``stale`` may return in a run, and the age of the one that each worker gets.
+
+A ring keeps the arguments of the last tau + 1 calls, and begins full of x0.  The ages are drawn uniformly from 0 to
+tau, by a generator of their own, or they come from a *table* with a row for each round and a column for each worker.
+Row r is about the model after r rounds.  An entry ABSENT says that the worker's result does not arrive in that round.
+
+``checked_table`` tests what a caller gives.  ``Reads`` is the memory of one trial, which both engines share.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import cast
+
+import numpy as np
+from numpy import ndarray
+from numpy.typing import ArrayLike
+
+from verify_rates.errors import UsageError
+
+ABSENT = -1
+TableOfTrial = Callable[[tuple[int, int], int], ArrayLike]  # from the seed and the number of rounds
+
+_AGE_DRAWS = 17  # a third number in the seed keeps the ages independent of all other draws
+_FORMS = "delays gives the ages of stale: 'any', a list with one for each round, or a table by round and worker."
+
+
+@dataclass(frozen=True)
+class Ages:
+    """How a job gets its ages.
+
+    Attributes
+    ----------
+    first_row : that of the first call.  It is 1 if the step hands ``stale`` its new model.
+    given : a checked table, or a function that makes one for each trial.  Without it the ages are drawn.
+    """
+
+    tau: int
+    n: int
+    rounds: int
+    sampled: int | None
+    first_row: int = 0
+    given: ndarray | TableOfTrial | None = None
+
+    def checked_table(self, given: object) -> ndarray:
+        """The ages as an array (rounds, n).  A list has one age for all workers of a round."""
+        try:
+            table = np.asarray(given)
+        except ValueError:
+            raise UsageError(_FORMS) from None
+        if table.ndim not in (1, 2) or table.dtype.kind not in "iuf":
+            raise UsageError(_FORMS)
+        if table.ndim == 2 and table.shape[1] != self.n:
+            raise UsageError(f"the table of ages has {table.shape[1]} columns, but there are {self.n} workers.")
+        if len(table) < self.rounds:
+            raise UsageError(f"delays has the ages of {len(table)} rounds, but the run has {self.rounds}.")
+        table = table[: self.rounds].reshape(self.rounds, -1)
+        if not np.all((table >= ABSENT) & (table == np.floor(table))):
+            raise UsageError(f"an age is a whole number from 0 on, or {ABSENT} for a worker that does not arrive.")
+        if table.max() > self.tau:
+            raise UsageError(f"an age of {table.max():g} rounds exceeds tau = {self.tau}; make tau as large.")
+        table = np.ascontiguousarray(np.broadcast_to(table, (self.rounds, self.n)), np.int64)
+        self._require_samples(table)
+        return table
+
+    def _require_samples(self, table: ndarray) -> None:
+        arrivals = (table != ABSENT).sum(axis=1)
+        if arrivals.min() == self.n:
+            return
+        for row in np.flatnonzero(arrivals != (self.sampled or self.n))[:1]:
+            raise UsageError(
+                f"{arrivals[row]} workers arrive in round {row} of the table of ages; "
+                "the same number must arrive in every round, and sampled must be that number."
+            )
+
+    def reads(self, seed: tuple[int, int], x0: ndarray) -> Reads:
+        """The memory of a trial before its first step."""
+        table = self.checked_table(self.given(seed, self.rounds)) if callable(self.given) else self.given
+        generator = np.random.default_rng(np.random.SeedSequence((*seed, _AGE_DRAWS)))
+        has_arrivals = table is not None and bool((table == ABSENT).any())
+        return Reads([x0] * (self.tau + 1), self.n, generator, table, has_arrivals, self.first_row)
+
+
+@dataclass
+class Reads:
+    """The ring of one trial.  The argument of call c lies at c modulo its length."""
+
+    models: list[ndarray]
+    n: int
+    generator: np.random.Generator
+    table: ndarray | None = None
+    has_arrivals: bool = False
+    first_row: int = 0
+    calls: int = 0
+
+    @property
+    def _row(self) -> ndarray:
+        """That of the latest call."""
+        table = cast(ndarray, self.table)
+        return table[min(max(self.first_row + self.calls - 1, 0), len(table) - 1)]
+
+    def read(self, x: ndarray) -> list[ndarray]:
+        """Keep the model of this call, and give one for each worker."""
+        newest, size = self.calls, len(self.models)
+        self.models[newest % size] = x
+        self.calls += 1
+        ages = self.generator.random(self.n) * size if self.table is None else np.maximum(self._row, 0)
+        return [self.models[(newest - int(age)) % size] for age in ages]
+
+    @property
+    def arrivals(self) -> list[bool]:
+        """Who arrives with the work on the latest models."""
+        return [bool(age != ABSENT) for age in self._row]
