@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import gzip
+import hashlib
 import re
 import unicodedata
 from collections import Counter
 from collections.abc import Sequence
 from functools import cache
 from itertools import chain
+from pathlib import Path
 
 import numpy as np
 
@@ -23,10 +26,29 @@ with later():
     from pydoc_data import topics
 
 TOKENS = ("letters", "words")
+MANUAL = "the manual of verify-rates 1.1"
 INSTALLED = "Python's language reference"
+NAME_OF_INSTALLED = "python_reference"  # as the option data
 BYTES_A_LETTER = 60  # while a text is split and numbered
 _JOINERS = "\u2019\u200c\u200d"  # the curly apostrophe, and what stands inside Persian and Indic words
 _TABLE = re.compile(r"\.[ct]sv(\.\w+)?$", re.IGNORECASE)
+
+
+def built_in_text(name: str | None, sha256: str) -> tuple[str, str]:
+    """Its source in words, and the text.  Descriptions from version 1.1 name Python's text only by its checksum."""
+    if name is None and sha256 in ("", checksum_of([manual_text()])):
+        return MANUAL, manual_text()
+    return INSTALLED, installed_text()
+
+
+def checksum_of(texts: Sequence[str]) -> str:
+    return hashlib.sha256("\n".join(texts).encode()).hexdigest()
+
+
+@cache
+def manual_text() -> str:
+    """A frozen copy, without its markup and its generated pages.  Stored results rest on it, so it is never renewed."""
+    return _plain(gzip.decompress(Path(__file__).with_name("manual.txt.gz").read_bytes()).decode())
 
 
 @cache

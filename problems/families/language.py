@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import logging
 import math
 import os
@@ -20,7 +19,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems._data.account import Account
 from verify_rates.problems._data.clients import held_by
 from verify_rates.problems._data.folders import account_of_files
-from verify_rates.problems._data.text import INSTALLED, TOKENS, installed_text, numbered, texts_in
+from verify_rates.problems._data.text import NAME_OF_INSTALLED, TOKENS, built_in_text, checksum_of, numbered, texts_in
 from verify_rates.problems._known import NOTHING_KNOWN
 from verify_rates.problems.base import Family, Kernels, choice, host, number
 from verify_rates.solvers._data_paths import files_in
@@ -70,8 +69,8 @@ class Language(Family):
 
     Parameters
     ----------
-    data : a text file, several with one for each client, or LEAF's JSON of letters; None: the language reference that
-        comes with Python.
+    data : a text file, several with one for each client, or LEAF's JSON of letters; None: a frozen copy of this
+        package's manual; python_reference: the language reference that comes with Python, and differs by its version.
     n : workers; None: 4, or one for each file.
     tokens : letters or words.
     vocabulary : number of different tokens, of which the last stands for all rare ones; None: 32 letters or 128 words.
@@ -108,16 +107,13 @@ class Language(Family):
     weights: Weights = None
 
     def _read(self) -> None:
-        files = files_in(self.data)
-        if files is None and self.data is not None:
-            if not isinstance(self.data, (str, os.PathLike)):
-                raise UsageError(f"data of language must be the path of a text, not a {type(self.data).__name__}.")
-            files = [os.fspath(self.data)]
-        self._given, account = texts_in(files) if files else ({INSTALLED: installed_text()}, Account())
-        self._account = account.beside(account_of_files(self.data, files or []))
-        self.data = files[0] if files and len(files) == 1 else files
+        is_named = isinstance(self.data, str) and self.data == NAME_OF_INSTALLED and not os.path.exists(self.data)
+        if is_named or self.data is None:
+            self._source, text = built_in_text(NAME_OF_INSTALLED if is_named else None, self.sha256)
+            self._given, self._account = {self._source: text}, Account()
+        else:
+            self._read_files()
         self._sources = list(self._given)
-        self._source = f"{len(files)} files" if files and len(files) > 1 else str(self.data or INSTALLED)
         self.data_left_out, self.data_warnings = self._account.left_out, self._account.warnings
         for sentence in self.data_warnings:
             logging.getLogger("verify_rates").warning("warning: %s: %s.", self._source, sentence)
@@ -129,6 +125,17 @@ class Language(Family):
                 f"language has n = {self.n} workers for {self._source}; give one file or user for each worker, "
                 "or deal the text anew with the option shards=homogeneous."
             )
+
+    def _read_files(self) -> None:
+        files = files_in(self.data)
+        if files is None:
+            if not isinstance(self.data, (str, os.PathLike)):
+                raise UsageError(f"data of language must be the path of a text, not a {type(self.data).__name__}.")
+            files = [os.fspath(self.data)]
+        self._given, account = texts_in(files)
+        self._account = account.beside(account_of_files(self.data, files))
+        self.data = files[0] if len(files) == 1 else files
+        self._source = files[0] if len(files) == 1 else f"{len(files)} files"
 
     def _check(self) -> None:
         self.seed = number("seed", self.seed, 0, whole=True)
@@ -147,7 +154,7 @@ class Language(Family):
 
     def _texts(self) -> list[str]:
         texts = list(vars(self).pop("_given").values())  # only the tokens stay
-        checksum = hashlib.sha256("\n".join(texts).encode()).hexdigest()
+        checksum = checksum_of(texts)
         if self.sha256 not in ("", checksum):
             raise UsageError(f"{self._source} is not the text asked for: its SHA-256 is {checksum}, not {self.sha256}.")
         self.sha256 = checksum

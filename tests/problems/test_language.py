@@ -1,13 +1,16 @@
-"""The small language model.  The installed text differs between versions of Python, so no number rests on it."""
+"""The small language model."""
 
 import gzip
 import math
+import tomllib
+from pathlib import Path
 
 import array_api_strict
 import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.problems._data import text
 
 TEXT = "".join(f"Café {k} opens at {k % 7}, and shuts at {k % 5}.\n" for k in range(60))
 
@@ -49,11 +52,37 @@ def test_held_out_text_is_never_trained_on_whatever_the_workers(file):
 
 
 @pytest.mark.slow
-def test_it_learns_more_than_the_frequencies_of_the_installed_text():
+def test_it_learns_more_than_the_frequencies_of_the_default_text():
     problem = vr.get_problem("language")
     shares = np.bincount(problem._text) / len(problem._text)
     run = vr.simulate("adam", problem, {"gamma": 0.02}, steps=60, engine="numpy")
     assert run.values["held_out_loss"][0, -1] < -0.9 * shares @ np.log(shares)
+
+
+@pytest.mark.slow
+def test_the_default_text_is_the_same_whatever_python_brings(monkeypatch):
+    monkeypatch.setattr(text, "installed_text", lambda: pytest.fail("Python's text was read"))
+    problem = vr.get_problem("language")
+    assert problem.sha256 == "203d6d82bad30a9de816020551d15ed2e6e1a9cd304da983d4ca0e479029db4a"
+    assert problem.data_read.startswith("336375 letters of the manual")
+    assert problem.held_out_value(problem.start) == pytest.approx(3.517650228273078, rel=1e-12)
+    assert vr.get_problem(**problem.describe()).describe() == problem.describe()
+
+
+def test_the_default_text_is_in_the_wheel():
+    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text("utf-8"))
+    (name,) = project["tool"]["setuptools"]["package-data"][text.__package__]
+    assert Path(text.__file__).with_name(name).is_file()
+
+
+@pytest.mark.slow
+def test_the_former_text_is_read_by_its_name_or_its_checksum():
+    named = vr.get_problem("language(data=python_reference)")
+    assert "of Python's language reference" in named.data_read
+    for description in (named.describe(), named.describe() | {"data": None}):  # the second is that of version 1.1
+        assert vr.get_problem(**description).data_read == named.data_read
+    with pytest.raises(vr.UsageError, match="not the text asked for"):
+        vr.get_problem("language", sha256="f" * 64)
 
 
 SAVED = {name: TEXT.replace("\n", "\r\n").encode(name) for name in ("utf-16", "utf-8-sig", "cp1252")}
