@@ -105,7 +105,7 @@ class Experiment:
     ----------
     headline : the paper's main claim, in one sentence.
     needs : the conditions that this claim needs, as a short noun phrase, such as "heavy-tailed noise".
-    races : the first one stands in the overview.
+    races : one rule decides which model comes first on the page; those on one model keep their order.
     setting : sentences on how the races meet these conditions, and where they depart from the paper.
     hindsight : sentences on each setting that was chosen after a look at results.  It is empty if there is none.
     finding : sentences on why the effect appears or does not.  Only this is written after the runs.  It repeats none
@@ -113,6 +113,7 @@ class Experiment:
     our_bound, papers_bound : a method on one problem and a range of networks, to draw a bound in seconds.  The paper's
         has a ``claim`` among its arguments.  Without ``our_bound``, our bound is drawn over the steps.
     not_drawn : why the paper's own bound is not drawn, if we know something of it.
+    own_task : what the claim needs and the small language model lacks, such as "a convex problem".
     """
 
     headline: str
@@ -124,3 +125,4 @@ class Experiment:
     our_bound: Contender | None = None
     papers_bound: Contender | None = None
     not_drawn: str = "we have no formula from its text, or from a description of it"
+    own_task: str = ""

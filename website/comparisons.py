@@ -4,8 +4,6 @@ A call that is stored is skipped, so an interrupted experiment goes on.
 """
 
 import argparse
-import platform
-import sys
 import time
 from pathlib import Path
 from types import ModuleType
@@ -14,10 +12,13 @@ from bound_curve import bound_curve
 
 import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._pages.experiment.bounds import on_hard_functions
 from verify_rates._pages.experiment.calls import calls_of
 from verify_rates._pages.experiment.figure import draw_experiment
 from verify_rates._pages.experiment.section import section
-from verify_rates._pages.experiment.stored import CURVE, PYTHON_OF_THE_TEXT, Stored
+from verify_rates._pages.experiment.stored import CURVE, Stored
+from verify_rates.theory._experiment import Asked
 
 
 def experiments() -> dict[str, ModuleType]:
@@ -31,23 +32,21 @@ def needs_curve(module: ModuleType) -> bool:
     return bool(optimiser and optimiser.bounded.kind and not module.EXPERIMENT.our_bound)
 
 
-def warn_of_another_text(problem: str) -> None:
-    if problem.startswith("language") and platform.python_version() != PYTHON_OF_THE_TEXT:
-        print(
-            f"warning: the pages train on the language reference of Python {PYTHON_OF_THE_TEXT}. "
-            "This Python has another one, so its times will differ; do not commit them.",
-            file=sys.stderr,
-        )
+def compared(asked: Asked) -> Comparison:
+    """With the runs on a hard function that a page draws.  They are made only when they are read."""
+    result = vr.compare(**asked, jobs=1)
+    for study in result.studies:
+        on_hard_functions(study)
+    return result
 
 
 def run(slug: str, module: ModuleType, again: bool) -> None:
     stored, calls = Stored(slug), calls_of(module.EXPERIMENT)
     for command, asked in calls.items():
         if again or command not in stored:
-            warn_of_another_text(str(asked.get("problem")))
             print(command, flush=True)
             start = time.process_time()
-            stored.add_comparison(asked, vr.compare(**asked, jobs=1))
+            stored.add_comparison(asked, compared(asked))
             print(f"  {time.process_time() - start:.1f} CPU seconds", flush=True)
     if needs_curve(module) and (again or CURVE not in stored):
         stored.add_curve(bound_curve(module.PAPER.optimiser))

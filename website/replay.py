@@ -22,7 +22,7 @@ from types import ModuleType
 from unittest import mock
 
 from bound_curve import bound_curve
-from comparisons import experiments, needs_curve, warn_of_another_text
+from comparisons import experiments, needs_curve
 
 import verify_rates as vr
 from verify_rates._compare import call
@@ -221,7 +221,6 @@ def faults_of_paper(what: str, slug: str, paper: ModuleType) -> Iterator[str]:
     stored, faults_of = Stored(slug), faults_of_runs if what == "runs" else faults_of_tuning
     for command, asked in calls_of(paper.EXPERIMENT).items():
         if command in stored:
-            warn_of_another_text(str(asked.get("problem")))
             yield from faults_of(asked, stored.comparison(asked))
         else:
             yield f"nothing is stored for {command}"

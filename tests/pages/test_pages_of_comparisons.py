@@ -18,6 +18,7 @@ from verify_rates._pages.experiment.bounds import papers_claim, study_of
 from verify_rates._pages.experiment.calls import at_best_batch, at_given_batch, calls_of
 from verify_rates._pages.experiment.figure import figure_of
 from verify_rates._pages.experiment.gains import Gain, Raced, Time
+from verify_rates._pages.experiment.opening import in_order
 from verify_rates._pages.experiment.overview import overview
 from verify_rates._pages.experiment.section import section
 from verify_rates._pages.experiment.stored import Stored
@@ -37,7 +38,7 @@ RACE = Race("a task", {"problem": LOGISTIC}, BANDWIDTH, Contender("A", "ef_sgd")
 def test_every_optimiser_is_compared_with_a_baseline_and_contradicts_no_bound(slug):
     experiment, stored = EXPERIMENTS[slug], Stored(slug)
     assert PAPERS[slug].SUMMARY and experiment.finding
-    assert Raced(experiment.races[0], stored).given_batch.own.arrives
+    assert Raced(in_order(experiment)[0], stored).given_batch.own.arrives
     for race in experiment.races:
         assert len({one.title for one in race.contenders}) == len(race.contenders) > 1
     for result in map(stored.comparison, calls_of(experiment).values()):
@@ -99,6 +100,9 @@ def time(title, seconds, accuracy=""):
         ((10, 8, 16), (20, 15, 24), "2.0 (0.94 to 3.0), undecided"),
         ((10, 8, 12), (12, 10, 16), "1.2 (0.83 to 2.0), a tie"),
         ((100, 100, 100), (104, 104, 104), "1.0 (1.0 to 1.0), a tie"),
+        ((10, 9, 10.3), (12, 10.4, 13.5), "1.20 (1.01 to 1.50), faster"),
+        ((100, 100, 100), (112, 112, 112), "1.12 (1.12 to 1.12), faster"),
+        ((10, 8, 12), (12.46, 10, 16), "1.2 (0.83 to 2.0), a tie"),
         ((10, 8, 12), (NAN, INF, INF), "only A arrives"),
         ((INF, INF, INF), (10, 8, 12), "only B arrives"),
         ((NAN, INF, INF), (INF, INF, INF), "neither arrives"),
@@ -139,7 +143,7 @@ def test_the_figure_draws_each_time_at_its_condition(raced):
     (axes,) = figure_of("made_up", Experiment("", "", (raced.race,), "")).axes
     lines = {line.get_label(): list(line.get_ydata()) for line in axes.lines}
     assert (lines["A"], lines["B"]) == ([2, 3, 4, 40], [1, 8, 80, 800])
-    assert axes.get_xticklabels()[-1].get_text() == "100 Mbit/s"
+    assert [label.get_text() for label in axes.get_xticklabels()[-2:]] == ["100 Mbit/s", "100 Mbit/s,\nbest batch"]
 
 
 def test_a_condition_fills_its_blanks_for_all_contenders():

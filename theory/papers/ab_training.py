@@ -52,6 +52,7 @@ EXPERIMENT = Experiment(
     headline="By training thin factors in independent groups, AB-training sends about 70 % less than data-parallel "
     "training, at a similar accuracy.",
     needs="weights of low rank and little bandwidth",
+    own_task="weights of low rank",
     races=(
         Race(
             "a quadratic whose minimiser has low rank",

@@ -56,6 +56,7 @@ EXPERIMENT = Experiment(
         "data as it does with top-k, and variance reduction makes it more accurate."
     ),
     needs="heterogeneous data and a narrow link",
+    own_task="a convex problem",
     races=(
         Race(
             "logistic regression on data sorted by label",
@@ -79,19 +80,20 @@ EXPERIMENT = Experiment(
     setting=(
         "Four workers hold different digits. We know the paper's experiments only from memory, so all values are "
         "ours. The share of top-k is tuned, while the threshold is fixed at each point of the figure. A step of "
-        "EC-LSVRG is charged three batches: two for its pair of gradients, and one for the occasional full gradient."
+        "EC-LSVRG is charged three batches: two for its pair of gradients, and one for the occasional full gradient. "
+        "The bound is drawn for a target of 10 %, since a run on the hard function to 1 % would take too long."
     ),
     hindsight="We chose the threshold 0.15 after runs had shown that it saves traffic, while 0.01 saves none.",
     finding=(
-        "The threshold saves most of the traffic of SGD, but it has no clear lead over top-k here. The two tie where "
-        "they send about equally much, and a higher threshold gains a little by sending less than one entry a step, "
+        "The threshold saves most of the traffic of SGD. It ties with top-k where the two send about equally much, and "
+        "a lower threshold is slower. A higher one can be a little faster by sending less than one entry a step, "
         "which top-k cannot do. At its best batch, the baseline wins by not compressing at all. The paper's second "
         "effect does appear: variance reduction allows a longer step, and its gain grows as the accuracy tightens."
     ),
     our_bound=Contender(
         "EC-SGD",
         "ec_sgd(compressor=hard_threshold(lam=0.01))",
-        {"problem": _BY_LABEL, "bandwidth": "100Mbit/s:100Gbit/s:4", "latency": "1ms"},
+        {"problem": _BY_LABEL, "target": 0.1, "bandwidth": "100Mbit/s:100Gbit/s:4", "latency": "1ms"},
     ),
 )
 

@@ -90,9 +90,9 @@ EXPERIMENT = Experiment(
     "trial on the complete graph had reached the target. We added the race over the bandwidth after AET-SGD had lost "
     "the first one, although it had sent far fewer messages.",
     finding="AET-SGD needs far fewer messages, as the paper says, but its long rounds come with a smaller step size "
-    "and more steps. So it wins where bandwidth is scarce, and loses where only the latency is high, since short "
-    "rounds can hide that by letting their updates arrive late. With the best batch, short rounds save about as many "
-    "messages, and the gain on the narrow link is gone.",
+    "and more steps. So it wins where bandwidth is scarce, and loses on the wide links. It does so even at a high "
+    "latency, since short rounds can hide that by letting their updates arrive late. With the best batch, short "
+    "rounds save about as many messages, and the gain on the narrow link is gone.",
 )
 
 # c is the growth of the rounds, and a = s_r*T_comp.  lat is the delay of a message, and tau is the allowed lag d_round.

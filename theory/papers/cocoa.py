@@ -72,6 +72,7 @@ EXPERIMENT = Experiment(
         "when communication is slow."
     ),
     needs="a convex problem and a high latency",
+    own_task="a convex problem",
     races=(
         Race(
             "logistic regression",

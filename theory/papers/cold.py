@@ -72,6 +72,7 @@ EXPERIMENT = Experiment(
         "bits than uncompressed gossip."
     ),
     needs="exact gradients, a high accuracy and a narrow link",
+    own_task="a strongly convex problem",
     races=(
         Race(
             "logistic regression with exact gradients",

@@ -106,7 +106,7 @@ EXPERIMENT = Experiment(
         "The gain in time appears on all but the widest link, and a larger batch for the baseline takes away most of "
         "it. But the compression is not free here: DGC needs more than twice the steps to reach the same loss, "
         "probably because the run is short beside the time that an entry waits. Momentum correction and masking save "
-        "only a few of the steps of gradient dropping."
+        "less than a fifth of the steps of gradient dropping."
     ),
 )
 

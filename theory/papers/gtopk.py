@@ -83,11 +83,11 @@ EXPERIMENT = Experiment(
     "with 8 workers and 5 % in a trial that did not time the tree. With 32 workers, its error then stayed at 1.4 % "
     "of its start, while both rivals reached 1 %. So we relaxed the target to 5 % for all, and added the wider "
     "language model. Its target lies a little above the loss of dense SGD after 256 steps.",
-    finding="A step of gTop-k is cheaper than one of top-k from eight workers on, as the paper's costs say, but it "
-    "needs too many more steps to finish sooner. On the regression, it needs more steps with many workers than with "
-    "few, while top-k needs fewer, and a larger batch does not help it. The probable cause is that a step changes "
-    "only k entries however many workers there are, and that the merges lose a part of the gradient. On the wider "
-    "model and the paper's link, it is not clearly behind top-k, and it beats dense SGD.",
+    finding="On the language model and the paper's link, gTop-k beats dense SGD, and it is not clearly behind top-k. "
+    "On faster links it is behind. On the regression, a step of gTop-k is cheaper than one of top-k from eight "
+    "workers on, as the paper's costs say, but it needs too many more steps to finish sooner. With 32 workers it needs "
+    "more steps than with 4, while top-k needs fewer, and a larger batch does not help it. The probable cause is that "
+    "a step changes only k entries however many workers there are, and that the merges lose a part of the gradient.",
     not_drawn="a description of the companion paper gives the assumption of its theorem, but no formula",
 )
 CODE: dict[str, Any] = dict(kind="identity", source=Source("released code", read=Reading.CODE))

@@ -76,6 +76,7 @@ EXPERIMENT = Experiment(
         "several times faster than the same system without it."
     ),
     needs="embeddings with skewed use, a long run and a narrow link",
+    own_task="an embedding table",
     races=(
         Race(
             "a small embedding table",

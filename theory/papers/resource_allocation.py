@@ -96,6 +96,7 @@ EXPERIMENT = Experiment(
         "quantised."
     ),
     needs="links with delays",
+    own_task="an allocation problem",
     races=(
         Race(
             "an allocation over links with a delay",

@@ -78,6 +78,7 @@ EXPERIMENT = Experiment(
     headline="Under gradient noise with heavy tails, Bi2Clip converges where local SGD is unstable, and it trains "
     "language models like Adam without storing or sending any moments.",
     needs="heavy-tailed noise",
+    own_task="heavy-tailed noise",
     races=(
         Race(
             "a quadratic with Student noise",

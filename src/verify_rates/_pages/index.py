@@ -45,8 +45,8 @@ def index_page(
     others = [slug for slug in slugs if slug not in distributed]
     parts = [
         "# Papers and errata",
-        "Each paper has a page that says what its method does, how it compares with its baseline, "
-        "and which of its claims hold.",
+        "Each paper has a page with the verdicts on those of its claims that we have written down. "
+        "The pages in the first table also compare a method with a baseline.",
         overview(papers, folder),
         "## All papers",
         f"The claims on these {len(papers)} pages have the following verdicts: {counts(every, results)}. "

@@ -14,6 +14,7 @@ from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._pages.compare import difference, text_difference
 from verify_rates._pages.data import caption, data_of
 from verify_rates._pages.experiment.gains import Raced
+from verify_rates._pages.experiment.opening import in_order
 from verify_rates._pages.experiment.section import figure_name
 from verify_rates._pages.experiment.stored import Stored
 from verify_rates._pages.index import index_page
@@ -80,7 +81,7 @@ def page(slug: str, module: Any, results: Mapping[str, Result], suite: str = "qu
     text = paper_page(slug, module, results, suite, caption(data, about) if data else None)
     if not hasattr(module, "EXPERIMENT"):
         return Page(slug, text, data)
-    first = Raced(module.EXPERIMENT.races[0], Stored(slug))
+    first = Raced(in_order(module.EXPERIMENT)[0], Stored(slug))
     return Page(slug, text, data, first.given_batch.own.comparison, module.EXPERIMENT)
 
 

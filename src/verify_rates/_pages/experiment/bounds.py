@@ -3,35 +3,59 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.text import upper_edge
+from verify_rates._compare.words import in_a_row, span
 from verify_rates._pages.experiment.calls import with_bound
-from verify_rates._pages.experiment.gains import rough
-from verify_rates._pages.experiment.stored import Stored
+from verify_rates._pages.experiment.gains import remarks_of, rough
+from verify_rates._pages.experiment.stored import BoundCurve, Stored
 from verify_rates._pages.words import prose
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import Contender, Experiment
 from verify_rates.theory.claims import Claim, claims
 from verify_rates.theory.sources import Reading
 
-OWN_BOUNDS = {  # how a bound of the paper must have been read, its name in the legend, and its source in a sentence
-    Reading.PAPER: ("the paper's bound", "as its authors state it ({source})"),
-    Reading.SECOND_HAND: ("the paper's bound, at second hand", "from {source}; we have not read the paper's text"),
+SOURCES = {  # how a bound of the paper must have been read, what the legend adds, and its source in a sentence
+    Reading.PAPER: ("", "the authors' text ({source})"),
+    Reading.SECOND_HAND: (" at second hand", "{source}; we have not read the paper's text"),
 }
 ORDER_ALONE = (
-    "We know only its order. We have set its constants to 1 and filled in its step size and conditions, as the claim "
-    "says. So the height of that line is ours, and says nothing for or against the paper."
+    "We have set its constants to 1, and filled in the rest as the claim says, such as the step size and the "
+    "conditions. So the height of that line says nothing for or against the paper."
 )
+MADE_FOR_THE_BOUND = "This task is built from the bound's assumptions, but another one may be harder."
+FAR = 100  # a bound that ends this many times above the error is also compared with it in steps
+
+
+class Hard(NamedTuple):
+    """The seconds on hard functions with the problem's constants, for each network.
+
+    ``is_tuned`` tells exact errors at the best step size from runs at that of the bound.
+    """
+
+    seconds: list[float]
+    is_tuned: bool
+
+    @property
+    def label(self) -> str:
+        return "on hard functions, tuned" if self.is_tuned else "on a hard function, with the bound's step size"
 
 
 def papers_claim(contender: Contender) -> Claim:
     """The claim that is drawn as the paper's.  One that we recall or derive is refused."""
     claim = claims()[str(contender.asked["claim"])]
-    if claim.cited.read not in OWN_BOUNDS:
+    if claim.cited.read not in SOURCES:
         raise UsageError(f"{claim.id} is not from the paper or a description of it, so it is not the paper's bound.")
     return claim
+
+
+def label_of(claim: Claim) -> str:
+    """In a legend.  Only a bound with the paper's own constants is called the paper's."""
+    hand, _ = SOURCES[claim.cited.read]
+    return f"the paper's order{hand}, with our constants" if claim.unknown_constants else f"the paper's bound{hand}"
 
 
 def study_of(contender: Contender, stored: Stored) -> Study:
@@ -39,31 +63,98 @@ def study_of(contender: Contender, stored: Stored) -> Study:
     return study
 
 
+def on_hard_functions(study: Study) -> Hard | None:
+    """The lower edge of the worst case.  Where that is unknown, it asks for runs, unless the study is a stored one."""
+    forced = [point.forced for point in study.points]
+    if any(map(math.isfinite, forced)):
+        return Hard(forced, is_tuned=True)
+    of_runs = [point.hard for point in study.points]
+    return Hard(of_runs, is_tuned=False) if any(map(math.isfinite, of_runs)) else None
+
+
 def about_the_bounds(experiment: Experiment, stored: Stored) -> str:
-    """As Markdown."""
-    sentences = ["**The bound.**"]
-    if stored.curve:
-        sentences.append(prose(stored.curve.sentences))
-    if ours := experiment.our_bound:
-        sentences += map(prose, _in_seconds("Our worst-case bound", ours.title, study_of(ours, stored)))
-    if not (theirs := experiment.papers_bound):
-        return " ".join([*sentences, f"No bound of the paper is drawn: {prose(experiment.not_drawn)}."])
-    claim = papers_claim(theirs)
-    _, how = OWN_BOUNDS[claim.cited.read]
-    source = prose(how.format(source=claim.source))
-    sentences.append(f"The dashed line is the paper's bound [`{claim.id}`](#{claim.id}), {source}.")
-    study = study_of(theirs, stored)
-    sentences += [ORDER_ALONE] if claim.unknown_constants else map(prose, _in_seconds("It", "", study))
-    return " ".join(sentences)
+    """As Markdown, with a paragraph for our bound and one for the paper's."""
+    ours = list(_over_steps(stored.curve)) if stored.curve else []
+    if contender := experiment.our_bound:
+        ours += _in_seconds(f"Our worst-case bound for {contender.title}", study_of(contender, stored))
+    paragraphs = [f"**The bound.** {prose(' '.join(ours))}"] if ours else []
+    if theirs := experiment.papers_bound:
+        paragraphs.append(_dashed_line(theirs, study_of(theirs, stored), is_alone=not experiment.our_bound))
+    else:
+        paragraphs.append(f"No bound of the paper is drawn: {prose(experiment.not_drawn)}.")
+    return "\n\n".join(paragraphs)
 
 
-def _in_seconds(subject: str, title: str, study: Study) -> Iterator[str]:
-    subject = f"{subject} for {title}" if title else subject
-    ratios = [upper_edge(point) / point.tuned for point in study.points if math.isfinite(point.bound + point.tuned)]
+def _over_steps(curve: BoundCurve) -> Iterator[str]:
+    yield curve.sentences
+    last = curve.bound[-1]
+    if last > FAR * curve.error[-1]:
+        above = [place for place, error in enumerate(curve.error) if error > last]
+        step = curve.steps[above[-1] + 1 if above else 0]
+        yield f"The gap is smaller in steps: from step {step:,.0f} on, the curve lies below the bound's last value."
+    yield MADE_FOR_THE_BOUND
+
+
+def _dashed_line(contender: Contender, study: Study, is_alone: bool) -> str:
+    claim = papers_claim(contender)
+    source = prose(SOURCES[claim.cited.read][1].format(source=claim.source))
+    named = f"[`{claim.id}`](#{claim.id}) for {prose(contender.title)}"
+    if claim.unknown_constants:
+        head = f"**The dashed line** is our version of {named}. Only its order comes from {source}."
+        others = [ORDER_ALONE, *_on_the_measure(study), *(_on_hard(study) if is_alone else ())]
+    else:
+        head = f"**The dashed line** is the paper's bound {named}. It comes from {source}."
+        others = list(_in_seconds("It", study))
+    return f"{head} {prose(' '.join(others))}"
+
+
+def _in_seconds(subject: str, study: Study) -> Iterator[str]:
+    bounds = [upper_edge(point) for point in study.points]
+    ratios = _ratios(bounds, [point.tuned for point in study.points])
     if not ratios:
         yield f"{subject} promises no time that could be held against a run."
         return
-    span = " to ".join(dict.fromkeys(rough(end(ratios)) for end in (min, max)))
-    yield f"{subject} is {span} times the measured time, at the constants of the problem ({study.problem})."
+    factor = span(ratios, rough)
+    yield f"{subject} is {factor} times the measured time, at the constants of the problem ({study.problem})."
+    yield from _on_the_measure(study)
+    yield from _on_hard(study)
+    if (hard := on_hard_functions(study)) and (slack := _ratios(bounds, hard.seconds)):
+        yield f"The bound is {span(slack, rough)} times that time, so it is loose by about that factor at most."
+        yield f"The rest of the gap is due to {in_a_row(list(_causes(study, hard)))}."
+    yield from (f"{remark}." for remark in remarks_of(study))
+
+
+def _causes(study: Study, hard: Hard) -> Iterator[str]:
+    """What the runs on the data have, and the hard functions have not."""
+    yield "the easier data"
+    if not hard.is_tuned:
+        yield "the tuned step size"
+    if study.compressor:
+        yield "the real compressor" if hard.is_tuned else "the real messages"
+    if study.accuracy != study.bound_accuracy:
+        yield "the other measure"
+
+
+def _on_the_measure(study: Study) -> Iterator[str]:
     if not study.convex:
-        yield "It is about the mean over all steps, while the runs are measured at their last."
+        yield "It is about the mean over all steps, while the runs on the data are measured at their last."
+    elif study.bound_accuracy != study.accuracy:
+        yield f"It gives the time until {study.bound_accuracy}, while the runs go on until {study.accuracy}."
+
+
+def _on_hard(study: Study) -> Iterator[str]:
+    hard = on_hard_functions(study)
+    if hard is None:
+        yield "We have no time on a hard function, so the figure does not tell a loose bound from easy data."
+        return
+    factor = span(_ratios(hard.seconds, [point.tuned for point in study.points]), rough)
+    if hard.is_tuned:
+        adversary = " and an adversary as the compressor" if study.compressor else ""
+        where = f"On hard functions with the problem's constants{adversary}, and at the best step size for them"
+    else:
+        where = "On a hard function with the problem's constants, and at the bound's step size"
+    yield f"{where}, the method needs {factor} times the measured time."
+
+
+def _ratios(seconds: Sequence[float], others: Sequence[float]) -> list[float]:
+    return [one / other for one, other in zip(seconds, others, strict=True) if math.isfinite(one + other)]

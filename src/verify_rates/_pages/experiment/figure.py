@@ -17,20 +17,24 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.text import upper_edge
 from verify_rates._compare.words import value_in_words
-from verify_rates._pages.experiment.bounds import OWN_BOUNDS, papers_claim, study_of
+from verify_rates._pages.experiment.bounds import label_of, on_hard_functions, papers_claim, study_of
 from verify_rates._pages.experiment.calls import with_bound
-from verify_rates._pages.experiment.gains import Raced, value_shown
+from verify_rates._pages.experiment.gains import Gain, Raced, value_shown
+from verify_rates._pages.experiment.opening import in_order
 from verify_rates._pages.experiment.stored import BoundCurve, Stored
 from verify_rates._plots.canvas import new_figure
 from verify_rates.theory._experiment import Contender, Experiment
 
 DPI = 110
-WIDTH, HEIGHT = 3.9, 4.1  # of a panel, in inches
+WIDTH, HEIGHT = 4.4, 4.3  # of a panel, in inches
 MOST_COLUMNS = 3
 LINE = 44  # characters of a title
 COLOURS = ("#D55E00", "#0072B2", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#666666")  # Okabe and Ito's
 MARKERS = "osD^vP<"
 APART = 0.04  # the marks of two methods are shifted by this much, so that equal times stay visible
+STAR, STARS_APART = "*", 0.3  # the marks of the best batch
+SHADE = "#EEEEEE"  # of their column
+MARGIN = 0.3  # before the first tick
 FEW_DECADES = 100  # an axis whose ends have a smaller ratio is also labelled between the powers of 10
 
 Look = tuple[str, str]  # a colour and a marker
@@ -42,9 +46,10 @@ def draw_experiment(slug: str, experiment: Experiment, path: Path) -> None:
 
 def figure_of(slug: str, experiment: Experiment) -> Figure:
     stored = Stored(slug)
-    titles = dict.fromkeys(one.title for race in experiment.races for one in race.contenders)
+    races = in_order(experiment)
+    titles = dict.fromkeys(one.title for race in races for one in race.contenders)
     looks = dict(zip(titles, itertools.cycle(zip(COLOURS, MARKERS, strict=True))))
-    panels: list[Callable[[Axes], None]] = [partial(_race, Raced(race, stored), looks) for race in experiment.races]
+    panels: list[Callable[[Axes], None]] = [partial(_race, Raced(race, stored), looks) for race in races]
     panels += [partial(_over_steps, stored.curve)] if stored.curve else []
     panels += [partial(_bounds, group, experiment, stored) for group in _bounds_by_runs(experiment)]
     rows = math.ceil(len(panels) / MOST_COLUMNS)
@@ -60,31 +65,47 @@ def figure_of(slug: str, experiment: Experiment) -> Figure:
 def _race(raced: Raced, looks: Mapping[str, Look], axes: Axes) -> None:
     race, varied = raced.race, raced.race.varied
     places = np.arange(len(varied.values))
-    has_gaps = False
-    for number, contender in enumerate(race.contenders):
+    drawn = []
+    for contender, shift in zip(race.contenders, _shifts(len(race.contenders), APART), strict=True):
         times = raced.times(contender)
-        _runs(axes, places + APART * number, [time.point for time in times], looks[contender.title], contender.title)
-        has_gaps = has_gaps or not all(time.arrives for time in times)
+        _runs(axes, places + shift, [time.point for time in times], looks[contender.title], contender.title)
+        drawn += times
+    labels = [value_shown(varied, value) for value in varied.values]
     if best := raced.best_batch:
-        for number, time in enumerate((best.own, best.rival)):
-            place = varied.values.index(varied.at) + APART * (len(race.contenders) + 2 * number + 1)
-            axes.plot(place, time.point.tuned, "*", color=looks[time.title][0], markersize=9)
-        axes.plot([], [], "*", color="grey", markersize=9, label="with the best batch")
-    if has_gaps:
+        _best_batch(axes, best, len(places), looks)
+        drawn += [best.own, best.rival]
+        labels.append(f"{value_shown(varied, varied.at)},\nbest batch")
+    if not all(time.arrives for time in drawn):
         axes.plot([], [], "x", color="grey", label="target not reached")
-    axes.set_xticks(places, [value_shown(varied, value) for value in varied.values])
+    axes.set_xticks(range(len(labels)), labels)
     axes.set(xlabel=varied.label or varied.name, ylabel="seconds to the target", title=f"On {race.task}")
 
 
+def _best_batch(axes: Axes, gain: Gain, place: int, looks: Mapping[str, Look]) -> None:
+    """In a shaded column of its own, so that no mark seems to belong to another condition."""
+    axes.axvspan(place - 0.5, place + 0.5, color=SHADE, linewidth=0, zorder=0)
+    for time, shift in zip((gain.own, gain.rival), _shifts(2, STARS_APART), strict=True):
+        _runs(axes, np.array([place + shift]), [time.point], (looks[time.title][0], STAR), label="")
+    axes.set_xlim(-MARGIN, place + 0.5)
+
+
+def _shifts(count: int, apart: float) -> np.ndarray:
+    """Centred on their tick."""
+    return apart * (np.arange(count) - (count - 1) / 2)
+
+
 def _runs(axes: Axes, places: np.ndarray, points: Sequence[Point], look: Look, label: str) -> None:
-    """With their intervals.  A cross on the upper edge stands for runs that have not arrived."""
+    """With their intervals.  On the upper edge, a cross stands for no arrival, and an arrow for an open interval."""
     colour, marker = look
     seconds, low, high = np.array([(point.tuned, point.tuned_low, point.tuned_high) for point in points]).T
-    axes.plot(places, seconds, color=colour, marker=marker, markersize=4, label=label)
-    arrived = np.isfinite(seconds)
-    axes.vlines(places[arrived], low[arrived], np.where(np.isfinite(high), high, seconds)[arrived], color=colour)
-    for place in places[~arrived]:
-        axes.plot(place, 1, "x", color=colour, transform=axes.get_xaxis_transform(), clip_on=False)
+    axes.plot(places, seconds, color=colour, marker=marker, markersize=7 if marker == STAR else 4, label=label)
+    arrived, is_closed = np.isfinite(seconds), np.isfinite(high)
+    axes.vlines(places[arrived], low[arrived], np.where(is_closed, high, seconds)[arrived], color=colour)
+    for ends in (low, high):
+        axes.plot(places[arrived], ends[arrived], "_", color=colour, markersize=10 if marker == STAR else 5)
+    for chosen, sign in ((~arrived, "x"), (arrived & ~is_closed, r"$\uparrow$")):
+        for place in places[chosen]:
+            axes.plot(place, 1, marker=sign, color=colour, transform=axes.get_xaxis_transform(), clip_on=False)
 
 
 def _over_steps(curve: BoundCurve, axes: Axes) -> None:
@@ -109,13 +130,15 @@ def _bounds(group: Sequence[Contender], experiment: Experiment, stored: Stored, 
     for contender in group:
         seconds = [upper_edge(point) for point in study_of(contender, stored).points]
         if contender is experiment.papers_bound:
-            label, _ = OWN_BOUNDS[papers_claim(contender).cited.read]
-            axes.plot(places, seconds, "--", color="black", label=label)
+            axes.plot(places, seconds, "--", color="grey", label=label_of(papers_claim(contender)))
         else:
             axes.plot(places, seconds, color="black", label="our bound")
-    _runs(axes, places, result.studies[0].points, (COLOURS[0], MARKERS[0]), group[0].title)
+    (study,) = result.studies
+    if hard := on_hard_functions(study):
+        axes.plot(places, hard.seconds, color=COLOURS[1], marker=MARKERS[1], markersize=4, label=hard.label)
+    _runs(axes, places, study.points, (COLOURS[0], MARKERS[0]), "on the data, tuned")
     axes.set_xticks(places, [value_in_words(result.axis, value) for value in result.values])
-    axes.set(xlabel=result.axis, ylabel="seconds to the target", title="Tuned runs and the worst case")
+    axes.set(xlabel=result.axis, ylabel="seconds to the target", title=f"The worst case of {group[0].title}")
 
 
 def _finish(axes: Axes) -> None:
@@ -131,4 +154,4 @@ def _finish(axes: Axes) -> None:
     axes.tick_params(labelsize=8)
     axes.grid(alpha=0.25)
     axes.spines[["top", "right"]].set_visible(False)
-    axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.23), frameon=False, fontsize=8)
+    axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.27), frameon=False, fontsize=8)

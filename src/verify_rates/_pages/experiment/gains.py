@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple, cast
 
 from verify_rates._compare.answer.comparison import Comparison
@@ -15,7 +15,11 @@ from verify_rates._compare.words import value_in_words
 from verify_rates._pages.experiment.calls import LINK, at_best_batch, at_given_batch, method_at
 from verify_rates._pages.experiment.stored import Stored
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.text import INSTALLED
 from verify_rates.theory._experiment import Asked, Contender, Race, Value, Varied
+
+LEAST_DIGITS, MOST_DIGITS = 2, 8  # of a gain
+ADVICE = "; take a wider one"
 
 
 class Time(NamedTuple):
@@ -54,19 +58,30 @@ class Gain:
         arrived = [time.title for time in (self.own, self.rival) if time.arrives]
         if len(arrived) < 2:
             return f"only {arrived[0]} arrives" if arrived else "neither arrives"
-        points = [self.own.point, self.rival.point]
-        winners = fastest(points)
-        if len(winners) == 2:
-            return "undecided" if is_undecided(points) else "a tie"
-        return "faster" if winners == (0,) else "slower"
+        return _verdict(self.own.point, self.rival.point)
 
     def __str__(self) -> str:
-        """The interval has all ratios that the two times' own intervals allow."""
+        """The interval has all ratios that the two times' own intervals allow.
+
+        The numbers get further digits until the rule, applied to them as they are printed, gives the same verdict.
+        """
         if not (self.own.arrives and self.rival.arrives):
             return self.verdict
         own, rival = self.own.point, self.rival.point
-        low, high = rough(rival.tuned_low / own.tuned_high), rough(rival.tuned_high / own.tuned_low)
-        return f"{rough(rival.tuned / own.tuned)} ({low} to {high}), {self.verdict}"
+        ratios = (rival.tuned / own.tuned, rival.tuned_low / own.tuned_high, rival.tuned_high / own.tuned_low)
+        unit = replace(own, tuned=1, tuned_low=1, tuned_high=1)
+        for digits in range(LEAST_DIGITS, MOST_DIGITS + 1):
+            gain, low, high = (_rounded(ratio, digits) for ratio in ratios)
+            if _verdict(unit, replace(rival, tuned=gain, tuned_low=low, tuned_high=high)) == self.verdict:
+                break
+        return f"{rough(gain, digits)} ({rough(low, digits)} to {rough(high, digits)}), {self.verdict}"
+
+
+def _verdict(own: Point, rival: Point) -> str:
+    winners = fastest([own, rival])
+    if len(winners) == 2:
+        return "undecided" if is_undecided([own, rival]) else "a tie"
+    return "faster" if winners == (0,) else "slower"
 
 
 @dataclass(frozen=True)
@@ -79,6 +94,19 @@ class Raced:
     def times(self, contender: Contender) -> list[Time]:
         """At the given batch, for each value of the condition."""
         return [self._at_given_batch(contender, value) for value in self.race.varied.values]
+
+    @property
+    def has_former_text(self) -> bool:
+        """Whether its stored runs are older than the default text of the language model."""
+        times = (time for contender in self.race.contenders for time in self.times(contender))
+        return any(INSTALLED in sentence for time in times for sentence in time.study.task)
+
+    @property
+    def batches(self) -> list[int]:
+        """The numbers of batches that the baseline could choose from."""
+        race = self.race
+        tuning = self._time(at_best_batch(race, race.baseline), race.baseline, race.varied.at).study.tuning
+        return tuning.batches if tuning else []
 
     @property
     def given_batch(self) -> Gain:
@@ -124,15 +152,22 @@ def value_shown(varied: Varied, value: Value) -> str:
     return value_in_words(name, READERS[name](value, name)) if name in LINK else str(value)
 
 
-def rough(factor: float) -> str:
-    """Two digits.
+def remarks_of(study: Study) -> list[str]:
+    """Without their advice to a user of ``compare``."""
+    return [remark.partition(ADVICE)[0] for remark in study.remarks]
 
-    >>> rough(0.2468), rough(1), rough(12345), rough(3e7)
-    ('0.25', '1.0', '12,000', '10^7')
+
+def rough(factor: float, digits: int = LEAST_DIGITS) -> str:
+    """With so many significant digits.
+
+    >>> rough(0.2468), rough(1), rough(12345), rough(3.04e7), rough(12.34, 3)
+    ('0.25', '1.0', '12,000', '30,000,000', '12.3')
     """
     if math.isinf(factor):
         return "∞"
-    rounded = float(f"{factor:.2g}")
-    if rounded >= 1e6:
-        return f"10^{round(math.log10(rounded))}"
-    return f"{rounded:,.0f}" if rounded >= 10 else f"{rounded:#.2g}"
+    rounded = _rounded(factor, digits)
+    return f"{rounded:,.0f}" if rounded >= 10 ** (digits - 1) else f"{rounded:#.{digits}g}"
+
+
+def _rounded(number: float, digits: int) -> float:
+    return float(f"{number:.{digits}g}")

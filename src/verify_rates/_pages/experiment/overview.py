@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from types import ModuleType
 
+from verify_rates._compare.answer.winners import NEAR, TIE
 from verify_rates._pages.experiment.gains import Gain, Raced
+from verify_rates._pages.experiment.opening import RULE, in_order
 from verify_rates._pages.experiment.section import condition, seconds_shown
-from verify_rates._pages.experiment.stored import PYTHON_OF_THE_TEXT, Stored
+from verify_rates._pages.experiment.stored import Stored
 from verify_rates._pages.words import prose
 from verify_rates.theory.claims import Bounded
 
 INTRODUCTION = (
-    "Each method races the baseline that its paper names, under the condition that the paper is about. "
+    "Each method races a baseline under the condition that its paper is about. "
+    "It is the paper's baseline as far as we know that, unless the page says that we chose it. "
     "The rows have different tasks and rivals, so the table ranks no papers. "
     "**A task this small predicts no training of a large model, and a missing gain refutes no paper.**"
 )
@@ -20,17 +23,18 @@ HEAD = ("method", "needs", "measured", "its time", "against", "gain", "gain with
 LEGEND = f"""\
 - A gain is the rival's time divided by the method's, so the method is faster if it is above 1. \
 [`compare`](guides/compare.md) tunes both alike, and measures their steps with fresh seeds.
-The seconds of a step are modelled.
-- Each time has a 95 % interval. The brackets hold all ratios that the two intervals allow. \
-Two methods tie if their times differ by under 10 %, or by under 25 % with a range that contains 1. \
-A larger lead is undecided while the range contains 1.
+The seconds of a step are modelled, mostly for vectors of 50 MB, which are far longer than those of the runs.
+- Each time has a 95 % interval over the seeds. It can have no width, since runs end after whole rounds, and \
+some have nothing random. \
+The brackets hold all ratios that the two intervals allow.
+- Two methods tie if the longer time is at most {TIE} times the shorter one, or at most {NEAR} times while the \
+brackets contain 1. A larger lead is undecided while they contain 1. A gain has as many digits as this rule needs.
 - The first gain keeps the given batch, as most papers do. For the second, each method may average as many batches as \
-suits it best. On a slow link, that alone removes much of the waiting.
+suits it best, up to a limit that its page names. On a slow link, that alone removes much of the waiting.
 - The search for that batch is a local one. So each side keeps its time at the given batch if that is shorter. \
 We chose this rule after seeing the results of CO2.
-- The small language model reads the language reference of Python {PYTHON_OF_THE_TEXT}, and other versions give \
-other times. With the almost equal text of 3.11.2, its gains moved by up to a fifth, and several turned into a tie \
-or out of one. **So on this task, do not rely on a lead of less than 1.5 times.**
+- A small change in the text of the language model has moved its gains by up to a fifth, and several turned into a \
+tie or out of one. **So on this task, do not rely on a lead of less than 1.5 times.**
 - A † marks a page with a setting that was chosen after a look at results. The page names that setting.
 - A ‡ means that one side did best with the largest batch that was tried. A larger one could change that gain.
 - The bounds are our own. Each page states its bound, and names the variant or says why there is none."""
@@ -41,31 +45,39 @@ def overview(papers: Mapping[str, ModuleType], folder: str) -> str:
     listed = sorted(slug for slug, module in papers.items() if module.PAPER.optimiser and hasattr(module, "EXPERIMENT"))
     if not listed:
         return ""
-    rows = [HEAD, ["---"] * len(HEAD), *(_row(slug, papers[slug], folder) for slug in listed)]
+    rows = [HEAD, ["---"] * len(HEAD), *(row for slug in listed for row in _rows(slug, papers[slug], folder))]
     table = "\n".join(f"| {' | '.join(cells)} |" for cells in rows)
-    return "\n\n".join(["## The methods side by side", INTRODUCTION, table, "### How to read a gain", LEGEND])
+    explained = ["### How to read a gain", LEGEND, "### Which task comes first", RULE]
+    return "\n\n".join(["## The methods side by side", INTRODUCTION, table, *explained])
 
 
-def _row(slug: str, module: ModuleType, folder: str) -> list[str]:
-    experiment = module.EXPERIMENT
-    race = experiment.races[0]
-    raced = Raced(race, Stored(slug))
+def _rows(slug: str, module: ModuleType, folder: str) -> Iterator[list[str]]:
+    """One for each race.  The later ones name their method only if it is another."""
+    experiment, stored = module.EXPERIMENT, Stored(slug)
+    first, *others = in_order(experiment)
+    mark = " †" if experiment.hindsight else ""
+    link = f"[{prose(first.method.title)}]({folder}{slug}.md){mark}"
+    yield [link, prose(experiment.needs), *_measured(Raced(first, stored)), _kind(module.PAPER.optimiser.bounded)]
+    for race in others:
+        title = "" if race.method.title == first.method.title else prose(race.method.title)
+        yield [title, "", *_measured(Raced(race, stored)), ""]
+
+
+def _measured(raced: Raced) -> list[str]:
+    race = raced.race
     cells = [
-        experiment.needs,
-        f"on {race.task}, when {condition(race)}",
+        f"on {race.task}{' with its former text' if raced.has_former_text else ''}, when {condition(race)}",
         seconds_shown(raced.given_batch.own),
         race.baseline.title,
         str(raced.given_batch),
         _with_best_batches(raced.best_batch),
-        _kind(module.PAPER.optimiser.bounded),
     ]
-    mark = " †" if experiment.hindsight else ""
-    return [f"[{prose(race.method.title)}]({folder}{slug}.md){mark}", *map(prose, cells)]
+    return list(map(prose, cells))
 
 
 def _with_best_batches(gain: Gain | None) -> str:
     if gain is None:
-        return "no other batch"
+        return "no other batch was tried"
     return f"{gain} ‡" if gain.own.wants_more_batches or gain.rival.wants_more_batches else str(gain)
 
 

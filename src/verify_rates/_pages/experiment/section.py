@@ -5,18 +5,29 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
-from verify_rates._compare.words import duration, settings_in_words, short, value_in_words
+from verify_rates._compare.words import duration, in_a_row, settings_in_words, short
 from verify_rates._pages.experiment.bounds import about_the_bounds
-from verify_rates._pages.experiment.calls import LINK, calls_of
-from verify_rates._pages.experiment.gains import Gain, Raced, Time, value_shown
+from verify_rates._pages.experiment.calls import calls_of
+from verify_rates._pages.experiment.conditions import conditions_of
+from verify_rates._pages.experiment.gains import Gain, Raced, Time, remarks_of, value_shown
+from verify_rates._pages.experiment.opening import in_order, why_first
 from verify_rates._pages.experiment.stored import Stored
 from verify_rates._pages.words import folded, prose
 from verify_rates.theory._experiment import Experiment, Race
 
 GAIN = (
     "A gain is the rival's time divided by that of the paper's method, with its interval over fresh seeds. "
-    "[The overview](../papers.md#how-to-read-a-gain) explains how it is measured. "
+    "The steps are measured, and their seconds are modelled, as [the overview](../papers.md#how-to-read-a-gain) "
+    "explains. "
     "These tasks are small, so a missing gain refutes no paper."
+)
+COLUMNS = (
+    "The seconds have their 95 % interval in brackets. The prediction comes from a quadratic model of the problem. "
+    "B is the number of batches in a gradient, and δ the share of the entries in a message."
+)
+FORMER_TEXT = (
+    "**The runs on the language model read its former text,** the language reference of Python 3.11.7. "
+    "The calls below now read our manual, and so give other times."
 )
 NO_HINDSIGHT = "No setting was changed after a look at these results."
 
@@ -27,19 +38,21 @@ def figure_name(slug: str) -> str:
 
 def section(slug: str, experiment: Experiment) -> str:
     stored = Stored(slug)
-    races = [Raced(race, stored) for race in experiment.races]
+    races = [Raced(race, stored) for race in in_order(experiment)]
     commands = "\n".join(calls_of(experiment))
-    numbers = [*map(_numbers, races), "The experiment consists of these calls:", f"```text\n{commands}\n```"]
+    numbers = [COLUMNS, *map(_numbers, races), "The experiment consists of these calls:", f"```text\n{commands}\n```"]
     hindsight = experiment.hindsight and f"**Chosen after a look at results.** {prose(experiment.hindsight)}"
+    opening = f"The first task follows [one rule](../papers.md#which-task-comes-first): {prose(why_first(experiment))}."
     parts = [
         "## Does it pay?",
-        f"**The paper's claim.** {prose(experiment.headline)} This needs {prose(experiment.needs)}.",
+        f"**The paper's claim, in our words.** {prose(experiment.headline)} This needs {prose(experiment.needs)}.",
         *map(_answers, races),
         GAIN,
+        FORMER_TEXT if any(raced.has_former_text for raced in races) else "",
         prose(experiment.finding),
         f"![{slug}: seconds to the target as the condition varies]({figure_name(slug)})",
         about_the_bounds(experiment, stored),
-        f"**The setting.** {prose(experiment.setting)}",
+        f"**The setting.** {prose(experiment.setting)} {opening}",
         hindsight or NO_HINDSIGHT,
         f"In a clone, `python website/comparisons.py {slug} --again` repeats the experiment.",
         folded("All numbers, and the calls behind them", "\n\n".join(numbers)),
@@ -58,7 +71,7 @@ def _answers(raced: Raced) -> str:
     remarks = [race.why_one_batch]
     if gain := raced.best_batch:
         rows.append(_row(f"{race.baseline.title}, when both get their best batch", gain))
-        remarks = list(_on_batches(gain))
+        remarks = list(_on_batches(gain, raced.batches))
     if gain := raced.own_idea:
         rows.append(_row(f"itself with its idea switched off ({gain.rival.title})", gain))
     head = f"On {race.task}, when {condition(race)}:"
@@ -74,7 +87,9 @@ def seconds_shown(time: Time) -> str:
     return "not reached" if math.isnan(time.point.tuned) else duration(time.point.tuned)
 
 
-def _on_batches(gain: Gain) -> Iterator[str]:
+def _on_batches(gain: Gain, tried: Sequence[int]) -> Iterator[str]:
+    if tried:
+        yield f"The best batch was sought up to {max(tried):,} times the given one."
     for time in (gain.own, gain.rival):
         if time.wants_more_batches:
             batches = time.point.tuned_batches
@@ -88,19 +103,14 @@ def _numbers(raced: Raced) -> str:
         times += [(varied.at, one._replace(title=f"{one.title}, best batch")) for one in (best.own, best.rival)]
     rows = [[time.title, value_shown(varied, value), *_measurement(time)] for value, time in times]
     head = ["method", varied.label or varied.name, "seconds", "predicted", "steps", "tuned values"]
-    notes = dict.fromkeys(note for _, time in times for note in time.study.remarks)
-    parts = [prose(_task(raced)), _table(head, rows), "\n".join(f"- {prose(note)}." for note in notes)]
+    shared, further = conditions_of([time for _, time in times], varied.name)
+    if any(further):
+        head.append("conditions")
+        rows = [[*row, ", ".join(own) or "-"] for row, own in zip(rows, further, strict=True)]
+    task = f"On {race.task}, all rows have {in_a_row(shared)}."
+    notes = dict.fromkeys(note for _, time in times for note in remarks_of(time.study))
+    parts = [prose(task), _table(head, rows), "\n".join(f"- {prose(note)}." for note in notes)]
     return "\n\n".join(filter(None, parts))
-
-
-def _task(raced: Raced) -> str:
-    race, own = raced.race, raced.given_batch.own
-    link = own.comparison.fixed | {own.comparison.axis: own.point.value}
-    network = " and ".join(f"a {name} of {value_in_words(name, link[name])}" for name in LINK)
-    return (
-        f"On {race.task}, when {condition(race)}, the methods run until {own.study.accuracy}. "
-        f"The link has {network}, and the times are for {own.comparison.network}."
-    )
 
 
 def _measurement(time: Time) -> list[str]:
@@ -109,7 +119,8 @@ def _measurement(time: Time) -> list[str]:
         return [seconds_shown(time), short(point.predicted), "-", time.study.shortfall]
     values = {"gamma": point.tuned_gamma, **point.tuned_settings, "B": point.tuned_batches}
     seconds = f"{short(point.tuned)} ({short(point.tuned_low)} to {short(point.tuned_high)})"
-    return [seconds, short(point.predicted), f"{point.tuned_steps:,.0f}", settings_in_words(values)]
+    ends = f"; at an end of what was tried: {point.at_ends}" if point.at_ends else ""
+    return [seconds, short(point.predicted), f"{point.tuned_steps:,.0f}", settings_in_words(values) + ends]
 
 
 def _table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:

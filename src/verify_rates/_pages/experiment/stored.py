@@ -15,7 +15,6 @@ from verify_rates.theory._experiment import Asked
 
 FOLDER = Path(__file__).parent.with_name("comparisons")
 DIGITS = 5
-PYTHON_OF_THE_TEXT = "3.11.7"  # the problem ``language`` reads a text that differs between versions of Python
 CURVE = "our bound over the steps"  # the question of that curve
 
 

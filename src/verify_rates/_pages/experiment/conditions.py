@@ -1,0 +1,26 @@
+"""The target and the network of each time in a table.  Methods may differ in them, as in their collectives."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from verify_rates._compare.words import value_in_words
+from verify_rates._pages.experiment.calls import LINK
+from verify_rates._pages.experiment.gains import Time
+
+_COMMA = re.compile(r", (?![^(]*\))")  # outside brackets
+
+
+def conditions_of(times: Sequence[Time], varied: str) -> tuple[list[str], list[list[str]]]:
+    """The phrases that hold for all times, and the further ones of each.  A varied link has a column of its own."""
+    each = [_phrases(time, varied) for time in times]
+    shared = [phrase for phrase in each[0] if all(phrase in phrases for phrases in each)]
+    return shared, [[phrase for phrase in phrases if phrase not in shared] for phrases in each]
+
+
+def _phrases(time: Time, varied: str) -> list[str]:
+    comparison = time.comparison
+    values = comparison.fixed | {comparison.axis: time.point.value}
+    link = [f"a {name} of {value_in_words(name, values[name])}" for name in LINK if name != varied]
+    return [*_COMMA.split(comparison.network), *link, f"runs until {time.study.accuracy}"]
