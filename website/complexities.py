@@ -41,8 +41,10 @@ ROWS = {
     "gd": Row("SGD", {}, {}),
     "sgd_momentum": Row("SGD with momentum", {}, {}),
     "delayed_sgd": Row("Delayed SGD", {"tau": 2}, {}),
+    "async_sgd": Row("Asynchronous SGD", {"tau": 2}, {"sampled": 2}),
     "local_sgd": Row("Local SGD", {"H": 4}, {}),
     "fedavg": Row("FedAvg, sampled", {"H": 2, "p": 0.5}, {"sampled": 2}),
+    "fedbuff": Row("FedBuff", {"H": 2, "tau": 2}, {"sampled": 2}),
     "scaffold": Row("SCAFFOLD", {"H": 2}, {}),
     "scaffnew": Row("Scaffnew", {}, {}),
     "slowmo": Row("SlowMo", OUTER, {}),
@@ -83,7 +85,7 @@ There are $n$ workers with $L$-smooth functions. They start at one point and dra
 variance $\sigma^2$. A compressor is contractive ($\delta$) or unbiased ($\omega$).
 All steps mix by one symmetric matrix, whose other eigenvalues lie in $[-s, s]$.
 $\beta$ is a momentum, and $p$ the method's probability of a sample or a coin.
-A round has $H$ local steps, and an average is $\tau \ge 1$ rounds late.
+A round has $H$ local steps. An average is $\tau \ge 1$ rounds late, or a worker's model is at most $\tau$ rounds old.
 A sample has $m < n$ workers, and $\alpha \ge 1$ is a server's step size.
 A message counts as one communication, however much it is compressed.
 Scaffnew's communications are counted in expectation.

@@ -39,6 +39,14 @@ def _in_words(text: str) -> Clause:
 AVERAGE = r"\frac1n \sum_i "
 ERROR = r"\|\mathcal C(v) - v\|^2"
 ANEW = ", over draws that every call makes anew"
+FIXED_ON_SENDING = (
+    "that delay is fixed before the round that sends the message draws anything: it may depend on all earlier rounds, "
+    "but not on the message's noise or sample"
+)
+AGES = (
+    "that age may differ by worker and by round, and may depend on all that is drawn before stale is called, "
+    "but not on the noise at that model, on a sample that is first used later, or on any other later draw"
+)
 
 CLAUSES = {
     # The functions
@@ -108,9 +116,13 @@ CLAUSES = {
         "on that worker's earlier draws, and on the points of these draws and of this one"
     ),
     "coins": Clause("the method's coins are independent of each other and of the past"),
-    "any coins": Clause("the shared coins may fall in any way, which may depend on all earlier steps"),
+    "any coins": Clause(
+        "the shared coins may fall in any way that is fixed before their round draws anything: "
+        "it may depend on all earlier rounds, but not on the noise or the sample of that round"
+    ),
     "sampled": _in_words(
-        "every step draws @ of the workers, uniformly without replacement and independently of the past<seen>"
+        "every step draws @ of the workers, uniformly without replacement and independently of the past, "
+        "which includes the noise that the step has drawn so far<seen>"
     ),
     "stated conditions": Clause(
         "what the step leaves open may depend on all earlier draws, and its conditions hold in every run<coins>"
@@ -128,10 +140,14 @@ CLAUSES = {
         "no matrix depends on anything that is drawn in its round",
     ),
     "delays": Clause(
-        "every message arrives once, after any delay up to <tau> that is equal for all workers; "
-        "the delays of a round may depend on all that happened before it",
-        r"every message arrives once, after any delay up to $\tau$ that is equal for all workers; "
-        "the delays of a round may depend on all that happened before it",
+        f"every message arrives once, after any delay up to <tau> that is equal for all workers; {FIXED_ON_SENDING}",
+        rf"every message arrives once, after any delay up to $\tau$ that is equal for all workers; {FIXED_ON_SENDING}",
+    ),
+    "stale": Clause(
+        "stale gives each worker the shared model of at most <tau> rounds before, "
+        f"which is x_0 before the start; {AGES}",
+        r"$\mathrm{stale}_i$ gives worker $i$ the shared model of at most $\tau$ rounds before, "
+        rf"which is $x^0$ before the start; {AGES}",
     ),
 }
 

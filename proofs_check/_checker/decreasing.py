@@ -93,6 +93,7 @@ def _check_statement(certificate: dict, statement: Scaled) -> None:
     _need(LATER_STEP_SIZE not in (*statement.parameters, *certificate["about"]["hyper"]), "gamma_k is taken")
     _need(subject.take == "last" and not statement.scale, "decreasing steps need a linear rate, with one scale")
     _need(not (subject.lag or subject.problem.tau), "the measure comes some rounds later than the proof's function")
+    _need(not subject.problem.stale, "the lemma on stale models needs equal rounds")
     _need(not subject.first_rounds, "a first round differs from the others")
     _need("masked" not in subject.problem.words, "the lemma on masks needs equal rounds")
     _need(not statement.every_H or statement.every_H.count == "H", "the local steps have weights")

@@ -45,7 +45,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     reduced,
 )
 from verify_rates.proofs_check._checker.conditions.sums import Run
-from verify_rates.proofs_check._checker.steps import queues
+from verify_rates.proofs_check._checker.steps import fading, queues
 from verify_rates.proofs_check._checker.steps.scripts import Script
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, combination, fraction
@@ -243,6 +243,8 @@ class Rate(Subject):
             self._add(run, end, [-probability] * count)
         if self.potentials:
             queues.state_in_flight(run, self.start, (places, end), self.potentials, self.of_storages[count - 1])
+        if self.problem.stale:
+            fading.state_stale_reads(run, self.start, (places, end), self.of_storages[count - 1])
         return run.settle(multipliers, "descent")[1]
 
     def settled(self, multipliers: object) -> Settled:
@@ -252,7 +254,7 @@ class Rate(Subject):
         below = self.above(data["above"])
         starts = [self.at_start(k, rows) for k, rows in enumerate(_list(data["start"], "start", count))]
         descents = _list(data["descent"], "descent", count * len(self.laws))
-        if self.potentials:
+        if self.potentials or self.problem.stale:
             self.of_storages = queues.factors_of_storages(self.factors, descents)
         gains = [self.descent(1 + k % count, rows, k // count) for k, rows in enumerate(descents)]
         return Settled(below, starts, [gains[k::count] for k in range(count)])

@@ -62,7 +62,7 @@ class Accepted(NamedTuple):
     choices : among which an adversary picks each round, or 1.
     first : the bound holds for all k from here on.
     units : the power of L in the multiple of each letter.
-    lemmas : the names of those in ``steps/summed.py`` and ``steps/queues.py`` that the proof may use.
+    lemmas : the names of those in ``steps/summed.py``, ``steps/queues.py`` and ``steps/fading.py`` that it may use.
     model : the place that a usual measure reads, if several start at x_0.
     decreasing : the numbers of a second bound, for steps that decrease like 1/k.
     """
@@ -206,6 +206,8 @@ def _lemmas(subject: Subject) -> Iterator[str]:
         yield "inside"
     if subject.problem.tau:
         yield "in flight"
+    if subject.problem.stale:
+        yield "fading sum"
 
 
 # --- the sentence ----------------------------------------------------------------------------------------------------

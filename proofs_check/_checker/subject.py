@@ -27,7 +27,7 @@ from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.formats import kind_of
-from verify_rates.proofs_check._checker.steps import masks, operators, queues, squares
+from verify_rates.proofs_check._checker.steps import fading, masks, operators, queues, squares
 from verify_rates.proofs_check._checker.steps.problem import Problem, _present
 from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, WORDS, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
@@ -85,6 +85,10 @@ class Subject:
             words += STATING
         if self.problem.tau:
             words.append("delay")
+        if self.problem.stale:
+            _need(has_all_words, "this format has no call of stale")
+            fading.require_equal_rounds(data, self.problem)
+            words.append("stale")
 
         self.steps = [Script(step, self.places, words) for step in _list(data["steps"], "steps")]
         _need(1 <= len(self.steps) <= MAX_STEPS, f"a round has 1 to {MAX_STEPS} steps")

@@ -163,7 +163,8 @@ def _scaling(certificate: dict, subject: Subject, names: Sequence[str]) -> Scali
 
     def steps_at(H: Scalar, gamma: Scalar) -> list[Script]:
         own = {name: values[name] for name in (*names, "L")} | {"H": H, "gamma": gamma}
-        return [Script(step, subject.places, (*WORDS, "delay")) for step in scripts_at(certificate["steps"], own)]
+        words = (*WORDS, "delay", "stale")
+        return [Script(step, subject.places, words) for step in scripts_at(certificate["steps"], own)]
 
     return scaling_of(steps_at, values, subject.start, absolute="Delta2" in subject.problem.constants)
 

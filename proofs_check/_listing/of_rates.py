@@ -25,6 +25,7 @@ MEANINGS = {
     "sample": "sample(v, p) draws workers, each with the chance p. It is (1 - p) v for those, and -p v for the others.",
     "same_sample": "same_sample does the same with the workers that were drawn last.",
     "delay": "delay returns its argument of tau rounds before, and 0 until there is one.",
+    "stale": "stale gives each worker its argument of this round or of an earlier one, and x_0 before the start.",
     "free": "free() is any vector that meets the requirements.",
 }
 VARYING_DELAY = "delay returns the sum of its earlier arguments that arrive now. Each is at most tau rounds late."

@@ -52,6 +52,7 @@ def _question(certificate: Data, method: str | Method | None, measure: Measure |
     downlink = stated.pop("downlink", None)
     stated.pop("operators", None)
     stated.pop("tau", None)
+    stated.pop("stale", None)
     if "norm" in stated:
         stated["norm"], _ = stated["norm"]
     problem = {name: _number(value) for name, value in stated.items() if name not in NAMING_FIELDS}
@@ -107,6 +108,8 @@ def _round(scripted: ScriptedRound) -> Data:
     fields["steps"] = list(map(_script, steps))
     if scripted.keeps_sums:
         fields["problem"]["tau"] = str(scripted.question.hyper._asdict()["tau"])
+    if scripted.reads_stale:
+        fields["problem"]["stale"] = str(scripted.question.hyper._asdict()["tau"])
     if scripted.initial:
         fields["initial"] = _script(scripted.initial)
     elif scripted.copies:

@@ -337,6 +337,7 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
             parameters.append(Parameter(name, Range.SHARE if highs[0].is_included else Range.COMPLEMENT))
     about, problem, bound = certificate["about"], certificate["problem"], certificate["bound"]
     texts = {name: problem[name] for name in OF_THE_PROBLEM if problem.get(name) is not None} | about["hyper"]
+    texts.pop("stale", None)  # it is the method's tau
     downlink = problem.get("downlink", {})
     texts |= {name: downlink[field] for name, field in OF_THE_DOWNLINK.items() if field in downlink}
     if "consensus" in problem:

@@ -40,7 +40,7 @@ with later():
 TO_FIXED_POINT = "the squared distance of the first state to the fixed point"
 WITH_NORM, GAP_WITH_NORM = "||x_0 - x*||^2 + ||x_0||^2", "f(x_0) - inf f + L/2 ||x_0||^2"
 OF_THE_CLASSES = ("functions", "L", "mu", "name", "others", "objective")
-OF_THE_METHOD = ("tau", "d", "operators")  # its hyper-parameters and its operators state these
+OF_THE_METHOD = ("tau", "stale", "d", "operators")  # its hyper-parameters and its operators state these
 OF_THE_COMPRESSOR = ("delta", "omega", "Delta2")
 COUNTS = ("n", "sampled")
 SomeRate = TypeVar("SomeRate", bound=Rate)

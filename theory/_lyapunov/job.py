@@ -113,6 +113,8 @@ def _needs_summed_round(question: Question, take: Take) -> bool:
         return False
     if not question.setting.minimiser:
         return take is not Take.LAST
+    if "stale" in every_word(question.method, question.hyper):
+        return True
     has_queue = any(kind.is_queue for kind in question.method.kinds.values())
     return has_queue and getattr(question.hyper, "tau", 0) > ChainedRound.max_delay
 
@@ -163,6 +165,7 @@ class Job:
             return chained
         scripted = self._round(question)
         _ = scripted.outcomes, scripted.first_outcomes, scripted.measure  # they refuse words
+        scripted.require_lemmas()
         if question.setting.mask:  # the residual reads more than the model
             require_means_cancel(question, scripted.moving_fields)
         if question.setting.adversary and scripted.measure_needs_a_step:

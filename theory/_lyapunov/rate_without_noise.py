@@ -43,7 +43,7 @@ def covers(question: Question, take: Take) -> bool:
         return False
     if setting.random or any(limit is not None for limit in (setting.G2, setting.zeta2_sup, setting.Delta2)):
         return False
-    if not {"free", "require"}.isdisjoint(every_word(question.method, question.hyper)):
+    if not {"free", "require", "stale"}.isdisjoint(every_word(question.method, question.hyper)):
         return False
     if take is Take.LAST:
         return question.measure == "distance"

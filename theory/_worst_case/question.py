@@ -260,6 +260,8 @@ def told_by_words(setting: Setting, words: Collection[str]) -> PlainData:
     entries: PlainData = {**coins_in(set(words) - no_coins)}
     if setting.sigma2 and not EXACT_WORDS.isdisjoint(words):
         entries[Key.EXACT_CALLS] = True
+    if "stale" in words:
+        entries[Key.STALE] = True
     return entries
 
 

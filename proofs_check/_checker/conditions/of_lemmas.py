@@ -2,7 +2,7 @@
 
     local noise    the mean of the noises of H local steps has |e|^2 <= sigma2/H
     drift          a bound on x_J - x_0, for a random local step J
-    in flight      a bound on delayed messages, in a weighted sum over the rounds
+    in flight      a bound on delayed messages or stale models, in a weighted sum over the rounds
     initial        |x_0 - x*|^2 <= D, or whichever form the certificate calls D
 
 For local SGD, "drift" is  |x_J - x_0|^2 <= (1 - 1/H) gamma^2 H^2 (|g(x_J)|^2 + sigma2/H),  in expectation.
@@ -66,9 +66,9 @@ def drift(run: Running, k: int) -> Fact:
     return Fact(products, charges={"sigma2": variance * sum(c * b * b for c, b, _ in terms)})
 
 
-@condition("in flight", NUMBER, NUMBER, NUMBER, needs=[IS_IN_FLIGHT], assumes=["tau or delays"])
+@condition("in flight", NUMBER, NUMBER, NUMBER, needs=[IS_IN_FLIGHT], assumes=["tau or delays or stale"])
 def in_flight(run: Running, queue: int, side: int, number: int) -> Fact:
-    """One of the five inequalities of ``steps/queues.py``, such as |arrival|^2 <= kappa |item|^2.
+    """One of the inequalities of ``steps/queues.py`` and ``steps/fading.py``, such as |arrival|^2 <= kappa |item|^2.
 
     It does not hold in each round, but in the weighted sum over all rounds so far.  So only a descent may use it.
     """

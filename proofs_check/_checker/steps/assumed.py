@@ -245,7 +245,8 @@ def _of_mixing(problem: Problem) -> Iterator[Assumed]:
 
 
 def _of_delays(problem: Problem) -> Iterator[Assumed]:
-    """How late a message is."""
+    """How late a message is, and how old a model."""
+    yield from _stated(problem, "stale", tau="@")
     if problem.any_delays and problem.tau:
         yield _clause("delays", problem.written["tau"], tau="@")
     else:
@@ -271,7 +272,7 @@ def _of_operators(problem: Problem) -> Iterator[Assumed]:
 
 def _whole_numbers(problem: Problem) -> Iterator[Assumed]:
     """A formula for a count stands for its whole values.  That of "n workers" needs no clause."""
-    for name in ("n", "sampled", "tau"):
+    for name in ("n", "sampled", "tau", "stale"):
         text = str(problem.written.get(name) or 0)
         is_evident = text.isdecimal() or (name == "n" and text in ("n", "any"))
         if not is_evident:

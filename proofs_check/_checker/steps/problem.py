@@ -77,6 +77,7 @@ ASSUMPTIONS = {
     "mask": Assumption(0, lambda c, _: 0 < c <= 1, "mask is a probability above 0"),
     "L_sample": Assumption(1, lambda c, problem: c >= problem.L, "L_sample is at least L"),
     "tau": Assumption(0, lambda c, _: _is_count(c), "tau is whole, from 1 on"),
+    "stale": Assumption(0, lambda c, _: _is_count(c), "the largest age of a stale model is whole, from 1 on"),
     "pl": Assumption(
         1, lambda c, problem: c > 0 and not problem.convex, "pl is positive, and needs nonconvex functions"
     ),
@@ -130,6 +131,7 @@ class Problem:
         self.constants = {name: self._assumed(name, data[name]) for name in ASSUMPTIONS if data.get(name) is not None}
         self.sampled = self.constants.get("sampled")
         self.tau = self.constants.get("tau")
+        self.stale = self.constants.get("stale")  # the largest age
         self.alike = self.constants.get("zeta2_sup") == 0
         self.shares_gradients = self.alike or self.constants.get("zeta2_star") == 0
 

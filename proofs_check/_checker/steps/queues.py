@@ -28,8 +28,9 @@ the rounds t < k with the weights r^-t, for the queue q and the side s:
     in flight q s 4    |next (S + p)|^2 - r |S + p|^2 <= m kappa (tau |u|^2 + |xi|^2 + |p|^2), with m parts;
                        the left side sums to the last |S + p|^2, and its parts all lie in the last tau rounds
 
-If an adversary picks each delay from 0 to tau before the round draws, alike for all workers, then up to tau + 1 items
-arrive at once, and one may be the newest.  Condition 0 then has kappa (tau + 1).
+An adversary may pick each delay from 0 to tau, alike for all workers, before the round that sends the item draws.  Then
+up to tau + 1 items arrive at once, and one may be the newest.  Condition 0 then has kappa (tau + 1).  Condition 2 is
+false for delays that are picked later, since these could sort the items by their noise.
 
 Lemma D2.  The weighted sum of what these leave over is a storage that starts at 0 and is never negative.  It is a
 hidden term of V.
@@ -133,10 +134,21 @@ def _potentials(
     return before, after
 
 
+def discount(tau: Fraction, r: Fraction) -> Number:
+    """kappa, which is at least r^-tau.  This tests the hypothesis "slow"."""
+    _need(0 <= 4 * tau * (1 - r) <= 1, "a factor is too fast for this delay")
+    return 1 if r == 1 else KAPPA
+
+
+def drawn_part(run: Running, w: Vector) -> Vector:
+    """The draws of this round in w.  Given all before the round, they have the mean 0."""
+    drawn = {*run.draws, *run.parts}
+    return tuple({k: c for k, c in side.items() if k in drawn} for side in w)
+
+
 def state_in_flight(run: Running, start: Sequence[int], states: States, potentials: Script, r: Fraction) -> None:
     """Give the run of a descent the inequalities of Lemma D1, for a storage with the factor r."""
-    _need(0 <= 4 * cast(Fraction, run.problem.tau) * (1 - r) <= 1, "a factor is too fast for this delay")  # slow
-    kappa = 1 if r == 1 else KAPPA
+    kappa = discount(cast(Fraction, run.problem.tau), r)
     before, after = _potentials(run, start, states, potentials)
     for number, (queue, p, next_p) in enumerate(zip(_queues(run, start, states), before, after, strict=True)):
         held = added((1, states[0][queue.place]), (1, p))  # S + p
@@ -154,8 +166,7 @@ def state_in_flight(run: Running, start: Sequence[int], states: States, potentia
 def _parts(run: Running, w: Vector, p: Vector) -> list[Part]:
     """u, xi and p, where xi holds the draws of this round in w = u + xi."""
     tau = cast(Fraction, run.problem.tau)
-    drawn = {*run.draws, *run.parts}
-    xi = tuple({k: c for k, c in side.items() if k in drawn} for side in w)
+    xi = drawn_part(run, w)
     u = added((1, w), (-1, xi))
     return [Part(u, rounds=tau, spread=tau), Part(xi, rounds=tau, spread=1), Part(p, rounds=1, spread=1)]
 

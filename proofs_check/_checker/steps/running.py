@@ -437,6 +437,8 @@ class Running:
             base, change = mean_of(v), self._gossiped(v, is_new=word == "new_gossip")
         elif word == "delay":
             base, change = ZERO, self._arrival(v)
+        elif word == "stale":  # the ages may depend on all that any worker has drawn
+            base, change = v, self.unknown(self.whole_past())
         elif word == "masked":
             base, change = deviation_of(v), self._mask_error(v)
         elif word in SAMPLES:

@@ -37,7 +37,7 @@ COMPRESSIONS = ("compress", "compress_shared")
 MIXINGS = ("gossip", "new_gossip")
 SAMPLES = ("sample", "same_sample")
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "masked", *MIXINGS, *SAMPLES)
-ALL_WORDS = (*WORDS, "delay", "operate", *STATING)  # of a step
+ALL_WORDS = (*WORDS, "delay", "stale", "operate", *STATING)  # of a step
 MAX_PLACES = 200
 DETAILS = {  # the numbers of entries that may follow the argument; other calls have none
     "full_grad": (0, 1),

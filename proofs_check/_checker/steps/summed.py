@@ -285,6 +285,6 @@ def _require_one_gradient(local: Script, last: Script) -> None:
     is_gradient = words in (["grad"], ["full_grad"]) and local.calls[0].function == OWN
     begin_alike = local.calls == last.calls[:1]
     _need(is_gradient and begin_alike, "both steps begin with one gradient, and the first has no more")
-    are_plain = all(call.word in (*WORDS, "delay") for call in last.calls)
+    are_plain = all(call.word in (*WORDS, "delay", "stale") for call in last.calls)
     _need(are_plain, "a summed round has no operators, and states no conditions")
     _need(all(call.word != "same_grad" for call in last.calls), "a summed round asks no sample at two points")

@@ -109,6 +109,8 @@ def class_of(setup: Setup) -> ClassOfRun:
     if setup.options.get("sampled") is not None:
         arguments["sampled"] = whole(setup.options["sampled"], "sampled", 1)
     if setup.options.get("delays") is not None:
+        if "stale" in words and "sampled" in arguments and not isinstance(setup.options["delays"], str):
+            raise Unmet("a guarantee needs workers that are drawn uniformly, but this run may be given its arrivals")
         arguments["delays"] = "any"
     strongly_convex = any(mu > 0 for _, _, mu in functions.values())
     return ClassOfRun(arguments, _start(setup, convex), convex, strongly_convex)

@@ -102,9 +102,8 @@ def _constants(sketch: Sketch) -> Iterator[Constant]:
 def _further_constants(sketch: Sketch) -> Iterator[Constant]:
     """Like hyper-parameters, they keep their numbers if they stand in the way."""
     setting = sketch.question.setting
-    if length := ScriptedRound(sketch.question).tau * any(
-        kind.is_queue for kind in sketch.question.method.kinds.values()
-    ):
+    scripted = ScriptedRound(sketch.question)
+    if length := int(sketch.question.hyper._asdict()["tau"]) if scripted.reads_stale else scripted.tau:
         tau = Parameter("tau", Range.RECIPROCAL)
         yield Constant(tau, {"tau": tau.symbol}, Fraction(1, length))
     for name, row in CONSTANTS.items():

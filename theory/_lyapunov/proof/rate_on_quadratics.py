@@ -59,6 +59,7 @@ MANY_PLACES = 10  # from here on, doubles say which quadratics are worth their e
 MEASURES = ("distance", "function_gap", "grad_norm")  # multiples of the squared distance on a quadratic
 LINEAR_WORDS = frozenset(  # ``exact_answer`` knows what they do on a quadratic
     {*GRADIENTS, *COMPRESSIONS, *MIXINGS, *SAMPLES, Word.LOCAL_REST, Word.PROX, Word.VALUE, Word.MASKED, Word.DELAY}
+    | {Word.STALE}  # at the age 0
 )
 
 

@@ -342,7 +342,7 @@ class RateProgram:
             expected_gain += probability * gain
             moves += [end[k] - places[k] for k in self.round.heard]
         kappa = DISCOUNT if self.shape.take is Take.LAST else ONE
-        in_flight = list(self.round.in_flight(world, (places, end), kappa)) if self.round.keeps_sums else []
+        in_flight = list(self.round.in_flight(world, (places, end), kappa)) if self.round.has_storage else []
         if self.shape.take is not Take.LAST or self.shape.lag:  # V need not hold the sum itself
             in_flight = [one for one in in_flight if not one.before.terms]
         conditions = [
@@ -399,7 +399,7 @@ class RateProgram:
 
         They also tie the multipliers of a queue across the descents, since these are weights of V.
         """
-        if not (self._tied_letters or self.round.keeps_sums):
+        if not (self._tied_letters or self.round.has_storage):
             return []
         entries = itertools.count(self._count)
         conditions = [{next(entries): one for one in inequality.conditions} for inequality in self.inequalities]

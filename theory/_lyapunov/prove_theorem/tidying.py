@@ -114,7 +114,7 @@ def tidied(ansatz: Ansatz, numbers: Numbers) -> ChartProof:
         tidier.impose(needless)
     system = ansatz.family.system
     is_small = system.form.reads == FIELDS and not system.form.depends_on_n and len(tidier.weights) <= MOST_WEIGHTS
-    if ansatz.guesses and is_small and not (system.chart.cuts or system.program.round.keeps_sums):
+    if ansatz.guesses and is_small and not (system.chart.cuts or system.program.round.has_storage):
         plainest = [*tidier.monomials(tidier.is_square), *tidier.without_slack()]
         is_plain = tidier.impose(plainest) or tidier.impose(tidier.monomials(lambda _: True))
         if is_plain and tidier.impose(tidier.roomier()) and not tidier.impose(tidier.rounded(DIGITS)):

@@ -2,7 +2,7 @@
 
 One lets a proof cover every number H of local steps: a round is one step along the mean of its H gradients, whose noise
 has the variance sigma2/H at most.  Another covers every delay tau, by bounding the sum of the messages in flight.
-Others treat masks, entrywise factors, Adam, and decreasing steps.
+Others treat stale models, masks, entrywise factors, Adam, and decreasing steps.
 
 ``lemmas_of`` chooses those that a round uses, and fills the gaps in their texts, which are marked by @.
 ``of_decreasing_steps`` writes the last one.  Nothing is proved here: the checker tests their hypotheses, and
@@ -79,6 +79,15 @@ IN_FLIGHT = (
     rf"Let ${LEFT_OVER}$ add up what these inequalities leave over, with the certificate's multipliers@discount. "
     rf"Then ${LEFT_OVER}_0 = 0$ and $\mathbb E\,{LEFT_OVER}_k \ge 0$."
 )
+STALE = (
+    r"Lemma (stale models). Write the move of the shared model in round $k$ as $\phi_k + \xi_k$, where $\xi_k$ are its "
+    r"fresh draws. A worker's stale model differs from the present one by the sum of at most $\tau$ latest $\phi_j$, "
+    r"and by that of the same $\xi_j$. Summed over all $k < K$@weights, the expected squares of these two parts are at "
+    r"most $@kappa\tau^2\,\mathbb E\|\phi_k\|^2$ and $@kappa\tau \min(\tau, 9)\,\mathbb E\|\xi_k\|^2$, in the mean "
+    r"over the workers. The first bound is Young's inequality, and the $9$ comes from Doob's. "
+    rf"Let ${LEFT_OVER}$ add up what these inequalities leave over, with the certificate's multipliers@discount. "
+    rf"Then ${LEFT_OVER}_0 = 0$ and $\mathbb E\,{LEFT_OVER}_k \ge 0$."
+)
 SECOND_STORAGE = (
     rf" Let ${LEFT_OVER}'$ be the same for the multipliers and the factor of $U$'s descent, "
     rf"and add ${LEFT_OVER}' - {LEFT_OVER}$ to the $U$ below."
@@ -129,7 +138,7 @@ def _of_local_steps(scripted: ScriptedRound, is_inside: bool, is_for_every_H: bo
     return text + _reference(*names)
 
 
-def _of_delays(is_mean: bool, may_vary: bool) -> str:
+def _of_delays(is_mean: bool, may_vary: bool, text: str = IN_FLIGHT) -> str:
     kappa = "" if is_mean else r"\frac43"
     pieces = {
         "@p": "$0$" if may_vary else "a combination of the fields that starts at $0$, such as an error memory",
@@ -139,7 +148,6 @@ def _of_delays(is_mean: bool, may_vary: bool) -> str:
         "@arrival": rf"${kappa}(\tau + 1)$ times" if may_vary else kappa and f"${kappa}$ times",
         "@discount": "" if is_mean else r", and let it fade by $\rho$ in each round",
     }
-    text = IN_FLIGHT
     for place, piece in pieces.items():
         text = text.replace(place, piece)
     return text.replace("  ", " ")
@@ -158,6 +166,9 @@ def lemmas_of(scripted: ScriptedRound, take: Take, storages: int = 1, is_for_eve
     if scripted.keeps_sums:
         delays = _of_delays(take is not Take.LAST, scripted.setting.any_delays) + SECOND_STORAGE * (storages > 1)
         texts.append(f"{delays} {_reference('D1', 'D2')}")
+    if scripted.reads_stale:
+        reads = _of_delays(take is not Take.LAST, False, STALE) + SECOND_STORAGE * (storages > 1)
+        texts.append(f"{reads} {_reference('W1', 'W2', 'D2')}")
     if scripted.setting.mask:
         texts.append(f"{MASK} {_reference('M')}")
     if any(isinstance(operator, Share) for operator, _ in scripted.operators):

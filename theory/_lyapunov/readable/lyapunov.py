@@ -265,7 +265,7 @@ class Lyapunov:
             return self._blocks(functions, functions.by_matrices(), STACKED + IN_CERTIFICATE)
         except _Unnamed:
             subject = "each of ${}$ and ${}$".format(*self.names) if len(self.weights) > 1 else "$V$"
-            of_delays = f" Add ${LEFT_OVER}$ to $V$." * self.scripted.keeps_sums
+            of_delays = f" Add ${LEFT_OVER}$ to $V$." * self.scripted.has_storage
             of_operators = OF_OPERATORS * bool(self.scripted.operators)
             return [NewParagraph(f"The certificate defines {subject} as {IN_WORDS}.", of_operators, of_delays)]
 
@@ -306,7 +306,7 @@ class _Functions:
         return rf"\overline{{{formula}}}" if k in self.sides[1] else formula
 
     def _equation(self, number: int, terms: list[str]) -> list[str]:
-        has_left_over = number == 0 and self.names.round.keeps_sums
+        has_left_over = number == 0 and self.names.round.has_storage
         return equation(self.functions[number], [*terms, *[LEFT_OVER] * has_left_over])
 
     def term_by_term(self) -> list[str]:

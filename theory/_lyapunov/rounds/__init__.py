@@ -6,6 +6,7 @@
     states.py            ReachedRound     the virtual model, and what a state holds of the gradients
     queues.py            QueuedRound      a long delay, with one square for each item
     in_flight.py         SummedRound      any delay, as the sum of the items
+    fading.py            StaleRound       models of any age, by what they lag behind
     scripted_round.py    ScriptedRound    the vectors and values that a Lyapunov function may read
     fixed_point.py       CentredRound     the same around a fixed point that holds gradients at x*
 

@@ -44,6 +44,7 @@ class RateKind(enum.Enum):
     LONG = "long rounds", "the rate of a long round", "A round of at most 32 steps is solved as a whole."
     EVERY_H = "every H", "a bound for every number H of local steps", "Ask for one H of at most 32."
     EVERY_TAU = "every tau", "a bound for every delay tau", "Ask for one tau of at most 64."
+    STALE = "stale models", "a rate with stale models", "Ask simulate for runs."
 
     def __init__(self, heading: str, subject: str, instead: str) -> None:
         self.heading = heading
@@ -104,11 +105,12 @@ def _has_own_measure(question: Question, _: str | None) -> bool:
     return not (question.measure in QUANTITIES or any(question.measure is MEASURES[name] for name in QUANTITIES))
 
 
-NUMBERS, LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU = RateKind
+NUMBERS, LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU, STALE = RateKind
 ONE_SMOOTH_FUNCTION = "its inequalities are those of one smooth function"
 NO_INEQUALITIES = "its search has no inequalities for them"
 ALL_ROUNDS_ALIKE = "its proof takes all rounds to be alike"
 EQUAL_STEPS = "its proof takes the local steps to be equal"
+ONE_MESSAGE = "its lemma needs one message in every round"
 NEEDS_MU = "mu must be positive, since each local step has to contract"
 FEATURES = (
     Feature(
@@ -148,7 +150,7 @@ FEATURES = (
     Feature("a measure of your own", {SCHEDULE: "it bounds the distance, the gap or the gradient"}, _has_own_measure),
     Feature(
         "graphs that change",
-        dict.fromkeys((SCHEDULE, LONG, EVERY_TAU), ALL_ROUNDS_ALIKE),
+        dict.fromkeys((SCHEDULE, LONG, EVERY_TAU, STALE), ALL_ROUNDS_ALIKE),
         lambda question, _: question.setting.consensus,
     ),
     Feature(
@@ -158,7 +160,7 @@ FEATURES = (
     ),
     Feature(
         "any delays or any coins",
-        {SCHEDULE: ALL_ROUNDS_ALIKE, LONG: EQUAL_STEPS},
+        {SCHEDULE: ALL_ROUNDS_ALIKE, LONG: EQUAL_STEPS, STALE: ALL_ROUNDS_ALIKE},
         lambda question, _: question.setting.adversary,
     ),
     Feature(
@@ -168,25 +170,28 @@ FEATURES = (
     ),
     Feature(
         "a shared random mask",
-        dict.fromkeys((SCHEDULE, LONG, EVERY_H, EVERY_TAU), "its lemma needs every step and item written out"),
+        dict.fromkeys((SCHEDULE, LONG, EVERY_H, EVERY_TAU, STALE), "its lemma needs every step and item written out"),
         lambda question, _: question.setting.mask,
         words=(Word.MASKED,),
     ),
     Feature(
         "shared coins",
-        {LONG: EQUAL_STEPS, EVERY_H: EQUAL_STEPS, EVERY_TAU: "its lemma needs one message in every round"},
+        {LONG: EQUAL_STEPS, EVERY_H: EQUAL_STEPS, EVERY_TAU: ONE_MESSAGE, STALE: ONE_MESSAGE},
         in_round=lambda round: round.has_coins,
     ),
     Feature(
         "a first round that differs from the others",
-        dict.fromkeys((LONG, EVERY_H, EVERY_TAU), ALL_ROUNDS_ALIKE),
+        dict.fromkeys((LONG, EVERY_H, EVERY_TAU, STALE), ALL_ROUNDS_ALIKE),
         in_round=lambda round: round.first_steps,
     ),
     Feature(
         "copies of the model that start at 0",
-        dict.fromkeys((LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU), "name them in start=, so that they start at x_0"),
+        dict.fromkeys(
+            (LETTERS, SCHEDULE, LONG, EVERY_H, EVERY_TAU, STALE), "name them in start=, so that they start at x_0"
+        ),
         in_round=lambda round: round.copies,
     ),
+    Feature("stale models", {SCHEDULE: ALL_ROUNDS_ALIKE, LONG: NO_INEQUALITIES}, words=(Word.STALE,)),
     Feature("proximal steps", {LONG: "its inequalities know gradients alone"}, words=(Word.PROX,)),
     Feature(
         "two gradients of one sample (grad_pair)",

@@ -64,9 +64,14 @@ class SummedRound(QueuedRound):
         return self.may_sum
 
     @property
+    def has_storage(self) -> bool:
+        """Whether a descent has conditions that hold only in the sum over the rounds."""
+        return self.keeps_sums
+
+    @property
     def least_factor(self) -> Fraction:
         """The conditions hold for no faster one."""
-        return 1 - ONE / (4 * self.question.hyper._asdict()["tau"]) if self.keeps_sums else 0 * ONE
+        return 1 - ONE / (4 * self.question.hyper._asdict()["tau"]) if self.has_storage else 0 * ONE
 
     def _require_plain_queues(self) -> None:
         program, hyper = self.method.program, at_exact(self.question.hyper, 0)

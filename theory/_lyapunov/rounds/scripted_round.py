@@ -22,7 +22,7 @@ from functools import cached_property
 
 from verify_rates.solvers._operators.built_in import Ones
 from verify_rates.solvers._operators.declared import use_of
-from verify_rates.theory._lyapunov.rounds.in_flight import SummedRound
+from verify_rates.theory._lyapunov.rounds.fading import StaleRound
 from verify_rates.theory._lyapunov.rounds.written import (
     MAX_OUTCOMES,
     MAX_STEPS,
@@ -59,7 +59,7 @@ __all__ = ["MAX_OUTCOMES", "MAX_STEPS", "SCRIPTED", "LongRound", "Outcome", "Scr
 
 
 @dataclass(frozen=True)
-class ScriptedRound(SummedRound):
+class ScriptedRound(StaleRound):
     """A round as the search for V asks it."""
 
     def beginning(self, world: RandomRound) -> tuple[list[Vec], Products]:
@@ -71,11 +71,6 @@ class ScriptedRound(SummedRound):
         behind = world.unknown(deviation=False)
         weight = ONE if self.setting.minimiser else self.setting.L / 2
         return self.begun(x, x - behind), square(distance) + weight * square(behind)
-
-    @property
-    def initial(self) -> Script | None:
-        """D as a form of the first state, if it is not the usual one."""
-        return None
 
     def flats(self, world: RandomRound, at_start: bool = False) -> list[Vec]:
         """Directions of the unknowns that must cancel in every inequality, beside the slopes of a sum.

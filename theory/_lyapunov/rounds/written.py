@@ -76,6 +76,7 @@ AS_CALLED = {
     Word.NEW_GOSSIP: "changing matrices",
     Word.SAMPLE: "sampled workers",
     Word.SAME_SAMPLE: "sampled workers",
+    Word.STALE: "stale models",
     Word.OPERATE: "signs, clipping or other operators",
     **dict.fromkeys(STATING, "inexact or implicit steps, line searches or stated conditions"),
 }
@@ -169,7 +170,14 @@ class WrittenRound(Places):
     @property
     def tau(self) -> int:
         """The places of every queue."""
+        if not self.has_queue:
+            return 0
         return 1 if self.keeps_sums else int(getattr(self.question.hyper, "tau", 0))
+
+    @property
+    def has_queue(self) -> bool:
+        """Whether the state has one.  Otherwise tau may be the largest age of stale models."""
+        return any(kind.is_queue for kind in self.question.method.kinds.values())
 
     @property
     def keeps_sums(self) -> bool:
@@ -177,8 +185,7 @@ class WrittenRound(Places):
         tau = getattr(self.question.hyper, "tau", 0)
         most_choices = MAX_CHOICES if self.setting.summed is None else 1  # a summed round has one script
         most = most_choices - 1 if self.setting.any_delays else MAX_DELAY
-        has_queue = any(kind.is_queue for kind in self.question.method.kinds.values())
-        return has_queue and (not isinstance(tau, int) or (tau > most and self.may_keep_sums))
+        return self.has_queue and (not isinstance(tau, int) or (tau > most and self.may_keep_sums))
 
     @property
     def may_keep_sums(self) -> bool:
@@ -222,7 +229,9 @@ class WrittenRound(Places):
     # --- scripts -----------------------------------------------------------------------------------------------------
 
     def _writer(self, noisy: bool = False, tosses: Sequence[bool] = ()) -> Writer:
-        return NonlinearWriter(self.setting, are_shared(self.method, self.names), noisy, tosses)
+        writer = NonlinearWriter(self.setting, are_shared(self.method, self.names), noisy, tosses)
+        writer.has_ages = getattr(self.question.hyper, "tau", 0) != 0
+        return writer
 
     def _state(self, places: Sequence[Vec]) -> State:
         return state_of(self.method, self.names, places)

@@ -41,7 +41,7 @@ ROUNDS = (0, 7, 400)  # after the first k
 SOURCES = ("D", "F0", "sigma2", "zeta2_sup", "zeta2_star", "G2", "Delta2")
 WHOLE = ("H", "tau", "n", "d")
 # Those of these that the text has must be in the sentence.  The others only narrow a theorem, or define its words.
-WITH_CONSTANTS = ("pl", "zeta2_sup", "delta", "Delta2", "omega", "mask", "sigma2", "any coins", "delays")
+WITH_CONSTANTS = ("pl", "zeta2_sup", "delta", "Delta2", "omega", "mask", "sigma2", "any coins", "delays", "stale")
 OF_SEVERAL_WORKERS = ("zeta2_sup", "zeta2_star", "mixing")
 IN_THE_RULE = ("functions", "gossip", "tau", "operators", "shares")  # the step says these; "functions" is read apart
 
@@ -121,7 +121,7 @@ class Agreement:
         printed = self.printed
         if clause.name == "whole":
             is_of_workers = clause.formulas == (self.said.problem["n"],)  # "any number of workers" says it
-            is_delay = clause.formulas == (self.said.problem.get("tau"),)
+            is_delay = clause.formulas[0] in (self.said.problem.get("tau"), self.said.problem.get("stale"))
             sentence = "tau is a whole number" if is_delay else "and the number n of workers are whole numbers"
             _need(is_of_workers or printed.says(sentence), "which numbers are whole")
             return []

@@ -50,7 +50,7 @@ TINY = 1e-200  # stands for a bound of 0
 # Of the rows of the table of assumptions, parabolas are known to meet these.
 KNOWN = frozenset(
     "n functions pl delta Delta2 omega compressor downlink sigma2 L_sample laws zeta2_sup zeta2_star "  # noqa: SIM905
-    "sampled delays coins mixing consensus mask start".split()
+    "sampled delays stale coins mixing consensus mask start".split()
 ) | {"exact calls"}
 SIZES = ("D", "F0", "sigma2", "zeta2_sup", "zeta2_star", "Delta2")
 TERM = re.compile(r"\bC\b(?:[^+()]|\((?:[^()]|\([^()]*\))*\))*")  # of a conjecture, up to the next plus sign

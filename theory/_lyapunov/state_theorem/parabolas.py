@@ -8,7 +8,7 @@ Gradient descent with one worker has ``A = 1 - gamma a`` and ``B = -gamma``, so 
 
 An ``Instance`` is a method on one such problem.  ``Moments._outcomes`` runs a step for each way that its coins can
 fall, and ``_step`` makes the map of M from them.  ``_Stretch.then`` composes such maps.  ``squared_distances`` returns
-the expected ``|x - x*|^2`` for each ``Source`` of error alone.
+the expected ``|x - x*|^2`` for each ``Source`` of error alone.  Every stale model is the oldest one.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._kinds import every_word
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import World
 from verify_rates.theory._symbolic.vectors.records import Hyper
@@ -92,8 +93,9 @@ class _StepOnParabolas(World[np.ndarray, float, float]):
 
     reading = "a run on parabolas"
 
-    def __init__(self, instance: Instance, size: int, script: Sequence[int]) -> None:
+    def __init__(self, instance: Instance, size: int, script: Sequence[int], models: np.ndarray) -> None:
         self.instance = instance
+        self.models = models  # the last tau arguments of stale
         self.size = size
         self.script = script
         self.n = len(instance.curvatures)
@@ -172,6 +174,10 @@ class _StepOnParabolas(World[np.ndarray, float, float]):
         items = np.concatenate([q, v[None]])
         return items[1:], items[0]
 
+    def stale(self, x: np.ndarray) -> np.ndarray:
+        self.models, oldest = self.delay(self.models, x)
+        return self.spread(oldest)
+
     def chance(self, p: float) -> bool:
         return self._coin(p) if self.instance.heads is None or not 0 < p < 1 else self.instance.heads
 
@@ -232,7 +238,8 @@ class Moments:
         self.shake = shake
         n, tau = len(instance.curvatures), getattr(instance.hyper, "tau", 0)
         shapes = {name: kind.shape(n, 1, tau)[:-1] for name, kind in instance.method.kinds.items()}
-        self.size = sum(map(math.prod, shapes.values())) + 2
+        ages = tau if "stale" in every_word(instance.method, instance.hyper) else 0
+        self.size = sum(map(math.prod, shapes.values())) + ages + 2
         if self.size > MAX_SIZE:
             raise Unsupported(f"a state of more than {MAX_SIZE} numbers")
         width = self.size + n * MAX_GRADIENTS
@@ -242,8 +249,10 @@ class Moments:
             fields[name] = np.eye(math.prod(shape), width, first).reshape(*shape, width)
             first += math.prod(shape)
         self.state = instance.method.state(**fields)
+        self.models = np.eye(ages, width, first)
         rows = {name: field.reshape(-1, width)[:, : self.size] for name, field in fields.items()}
         self.start = sum(rows[name].sum(axis=0) for name in instance.method.start)
+        self.start += self.models[:, : self.size].sum(axis=0)
         model = rows["x"].mean(axis=0)
         self.measure = np.outer(model, model)
 
@@ -251,10 +260,10 @@ class Moments:
         """Each probability with the rows of the next state, over the state and the noises."""
         scripts: list[list[int]] = [[]]
         for script in scripts:
-            world = _StepOnParabolas(self.instance, self.size, script)
+            world = _StepOnParabolas(self.instance, self.size, script, self.models)
             after = self.instance.method.step(self.state, world, self.instance.hyper, t)
             rows = [np.reshape(field, (-1, self.constants.shape[1])) for field in after]
-            yield world.probability, np.concatenate([*rows, self.constants])
+            yield world.probability, np.concatenate([*rows, world.models, self.constants])
             for number in range(len(script), len(world.options)):
                 earlier = [*script, *[0] * (number - len(script))]
                 scripts += [[*earlier, option] for option in range(1, world.options[number])]

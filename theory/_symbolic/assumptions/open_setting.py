@@ -18,7 +18,7 @@ from verify_rates.theory._symbolic.assumptions.table import CONSTANTS, ROWS
 
 Value = TypeVar("Value")
 ADVERSARIES = ("delays", "coins")
-OF_THE_METHOD = ("tau", "d", "others")  # its hyper-parameters, its operators and its question state these
+OF_THE_METHOD = ("tau", "stale", "d", "others")  # its hyper-parameters, its operators and its question state these
 IF_ABSENT = {"sigma2": 0, "mu": 0}  # a proof without them asks for no noisy gradient, and for no strong convexity
 
 

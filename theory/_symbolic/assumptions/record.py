@@ -29,6 +29,7 @@ class Key:
     STATED: Final = "stated conditions"
     ONLY_AT_START: Final = "heterogeneity only at the start"
     OWN_SAMPLE: Final = "own sample"
+    STALE: Final = "stale"
     BOUNDS_X: Final = "bounds x"
     RANDOM_COMPRESSOR: Final = "random_compressor"
 

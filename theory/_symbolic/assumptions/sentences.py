@@ -346,6 +346,12 @@ def sample(record: Record) -> Iterator[Sentence]:
     yield clause("sampled", seen=f"; {seen}")
 
 
+def stale_models(record: Record) -> Iterator[Sentence]:
+    """How old a worker's model may be, and what its age may depend on."""
+    if record.data.get(Key.STALE):
+        yield clause("stale", tau="tau")
+
+
 def smooth_samples(record: Record) -> Iterator[Sentence]:
     """How the two gradients of one draw go together."""
     if record.data.get("L_sample"):

@@ -184,6 +184,8 @@ def _picked(word: str) -> Callable[[Given], Setting]:
     def parse(given: Given) -> Setting:
         if given.value != "any":
             raise UsageError(f"{given.name} is 'any', or left out.")
+        if word == "delay" and word not in given.words and "stale" in given.words:  # its ages are always any
+            return given.setting
         given.needs(word)
         return given.stored(**{f"any_{given.name}": True})
 
@@ -386,17 +388,18 @@ TABLE = (
     Declared(
         "delays",
         Analysis.RATE,
-        "any: an adversary picks every delay up to tau.",
+        "any: an adversary picks every delay up to tau, before the message's noise is drawn.",
         Written.TEXT,
         say.clause("delays", tau="tau"),
         _picked("delay"),
         field="any_delays",
         of_scripts=True,
     ),
+    Declared(Key.STALE, says=say.stale_models),
     Declared(
         "coins",
         Analysis.RATE,
-        "any: an adversary picks how the shared coins fall.",
+        "any: an adversary picks how the shared coins fall, before their round draws anything.",
         Written.TEXT,
         say.clause("any coins"),
         _picked("chance"),

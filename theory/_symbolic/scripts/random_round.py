@@ -94,6 +94,7 @@ class RandomRound(MixedPoints):
         self._reads_features = False
         self._local = (NOTHING, NOTHING)  # the latest mean of local gradients without noise, and one of them
         self.queues: list[tuple[Vec, Vec, Vec]] = []  # of each call of delay: the sum in flight, the item, the arrival
+        self.stale_reads: list[tuple[Vec, Vec]] = []  # of each call of stale: the model, and what the ages add to it
 
     def _draw(self, at: Vec, shared: bool) -> Vec:
         if not shared and self.setting.n is None:
@@ -153,6 +154,11 @@ class RandomRound(MixedPoints):
                 arrived = self.unknown(mean=bool(call.argument.mean), deviation=bool(v.dev))
             self.queues.append((call.more[0], v, arrived))
             return arrived
+        if call.word is Word.STALE:
+            with self.past.knowing_all():
+                lag = self.unknown()
+            self.stale_reads.append((v, lag))
+            return v + lag
         if call.operator:
             return self._operated(number, call, v)
         if call.word in COMPRESSIONS:

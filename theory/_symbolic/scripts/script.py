@@ -59,6 +59,7 @@ class Word(enum.StrEnum):
     SAMPLE = "sample"  # ``(b_i - p) v_i``, where b_i is 1 with probability p, and else 0
     SAME_SAMPLE = "same_sample"  # with the b of the last sample
     DELAY = "delay"  # what arrives from a queue that is kept as one sum
+    STALE = "stale"  # for each worker, the argument of this round or of an earlier one
     OPERATE = "operate"
     FREE = "free"  # any vector; it may depend on all draws so far
     FREE_GRADIENT = "free_gradient"  # the same, counted from a function's gradient at x*, which must cancel
@@ -209,6 +210,7 @@ class Writer(World):
         self.calls: list[Call] = []
         self.delays = 0
         self.keeps_sums = False  # the one place of a queue holds the sum of its items
+        self.has_ages = True  # with tau = 0, every worker reads the present model
         self.in_a_step = False  # a measure averages over all workers
         self.tosses = list(tosses)
         self.probability = ONE  # of the tosses so far
@@ -305,6 +307,9 @@ class Writer(World):
             late -= 1
         arrived, *under_way = (item + v if k == late else item for k, item in enumerate((*q, 0 * v)))
         return tuple(under_way), arrived
+
+    def stale(self, x: Vec) -> Vec:
+        return self._result(Call(Word.STALE, means(x))) if self.has_ages else self.spread(x)
 
     def part(self, v: Vec, k: int, count: int) -> Vec:
         if count != 1:

@@ -59,6 +59,10 @@ def _has_size(claimed: Claimed, name: str, size: sp.Expr) -> bool:
     return size == 0 and name in zero
 
 
+def _has_age(claimed: Claimed, name: str, value: sp.Expr) -> bool:
+    return _has_value(claimed, "tau", value)
+
+
 def _has_one_matrix(claimed: Claimed, name: str, value: sp.Expr) -> bool:
     return claimed.setting.one_matrix
 
@@ -68,6 +72,7 @@ RULES: dict[str, Rule] = {
     "functions": _has_class,
     "mu": _has_mu,
     "one_matrix": _has_one_matrix,
+    "stale": _has_age,
     **dict.fromkeys(("n", "pl", "delta", "omega", "sampled", "mixing", "tau"), _has_value),
     **dict.fromkeys(("sigma2", "zeta2_star", "zeta2_sup", "G2", "Delta2"), _has_size),
 }
